@@ -37,6 +37,10 @@ def choose_boards(starter: str, names: Sequence[str]) -> list[BoardKind]:
     if starter not in _SENSES:
         if names:
             fix = f"leave it out, or add --from with one of {', '.join(_SENSES)}"
+            if starter == "arduino":
+                raise RunError(
+                    "does not apply to the starter arduino", "--board", "choose the board in the Arduino IDE"
+                )
             raise RunError(f"does not apply to the experiment {starter}", "--board", fix)
         return []
     kinds = []

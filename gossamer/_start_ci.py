@@ -68,7 +68,7 @@ _CLUSTER: Final = """\
         if: ${{{{ !cancelled() && steps.coordinator.outcome != 'skipped' }}}}"""
 
 
-def write_ci(folder: Path, file: str, thresholds: str | None) -> None:
+def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: bool = True) -> None:
     """Write the workflow and what it installs. Only a fleet has `thresholds`, for `fleet try`. Raises OSError."""
     jobs = [_job("tests", _PYTEST)]
     if thresholds is None:
@@ -76,7 +76,8 @@ def write_ci(folder: Path, file: str, thresholds: str | None) -> None:
         add_lines(folder / ".gitignore", "Results, and a cluster's files with their key.", ["/runs/", "/cluster/"])
     else:
         jobs.append(_job("scores", _TRY.format(file=file, thresholds=thresholds)))
-        jobs.append(_job("chip", _CHIP.format(file=file), setup=_WITH_IDF))
+        if has_chip_job:
+            jobs.append(_job("chip", _CHIP.format(file=file), setup=_WITH_IDF))
     add_lines(folder / ".gitignore", "Python writes this beside the tests.", ["__pycache__/"])
     package = "gossamer-twin[emu]" if thresholds is None else "gossamer-twin"
     files = {

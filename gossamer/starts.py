@@ -13,6 +13,7 @@ from typing import Final
 
 from gossamer._start_boards import choose_boards, write_boards
 from gossamer._start_ci import write_ci
+from gossamer._start_tables import BoardTables, example_tables, write_tables
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import RunError, describe_ending
 from gossamer.files import bundled
@@ -29,6 +30,7 @@ class Start:
     `makes` is a program there that makes up data for it, and `prepares` one that runs before it.
     `board` is a folder of examples/start with the files that several starters share.
     `thresholds` are the options with which a fleet's workflow judges `fleet try`.
+    A fleet that `takes_tables` is made for its user's rows, and has no ESP-IDF project.
     """
 
     about: str
@@ -39,6 +41,7 @@ class Start:
     prepares: str | None = None
     board: str | None = None
     thresholds: str | None = None
+    takes_tables: bool = False
 
 
 _EVENT_THRESHOLDS: Final = "--min-found 0.9 --max-false-alarms 1"
@@ -92,11 +95,21 @@ STARTS: Final[Mapping[str, Start]] = {
     ),
     "machine": _starter("machine", "boards that learn how a machine normally vibrates (experimental)"),
     "meter": _starter("meter", "boards that learn from a power meter when a washing machine has finished"),
+    "arduino": Start(
+        "boards that learn rows of features in an Arduino sketch",
+        (*_FLEET_COMMANDS[:2], "gossamer fleet build {file} --package arduino"),
+        file="fleet.toml",
+        thresholds="--min-accuracy 0.85",
+        takes_tables=True,
+    ),
 }
 
 
-def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...]:
-    """Write a new folder, for these named `boards` if it is a fleet; return the next commands. Raises RunError."""
+def begin(folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTables | None = None) -> tuple[str, ...]:
+    """Write a new folder, for these named `boards` if it is a fleet; return the next commands. Raises RunError.
+
+    `tables` replace the example of a starter that takes tables.
+    """
     start = STARTS.get(kind)
     if start is None:
         raise RunError(f"there is no starter {kind!r}", "--from", f"choose one of: {', '.join(STARTS)}")
@@ -116,7 +129,11 @@ def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...
     file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8", newline="\n")
     if kinds:
         write_boards(file, kind, kinds)
-    write_ci(folder, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")
+    if start.takes_tables:
+        write_tables(file, tables or example_tables())
+        write_ci(folder, start.file, start.thresholds, has_chip_job=False)
+    else:
+        write_ci(folder, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")
     for program in filter(None, (start.prepares, start.makes)):
         if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
             raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")

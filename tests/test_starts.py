@@ -13,6 +13,9 @@ from gossamer.cli import main
 from gossamer.record import read_run
 from gossamer.starts import STARTS
 
+# The other starters are tested in fleet/test_starters.py and test_start_tables.py.
+PLAIN = [kind for kind, start in STARTS.items() if not (start.board or start.takes_tables)]
+
 
 @pytest.fixture(autouse=True)
 def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -20,7 +23,7 @@ def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", [kind for kind in STARTS if not STARTS[kind].board])  # others: fleet/test_starters.py
+@pytest.mark.parametrize("kind", PLAIN)
 def test_the_commands_that_are_printed_work(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["new", "my.first", "--from", kind]) == 0
     before, _, after = capsys.readouterr().out.partition("next:\n")

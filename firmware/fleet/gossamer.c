@@ -388,9 +388,23 @@ gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint
     return GOSSAMER_OK;
 }
 
+/* Wait until the queue of a fleet of rows has room; returns false if it has none in time. */
+static bool await_room(uint64_t since_us)
+{
+    while (!gs_row_has_room(&fleet)) {
+        if (gs_os_now_us() - since_us >= ROW_PATIENCE_US) {
+            gs_fleet_log(&fleet, "a call is refused, because the board has stored no row for 30 s; add no rows in "
+                                 "on_round, and let other tasks sleep now and then");
+            return false;
+        }
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+    }
+    return true;
+}
+
 gossamer_err_t gossamer_undo(void)
 {
-    if (!runs) {
+    if (!runs || (fleet.rows && !await_room(gs_os_now_us()))) {
         return GOSSAMER_BUSY;
     }
     if (board.on_undo) {
@@ -470,16 +484,10 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label)
     if (err) {
         return err;
     }
-    const uint64_t until_us = gs_os_now_us() + ROW_PATIENCE_US;
-    while ((err = gs_row_add(&fleet, row, count, label, gs_os_on_add)) == GOSSAMER_BUSY) {
-        if (gs_os_now_us() >= until_us) {
-            gs_fleet_log(&fleet,
-                         "a row is lost, because the board has stored none for 30 s; add no rows in on_round, and "
-                         "let other tasks sleep now and then");
-            break;
-        }
-        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
-    }
+    const uint64_t since_us = gs_os_now_us();
+    do {
+        err = gs_row_add(&fleet, row, count, label, gs_os_on_add);
+    } while (err == GOSSAMER_BUSY && await_room(since_us));
     return err;
 }
 

@@ -123,6 +123,14 @@ gossamer_err_t gs_row_predict(gs_fleet_t *fleet, const float *row, size_t count,
     return GOSSAMER_OK;
 }
 
+bool gs_row_has_room(const gs_fleet_t *fleet)
+{
+    gs_fleet_enter(fleet);
+    const bool has_room = fleet->wishes_count < GS_FLEET_WISHES;
+    gs_fleet_leave(fleet);
+    return has_room;
+}
+
 /* --- repeats ---------------------------------------------------------------------------------------------------- */
 
 static uint32_t rows_crc(const gs_fleet_t *fleet, const gs_sample_t *sample)

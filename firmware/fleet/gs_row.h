@@ -14,6 +14,9 @@ gossamer_err_t gs_row_add(gs_fleet_t *fleet, const float *row, size_t count, uin
                           void (*on_add)(const uint8_t *features, size_t len, uint8_t label));
 gossamer_err_t gs_row_predict(gs_fleet_t *fleet, const float *row, size_t count, gossamer_guess_t *guess);
 
+/* From any task: whether the queue can take a row, or a wish to undo one. */
+bool gs_row_has_room(const gs_fleet_t *fleet);
+
 /* In the learning task: whether to store a sample. One that only repeats what was stored before this start is not. */
 bool gs_row_admit(gs_fleet_t *fleet, const gs_sample_t *sample);
 

@@ -25,7 +25,11 @@ _SHARD_MAX: Final = 65535  # SPEC.md 4.1
 
 
 def train_references(
-    experiment: Experiment, is_local: bool = False, threads: int | None = 1, reading: int = READING
+    experiment: Experiment,
+    is_local: bool = False,
+    threads: int | None = 1,
+    reading: int = READING,
+    engine: str | None = None,
 ) -> dict[str, float] | str:
     """Return the scores `constant`, `alone` and `pooled`, or the message of an error. It may run in a worker.
 
@@ -38,7 +42,7 @@ def train_references(
         alone = without_sharing(experiment)
         dealt = deal(alone, reading=reading)
         job = job_of(alone, dealt, reading)
-        weights = final_weights(job, threads)
+        weights = final_weights(job, threads, engine)
         score = local_scores if is_local else common_scores
         learners = [node for node, shard in enumerate(dealt.shards) if len(shard)]
         found = {
@@ -46,7 +50,7 @@ def train_references(
             "alone": _mean(score(job, {node: weights[:, node] for node in learners}).values()),
         }
         if (pooled := _pooled_job(job, dealt)) is not None:
-            found["pooled"] = _pooled_score(job, pooled, is_local)
+            found["pooled"] = _pooled_score(job, pooled, is_local, engine)
     except GossamerError as error:
         return str(error)
     return {name: value for name, value in found.items() if value is not None and np.isfinite(value)}
@@ -84,8 +88,8 @@ def _pooled_job(job: Job, dealt: Dealt) -> Job | None:
         return job_of(experiment, replace(dealt, shards=[union]), job.reading)
 
 
-def _pooled_score(job: Job, pooled: Job, is_local: bool) -> float | None:
-    weights: F32 = final_weights(pooled, threads=1)[:, 0]
+def _pooled_score(job: Job, pooled: Job, is_local: bool, engine: str | None) -> float | None:
+    weights: F32 = final_weights(pooled, threads=1, engine=engine)[:, 0]
     if not is_local:
         return common_scores(pooled, {0: weights})[0]
     with_tests = replace(pooled, local_tests=job.local_tests)

@@ -11,11 +11,11 @@ from gossamer.place import tell_nobody
 from gossamer.spec.nn import F32
 
 
-def final_weights(job: Job, threads: int | None = None) -> F32:
+def final_weights(job: Job, threads: int | None = None, engine: str | None = None) -> F32:
     """Return all nodes' weights [P, N] after the last round. Raises GossamerError."""
     from gossamer import native, twin_sim
 
-    engine = "native" if native.available() else "numpy"
+    engine = engine or ("native" if native.available() else "numpy")
     with (
         TemporaryDirectory(prefix="gossamer-") as folder,
         twin_sim.open_place(job, "sim", engine, Path(folder), threads) as place,

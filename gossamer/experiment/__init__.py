@@ -65,7 +65,13 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._data import STATISTICS_APART
     from gossamer.experiment._experiment_file import with_overrides
-    from gossamer.experiment._fleets.as_data import fleet_tables, load_sampled_fleet, read_fleet, sampled_digest
+    from gossamer.experiment._fleets.as_data import (
+        fleet_tables,
+        learning_tables,
+        load_sampled_fleet,
+        read_fleet,
+        sampled_digest,
+    )
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
     from gossamer.experiment._fleets.converting import ConversionError, Rewriter, network_of
     from gossamer.experiment._fleets.device import AdcInputs, DeviceSection

@@ -38,13 +38,12 @@ void app_main(void)
         added += add(number) == GOSSAMER_OK;
     }
     ESP_LOGI("app", "early %d, added %u", early, added);
-    make_mistakes();
-    if (getenv("UNDOES")) {
-        vTaskDelay(pdMS_TO_TICKS(500));
+    if (getenv("UNDOES")) { /* The queue is still full. */
         (void)gossamer_undo();
         (void)gossamer_undo();
         (void)add(ROWS - 1);
     }
+    make_mistakes();
     for (;;) {
         gossamer_guess_t low;
         gossamer_guess_t high;

@@ -21,7 +21,7 @@ from tests.link_fakes import small_job
 pytestmark = pytest.mark.long
 
 
-STARTERS = [(kind, None) for kind, start in STARTS.items() if "fleet" in start.commands[0]]
+STARTERS = [(kind, None) for kind, start in STARTS.items() if "flash" in start.commands[-1]]
 WITH_CODECS = ["esp32-s3-box-3", "m5stack-atom-echos3r"]
 OTHER_BOARDS = [*(("words", board) for board in ("esp32-s3-devkitc-1", *WITH_CODECS)), ("camera", "m5stack-cores3")]
 

@@ -41,14 +41,24 @@ if TYPE_CHECKING:
 
 def new(
     name: Annotated[Path, typer.Argument(metavar="NAME", help="The folder to create.", show_default=False)],
+    tables: Annotated[
+        list[Path] | None,
+        typer.Argument(
+            metavar="[TABLES]...",
+            help="For arduino: your CSV files, one per board or one for all, or their folder. A file with `test` in its"
+            " name is only tested on. [default: a small example]",
+            show_default=False,
+        ),
+    ] = None,
     kind: Annotated[
         str,
         typer.Option(
             "--from",
-            metavar="digits|csv|rules|sensor|words|camera|machine|meter",
+            metavar="digits|csv|rules|sensor|words|camera|machine|meter|arduino",
             help="The template. Experiments: a built-in data set (digits), your own table (csv) or your own algorithm"
             " (rules). Fleets: boards that learn knocks (sensor), spoken words (words), pictures (camera), a"
-            " machine's vibration (machine), or from a power meter when an appliance has finished (meter).",
+            " machine's vibration (machine), from a power meter when an appliance has finished (meter), or rows of"
+            " your own features in an Arduino sketch (arduino).",
         ),
     ] = "digits",
     board: Annotated[
@@ -60,6 +70,14 @@ def new(
             show_default=False,
         ),
     ] = None,
+    label: Annotated[
+        str | None,
+        typer.Option(
+            metavar="COLUMN",
+            help="The tables' column of classes, by name or number. [default: detected]",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Create a project folder from a template.
 
@@ -67,7 +85,7 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind, board or [])
+    begin(name, kind, board or [], tables or [], label)
 
 
 def run(

@@ -11,18 +11,22 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet._building.front import front_features
 from gossamer.fleet._traces.board import Trace, trace_of
-from gossamer.fleet._traces.by_row import deal_rows
+from gossamer.fleet._traces.by_row import SETTLE_MS, deal_rows
 from gossamer.fleet._traces.notes import say_once
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.fleet._traces.sample_files import SampleFiles, read_sample_files
 from gossamer.spec import F32
+from gossamer.spec.constants import BURST_SHARING_ROUNDS
 
 _STEPS_PER_SPREAD: Final = 32
 _SPREADS_PER_RANGE: Final = 6  # A byte holds 8, which leaves room for values a little outside the range.
 _SPREAD_MIN: Final = 1e-30  # The gain must be a finite float.
 _WITHOUT_TABLES_MS: Final = 120_000
+_ROUND_MS: Final = 1000  # A round of several teachers lasts at least this long (SPEC.md 16.5).
+_AROUND_BURST_MS: Final = 30_000  # This covers the wait for the call, and the handover of the result.
 
 
 def row_scaling(fleet: Fleet, say: Callable[[str], None]) -> tuple[F32, F32]:
@@ -54,9 +58,18 @@ def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) ->
         rows["ms"][-1] = _WITHOUT_TABLES_MS
         return {home / str(board): trace_of(str(board), rows) for board in range(own.traces.boards)}
     found = _read(fleet, folder or home, say)
-    traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home))
+    settle_ms = _settle_ms(fleet, len(found.tables) if len(found.tables) > 1 else own.traces.boards)
+    traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home), settle_ms)
     say(told)
     return traces
+
+
+def _settle_ms(fleet: Fleet, teachers: int) -> int:
+    """Return the time after the last row within which its burst has ended and reached all boards."""
+    if fleet.bursts is None:
+        return SETTLE_MS
+    round_ms = max(_ROUND_MS, teachers * air_ms(fleet))
+    return max(SETTLE_MS, _AROUND_BURST_MS + (fleet.bursts.rounds + BURST_SHARING_ROUNDS) * round_ms)
 
 
 def _read(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> SampleFiles:

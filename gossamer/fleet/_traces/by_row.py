@@ -18,7 +18,7 @@ from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, SPAN_ROWS, Row
 from gossamer.words import counted
 
 _ROW_MS_MIN: Final = 100  # A board needs time to store a sample.
-_SETTLE_MS: Final = 50_000  # The last burst ends within this time after the last lesson.
+SETTLE_MS: Final = 50_000  # The last burst usually ends within this time after the last lesson.
 _TAIL_MS: Final = 1000  # A run ends at a whole second, which must not cut off the last row.
 _TEST_SHARE: Final = 5  # One row in so many is held out.
 _TESTS_MIN: Final = 5
@@ -74,7 +74,7 @@ def at_own_times(name: str, rows: Rows, front: FrontSection, where: str) -> Trac
 
 
 def deal_rows(
-    fleet: Fleet, tables: Mapping[Path, SampleTable], tests: Rows | None, where: str
+    fleet: Fleet, tables: Mapping[Path, SampleTable], tests: Rows | None, where: str, settle_ms: int = SETTLE_MS
 ) -> tuple[dict[Path, Trace], str]:
     """Teach each board its own rows, and then test all on the same others. Also return a sentence that says so."""
     front, options = fleet.own.front, fleet.own.traces
@@ -105,7 +105,7 @@ def deal_rows(
     asked = tests[_evenly(len(tests), _TESTS_MAX)]
     asked["truth"], asked["said"] = asked["said"], NOBODY
     row_ticks, most = _row_ticks(front), max(map(len, taught.values()))
-    first_test = most * row_ticks + _SETTLE_MS * front.rate_hz // 1000
+    first_test = most * row_ticks + settle_ms * front.rate_hz // 1000
     traces = {}
     for (path, rows), name in zip(taught.items(), names, strict=True):
         own = np.concatenate([rows, asked], dtype=rows.dtype)

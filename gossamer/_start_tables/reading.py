@@ -1,0 +1,213 @@
+"""Read tables about which their owner has said nothing, and note each guess."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import accumulate
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.errors import ExperimentError, Problem, RunError
+from gossamer.experiment import DataSection, complete_data, matching
+from gossamer.models import Dataset
+from gossamer.models.files import Findings, UnreadableError, bare, find_sheet, find_text, open_unpacked, read
+from gossamer.spec import ROW_FEATURES_MAX
+
+_TEST_NAME: Final = re.compile(r"(?<![a-z])test(s|ing|set|data)?(?![a-z])|evaluation|(?<![a-z])eval(?![a-z])")
+_CLASS_NAME: Final = re.compile(r"class(es)?|labels?|target|category|output", re.IGNORECASE)
+_ID_NAME: Final = re.compile(r"(.*[ _])?(id|index|idx|no|nr)\.?|#|row|sample", re.IGNORECASE)
+_TIME_NAME: Final = re.compile(r"time(stamp)?([ _(\[].*)?|t|ts|ms|millis|micros|epoch", re.IGNORECASE)
+_NO_LABEL: Final = "there is no column 'label'"
+_ID_ROWS_MIN: Final = 10
+_CLASSES_MAX: Final = 255
+_LISTED_LETTERS: Final = 80
+_FORMATS: Final = ("csv", "parquet", "c")
+# The reader names the options of an experiment, which this command does not have.
+_REWORDED: Final = (
+    (r", which data\.label names", ""),
+    (r", or list one column for each class", ""),
+    (r'[,.]? (or|otherwise|For measured values,) set train\.task = "\w+"( or "\w+")?;?', ""),
+    (r"(,| or|, or|; to use it,) name (it|the columns to use|the classes) in data\.(features|classes)", ""),
+    (r"set data\.decimal.*", "save the table with a point as its decimal mark, and without marks between thousands"),
+    (r"in data\.label", "with --label"),
+    (r"data\.label", "--label"),
+)
+
+
+@dataclass(frozen=True, eq=False)
+class Samples:
+    """The rows of all files. `groups` numbers the file or folder that each came from."""
+
+    x: NDArray[np.float32]
+    y: NDArray[np.uint8]
+    groups: NDArray[np.int64]
+    is_test: NDArray[np.bool_]
+    features: tuple[str, ...]
+    classes: tuple[str, ...]
+    sources: tuple[str, ...]  # The name of each group.
+    is_log: bool = False
+    notes: tuple[str, ...] = ()
+
+
+def read_tables(given: Sequence[Path], label: str | None) -> Samples:
+    """Read files, patterns or folders of tables; `label` is the column of the classes. Raises GossamerError."""
+    files = list(dict.fromkeys(file for path in given for file in _files_at(path)))
+    files = [file for file in files if file not in map(_labels_beside, files)]
+    tests = [file for file in files if _TEST_NAME.search(_words_of(file.stem))]
+    tests = tests if len(tests) < len(files) else []
+    files = [file for file in files if file not in tests]
+    notes = (
+        [f"the boards are only tested on {listed([file.name for file in tests])}, because of the name"] if tests else []
+    )
+    try:
+        data, dataset = _read(files, tests, label)
+    except ExperimentError as error:
+        if label is not None or _NO_LABEL not in str(error) or (label := _guess_label(files[0])) is None:
+            raise
+        notes.append(f"the classes are taken from column {label!r}; --label names another")
+        data, dataset = _read(files, tests, label)
+    names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
+    groups = np.zeros(len(dataset.y), np.int64) if dataset.groups is None else dataset.groups
+    is_test = np.zeros(len(dataset.y), np.bool_) if dataset.test is None else dataset.test
+    samples = Samples(
+        dataset.x.astype(np.float32),
+        dataset.y,
+        groups,
+        is_test,
+        tuple(f"column_{name}" if name.isdecimal() else name for name in names),
+        dataset.class_names,
+        _sources(files, data.groups_of_files),
+        dataset.is_log,
+        (*notes, *map(_reworded, dataset.notes)),
+    )
+    return _checked(_without_ids(samples), str(files[0]))
+
+
+def _files_at(path: Path) -> list[Path]:
+    """Return the tables that an argument stands for: those of a folder, or else those of its folders."""
+    if path.is_dir():
+        for pattern in "*", "*/*":
+            found = [file for file in matching(path, pattern, by_number=True) if _is_table(file)]
+            if found:
+                return found
+        raise RunError("has no tables", str(path), "name CSV files, or their folder")
+    found = matching(Path(), str(path), by_number=True)
+    if not found[0].is_file():
+        raise RunError("does not exist", str(path), "name CSV files, or their folder")
+    return found
+
+
+def _is_table(file: Path) -> bool:
+    return file.is_file() and not file.name.startswith(".") and DataSection(file=(file.name,)).kind in _FORMATS
+
+
+def _words_of(name: str) -> str:
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).casefold()
+
+
+def _labels_beside(file: Path) -> Path | None:
+    """Return y_train.csv for x_train.csv, if there is such a file."""
+    if re.match(r"[xX](?![a-zA-Z])", file.name):
+        return next(filter(Path.is_file, (file.with_name(letter + file.name[1:]) for letter in "yY")), None)
+    return None
+
+
+def listed(names: Sequence[str]) -> str:
+    """Join names, of which there may be too many for a line."""
+    shown = max(1, sum(length <= _LISTED_LETTERS for length in accumulate(len(name) + 2 for name in names)))
+    return ", ".join(names[:shown]) + (f" and {len(names) - shown} more" if shown < len(names) else "")
+
+
+def _sources(files: Sequence[Path], groups: Sequence[int]) -> tuple[str, ...]:
+    """Name each group after its first file, and after that file's folder if the files are in several."""
+    parts = 2 if len({file.parent for file in files}) > 1 else 1
+    first = {group: file for group, file in reversed(list(zip(groups, files, strict=True)))}
+    return tuple("/".join(first[group].parts[-parts:]) for group in sorted(first))
+
+
+def _read(files: Sequence[Path], tests: Sequence[Path], label: str | None) -> tuple[DataSection, Dataset]:
+    options: dict[str, Any] = {}
+    for key, labels_key, paths in ("file", "labels_file", files), ("test_file", "test_labels_file", tests):
+        if paths:
+            options[key] = tuple(str(path.absolute()) for path in paths)
+        if paths and all(partners := [_labels_beside(path.absolute()) for path in paths]):
+            options[labels_key] = tuple(map(str, partners))
+    data = DataSection(**options, label=label, scaling="none", partition="groups" if len(files) > 1 else "iid")
+    if data.kind not in (None, *_FORMATS):
+        raise RunError("is not a table", str(files[0]), "save it as CSV, with one row per sample")
+    data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path())
+    dataset, problems = (None, problems) if problems else read(data)
+    if problems or dataset is None:
+        raise ExperimentError(
+            Problem(one.where or str(files[0]), "", _reworded(one.what), one.mend and _reworded(one.mend))
+            for one in problems
+        )
+    return data, dataset
+
+
+def _reworded(text: str) -> str:
+    for pattern, replacement in _REWORDED:
+        text = re.sub(pattern, replacement, text)
+    return text
+
+
+def _guess_label(file: Path) -> str | None:
+    """Return the column that is named like a class, or else the last one."""
+    with suppress(OSError, UnreadableError, csv.Error), open_unpacked(file) as stream:
+        content = stream.read()
+        names = find_sheet(find_text(lambda: io.BytesIO(content), Findings(str(file))), frozenset()).names
+        return next(filter(_CLASS_NAME.fullmatch, names), next(filter(None, reversed(names)), None))
+    return None
+
+
+def _without_ids(samples: Samples) -> Samples:
+    """Leave out row numbers and times. They often tell the class within a file, but never on a board."""
+    ids = [place for place in range(len(samples.features)) if _is_id(samples, place)]
+    if not ids or len(ids) == len(samples.features):
+        return samples
+    names = [samples.features[place] for place in ids]
+    has_clock = any(map(_TIME_NAME.fullmatch, names))
+    # The reader only warns about what is decided here.
+    known = tuple(f"column '{name.removeprefix('column_')}' has a different integer" for name in names)
+    return replace(
+        samples,
+        x=np.delete(samples.x, ids, axis=1),
+        features=tuple(name for name in samples.features if name not in names),
+        is_log=samples.is_log or has_clock,
+        notes=(
+            *(note for note in samples.notes if not note.startswith(known)),
+            *(f"{name} looks like a row's number or time: left out" for name in names),
+        ),
+    )
+
+
+def _is_id(samples: Samples, place: int) -> bool:
+    name, column = samples.features[place], samples.x[:, place]
+    taught = ~samples.is_test
+    parts = [column[taught & (samples.groups == group)] for group in np.unique(samples.groups[taught])]
+    if _TIME_NAME.fullmatch(name):
+        return all((np.diff(part) >= 0).all() or (np.diff(part) <= 0).all() for part in parts)
+    is_distinct = (column == np.floor(column)).all() and all(len(np.unique(part)) == len(part) for part in parts)
+    is_dense = place == 0 and len(column) >= _ID_ROWS_MIN and column.min() >= 0 and column.max() <= 2 * len(column)
+    return bool(is_distinct and (is_dense or _ID_NAME.fullmatch(name)))
+
+
+def _checked(samples: Samples, where: str) -> Samples:
+    if len(samples.features) > ROW_FEATURES_MAX:
+        raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {ROW_FEATURES_MAX:,}")
+    if len(samples.classes) > _CLASSES_MAX:
+        raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
+    if moved := [
+        (place, name) for place, name in enumerate(samples.classes) if name.isdecimal() and int(name) != place
+    ]:
+        note = f"a sketch counts the classes from 0, so it passes {moved[0][0]} for the class '{moved[0][1]}'"
+        return replace(samples, notes=(*samples.notes, note))
+    return samples

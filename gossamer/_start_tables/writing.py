@@ -1,0 +1,53 @@
+"""Write the boards' tables into a new project, and fit its files to them."""
+
+from __future__ import annotations
+
+import csv
+import re
+from pathlib import Path
+from typing import Final
+
+from gossamer._start_tables.dealing import BoardTables
+from gossamer.experiment import as_toml
+
+DATA: Final = "data"
+TEST_FILE: Final = "test.csv"
+
+_IN_README: Final = "<!-- data -->"
+_WITH_MIN_ACCURACY: Final = {
+    "tests/test_untaught.py": r"(?<=^MIN_ACCURACY = )[\d.]+",
+    ".github/workflows/ci.yml": r"(?<=--min-accuracy )[\d.]+",
+}
+
+
+def board_file(board: int) -> str:
+    """Return the name of a board's table."""
+    return f"board_{board}.csv"
+
+
+def write_tables(fleet_file: Path, tables: BoardTables) -> None:
+    """Write one plain CSV file per board and one to test on, and describe them in the project. Raises OSError."""
+    samples, folder = tables.samples, fleet_file.parent / DATA
+    folder.mkdir()
+    files = {board_file(board): rows for board, rows in enumerate(tables.boards)} | {TEST_FILE: tables.tests}
+    for name, rows in files.items():
+        with (folder / name).open("w", encoding="utf-8", newline="") as file:
+            writer = csv.writer(file, lineterminator="\n")
+            writer.writerow([*samples.features, "label"])
+            # The text of a float32 is the shortest one that gives the same bits again.
+            writer.writerows([*map(str, samples.x[row]), samples.classes[samples.y[row]]] for row in rows)
+    for key, names in ("classes", samples.classes), ("features", samples.features):
+        _replace(fleet_file, rf"(?<=^{key} = )\[.*?\]", f"[{', '.join(map(as_toml, names))}]")
+    _replace(fleet_file, r"(?<=^keep = )\d+", str(tables.keep))
+    _replace(fleet_file.with_name("README.md"), _IN_README, tables.origin)
+
+
+def write_min_accuracy(folder: Path, accuracy: float) -> None:
+    """Set the accuracy below which a project's test and its workflow fail. Raises OSError."""
+    for name, pattern in _WITH_MIN_ACCURACY.items():
+        _replace(folder / name, pattern, f"{accuracy:.2f}")
+
+
+def _replace(file: Path, pattern: str, text: str) -> None:
+    replaced = re.sub(pattern, lambda _: text, file.read_text("utf-8"), count=1, flags=re.MULTILINE)
+    file.write_text(replaced, "utf-8", newline="\n")

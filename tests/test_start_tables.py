@@ -1,0 +1,150 @@
+"""`gossamer new --from arduino` makes a fleet of tables as people keep them."""
+
+from __future__ import annotations
+
+import csv
+import re
+import runpy
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossamer._start_tables import BoardTables, deal, read_tables
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.starts import begin
+from tests.messages import mentions
+
+LABELS = np.random.default_rng(2).permutation(np.arange(30) % 3).tolist()
+VALUES = [(f"{row * 7 % 11}.5e-07", str(label * 1000 + row % 4)) for row, label in enumerate(LABELS)]
+
+
+@pytest.fixture(autouse=True)
+def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def write(name: str, form: str, header: str = "") -> Path:
+    lines = [
+        form.format(a=a, b=b, row=row, id=row * 7 % 30, number=label, word="xyz"[label], hot=hot)
+        for row, ((a, b), label) in enumerate(zip(VALUES, LABELS, strict=True))
+        for hot in [",".join(str(int(label == place)) for place in range(3))]
+    ]
+    (path := Path(name)).parent.mkdir(exist_ok=True)
+    path.write_text("\n".join(filter(None, [header, *lines])) + "\n")
+    return path
+
+
+def dealt(*names: str | Path, label: str | None = None) -> BoardTables:
+    return deal(read_tables(list(map(Path, names)), label))
+
+
+@pytest.mark.parametrize(
+    ("header", "form", "features", "classes"),
+    [
+        ("a,b,label", "{a},{b},{word}", "a b", "xyz"),
+        ("kind;a;b", "{word};{a};{b}", "a b", "xyz"),
+        ("a,Class,b", "{a},{number},{b}", "a b", "012"),
+        ("a,b,state", "{a},{b},{number}", "a b", "012"),
+        ("millis,a,b,label", "{row}00,{a},{b},{word}", "a b", "xyz"),
+        ("a,b,sample_id,label", "{a},{b},9{id},{word}", "a b", "xyz"),
+        ("", "{a},{b},{number}", "column_1 column_2", "012"),
+        ("", "{id},{a},{b},{hot}", "column_2 column_3", "012"),
+    ],
+)
+def test_the_columns_are_told_apart(header, form, features, classes):
+    samples = dealt(write("table.csv", form, header)).samples
+    assert samples.features == tuple(features.split()) and samples.classes == tuple(classes)
+    assert samples.y.tolist() == LABELS and samples.x.tolist() == np.array(VALUES, np.float32).tolist()
+
+
+def test_the_option_names_the_class():
+    assert dealt(write("table.csv", "{number},{a},{b}"), label="1").samples.y.tolist() == LABELS
+
+
+def test_one_table_is_dealt_to_three_boards_and_a_test():
+    tables = dealt(write("table.csv", "{a},{b},{word}", "a,b,label"))
+    assert sorted(np.concatenate([*tables.boards, tables.tests])) == list(range(30))
+    assert [len(rows) for rows in tables.boards] == [8, 8, 8]
+    assert np.bincount(tables.samples.y[tables.tests]).tolist() == [2, 2, 2]
+
+
+def test_a_log_is_tested_on_its_last_rows():
+    tables = dealt(write("log.csv", "{row}00,{a},{b},{word}", "millis,a,b,label"))
+    last = [row for label in range(3) for row in [at for at, own in enumerate(LABELS) if own == label][-2:]]
+    assert tables.tests.tolist() == sorted(last)
+
+
+@pytest.mark.parametrize("given", ["own", "own/*.csv"])
+def test_each_file_is_a_board_unless_it_is_named_as_a_test(given):
+    for name in "fastest", "latest", "testSet":
+        write(f"own/{name}.csv", "{a},{b},{word}", "a,b,label")
+    tables = dealt(given)
+    assert [rows.tolist() for rows in (*tables.boards, tables.tests)] == np.arange(90).reshape(3, 30).tolist()
+
+
+def test_a_board_may_be_a_folder_with_labels_in_files_of_their_own():
+    Path("own").mkdir()
+    for name in "0/{}_train", "0/{}_test", "1/{}_train", "1/{}_test":
+        write(f"own/{name.format('x')}.csv", "{a},{b}")
+        write(f"own/{name.format('y')}.csv", "{hot}")
+    tables = dealt("own")
+    assert [tables.samples.y[rows].tolist() for rows in (*tables.boards, tables.tests)] == [LABELS, LABELS, 2 * LABELS]
+
+
+def test_a_long_table_is_thinned_and_keeps_its_rare_class():
+    values = np.random.default_rng(1).random(6000)
+    for name in "ab":
+        rows = (f"{value},{'rare' if row < 5 else 'usual'}\n" for row, value in enumerate(values))
+        Path(f"{name}.csv").write_text("".join(["value,label\n", *rows]))
+    tables = dealt("a.csv", "b.csv")
+    assert [np.bincount(tables.samples.y[rows]).tolist() for rows in tables.boards] == [[2, 499]] * 2
+    assert tables.keep >= 501
+
+
+def test_the_project_has_the_values_and_the_names():
+    tables = dealt(write("table.csv", "{a},{b},{word}", '"ohm, [raw]",b\\1,label'))
+    begin(Path("mine"), "arduino", tables=tables)
+    fleet = load_fleet("mine/fleet.toml")
+    assert (fleet.name, fleet.own.features, fleet.own.classes) == ("mine", ("ohm, [raw]", "b\\1"), tuple("xyz"))
+    assert (fleet.rules.policy.name, fleet.rules.schedule.policy) == ("gist", "adastair")
+    rows = [row for file in Path("mine/data").iterdir() for row in list(csv.reader(file.read_text().splitlines()))[1:]]
+    wanted = [(float(a), float(b), "xyz"[label]) for (a, b), label in zip(VALUES, LABELS, strict=True)]
+    assert sorted((float(a), float(b), word) for a, b, word in rows) == sorted(wanted)
+    assert "*.key" in Path("mine/.gitignore").read_text().splitlines()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (["--from=arduino", "missing.csv"], ["missing.csv", "exist"]),
+        (["--from=arduino", "measured.csv"], ["measured.csv", "--label"]),
+        (["--from=arduino", "measured.csv", "--label=kind"], ["kind"]),
+        (["--from=arduino", "--label=a"], ["--label", "tables"]),
+        (["--from=arduino", "--board=xiao-esp32s3-sense"], ["--board", "IDE"]),
+        (["measured.csv"], ["measured.csv", "--from arduino"]),
+    ],
+)
+def test_a_mistake_is_named_before_anything_is_written(arguments, words, capsys):
+    write("measured.csv", "{b},{a}", "b,a")
+    assert main(["new", "mine", *arguments]) == 2
+    said = capsys.readouterr().err
+    assert mentions(said, *words) and "data." not in said and "train." not in said and not Path("mine").exists()
+
+
+@pytest.mark.long
+def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
+    assert main(["new", "mine", "--from", "arduino"]) == 0
+    printed = capsys.readouterr().out
+    scores = {name: float(percent) for percent, name in re.findall(r"([\d.]+)%  (\w+):", printed)}
+    assert scores["alone"] <= 66.7 and min(scores["together"], scores["pooled"]) >= 90  # Each board lacks a species.
+    assert "CC BY 4.0" in Path("mine/README.md").read_text()
+    test = runpy.run_path("mine/tests/test_untaught.py")
+    assert test["MIN_ACCURACY"] == pytest.approx(scores["together"] / 100 - 0.1, abs=0.006)
+    test["test_an_untaught_board_classifies_the_test_rows"](tmp_path)
+    for command in printed.partition("next:\n")[2].splitlines()[:2]:
+        assert main(shlex.split(command)[1:]) == 0
+    untaught = re.search(r"never taught.*\(([\d.]+)%\)", capsys.readouterr().out)
+    assert untaught and float(untaught[1]) == pytest.approx(scores["together"], abs=3.4)  # This is one row in 30.
