@@ -123,12 +123,13 @@ def test_the_project_has_the_values_and_the_names():
         (["--from=arduino", "measured.csv"], ["measured.csv", "--label"]),
         (["--from=arduino", "measured.csv", "--label=kind"], ["kind"]),
         (["--from=arduino", "--label=a"], ["--label", "tables"]),
-        (["--from=arduino", "--board=xiao-esp32s3-sense"], ["--board", "IDE"]),
+        (["--from=arduino", "--board=xiao-esp32s3-sense", "good.csv"], ["--board", "IDE"]),
         (["measured.csv"], ["measured.csv", "--from arduino"]),
     ],
 )
 def test_a_mistake_is_named_before_anything_is_written(arguments, words, capsys):
     write("measured.csv", "{b},{a}", "b,a")
+    write("good.csv", "{a},{b},{word}")
     assert main(["new", "mine", *arguments]) == 2
     said = capsys.readouterr().err
     assert mentions(said, *words) and "data." not in said and "train." not in said and not Path("mine").exists()

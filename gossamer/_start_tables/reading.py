@@ -64,9 +64,7 @@ def read_tables(given: Sequence[Path], label: str | None) -> Samples:
     tests = [file for file in files if _TEST_NAME.search(_words_of(file.stem))]
     tests = tests if len(tests) < len(files) else []
     files = [file for file in files if file not in tests]
-    notes = (
-        [f"the boards are only tested on {listed([file.name for file in tests])}, because of the name"] if tests else []
-    )
+    notes = [f"set aside for testing, because of the name: {listed([file.name for file in tests])}"] if tests else []
     try:
         data, dataset = _read(files, tests, label)
     except ExperimentError as error:
@@ -205,9 +203,8 @@ def _checked(samples: Samples, where: str) -> Samples:
         raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {ROW_FEATURES_MAX:,}")
     if len(samples.classes) > _CLASSES_MAX:
         raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
-    if moved := [
-        (place, name) for place, name in enumerate(samples.classes) if name.isdecimal() and int(name) != place
-    ]:
-        note = f"a sketch counts the classes from 0, so it passes {moved[0][0]} for the class '{moved[0][1]}'"
-        return replace(samples, notes=(*samples.notes, note))
+    for place, name in enumerate(samples.classes):
+        if name.isdecimal() and int(name) != place:
+            note = f"a sketch counts the classes from 0, so it passes {place} for the class '{name}'"
+            return replace(samples, notes=(*samples.notes, note))
     return samples

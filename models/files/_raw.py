@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from ast import literal_eval
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 from enum import Enum, auto
@@ -19,6 +21,7 @@ from gossamer.models.files._findings import Findings, UnreadableError
 
 _LABEL: Final = "label"  # what data.label is if nothing is said
 _WORDS: Final = "holds no numbers"
+_ESCAPED: Final = re.compile(r""" '.*\\.*' | ".*" """, re.VERBOSE)  # This is the `repr` of an unusual name.
 NAMELESS: Final = re.compile(r"|Unnamed: \d+|__index_level_\d+__")  # the latter are pandas' names for it
 
 
@@ -181,7 +184,11 @@ def _reason(name: str, data: DataSection, words: Sequence[str]) -> str:
 
 def bare(column: str) -> str:
     """Return a column's name as the file has it: `column 'x'` is how findings call it."""
-    return column.removeprefix("column ").strip("'")
+    quoted = column.removeprefix("column ")
+    if _ESCAPED.fullmatch(quoted):
+        with suppress(ValueError, SyntaxError):
+            return str(literal_eval(quoted))
+    return quoted.strip("'")
 
 
 def meant(name: str, names: Sequence[str]) -> str:
