@@ -100,6 +100,7 @@ class Coordinator:
         )
         self._say, self._clock_s = say, clock_s
         self._told: dict[int, NDArray[np.uint16]] = {}  # the peers that a node knows of
+        self._shard_bytes: dict[int, int] = {}  # by node that has its shard
         self._server = Server(settings, self._dialogue.key) if settings.policy is PolicyKind.FEDAVG else None
         self._crcs = _initial_crcs(settings, job)  # as absent nodes repeat them
         self._kept_metrics = metrics_of(job.experiment)
@@ -265,6 +266,7 @@ class Coordinator:
         feature_type = int(self._job.config["feature_type"])
         room = self._settings.mtu - HEADER_BYTES - TAG_BYTES - _PROVISION_HEADER_BYTES
         shards = {node: shard_bytes(node, *self._job.shards[node], feature_type) for node in nodes}
+        self._shard_bytes.update((node, len(shard)) for node, shard in shards.items())
         missing = dict.fromkeys(shards, 0)
         most_bytes = max(map(len, shards.values()), default=0)
         began_s = said_s = self._clock_s()

@@ -146,11 +146,11 @@ class Dialogue:
         self._heard: dict[int, tuple[int, int]] = {}  # by node: type and round of its last control message
         self._reassembler = Reassembler(settings.nodes, _CONTROL_MESSAGE_BYTES_MAX)
 
-    def tell(self, node: int, type_: MessageType, payload: bytes = b"") -> None:
-        """Send a message that has no answer."""
+    def tell(self, node: int, type_: MessageType, payload: bytes = b"", *, once: bool = False) -> None:
+        """Send a message whose answer is not awaited: as often as the patience has tries, or only `once`."""
         if node in self.gone:
             return
-        for _ in range(self._patience.tries):
+        for _ in range(1 if once else self._patience.tries):
             self._send(node, type_, payload)
 
     def welcome(self, node: int, rounds: int) -> None:

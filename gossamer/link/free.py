@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Final
 
 import numpy as np
@@ -15,13 +16,14 @@ from gossamer.air.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, Experiment
 from gossamer.job import Job
+from gossamer.link._window import SendWindow
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
 from gossamer.link.journal import Entry, Journal
 from gossamer.place import Row
 from gossamer.spec.constants import MessageType
 from gossamer.spec.errors import MalformedError
-from gossamer.spec.messages import Metrics, Peers
+from gossamer.spec.messages import Metrics, Peers, Provision
 from gossamer.spec.wire import Header
 
 _POLLS: Final = 1000  # in the time of patience; at most one a second
@@ -52,6 +54,7 @@ class FreeCoordinator(Coordinator):
 
     A node reads its line between steps of its work, at moments that nobody knows. So data waits here while it could
     still change that work, and the order of the messages, which the `journal` keeps, decides every bit.
+    With `window_frames`, a node gets only so many data frames before it has confirmed them.
     """
 
     def __init__(
@@ -65,6 +68,7 @@ class FreeCoordinator(Coordinator):
         medium: Medium | None = None,
         say: Say = say_nothing,
         journal: Journal | None = None,
+        window_frames: int | None = None,
     ) -> None:
         super().__init__(job, transport, key, patience, clock_s, on_lost, say=say)
         nodes = job.experiment.experiment.nodes
@@ -75,6 +79,7 @@ class FreeCoordinator(Coordinator):
         self._poll_s = max(1.0, self._patience_s / _POLLS)
         self._medium = medium or medium_of(job)
         self._journal = journal
+        self._windows = [SendWindow(window_frames, partial(self._ask_for_receipt, node)) for node in range(nodes)]
         self._held: dict[int, list[bytes]] = {}  # by node at work: the data that arrived meanwhile
         self._hears = bool(job.experiment.own_classes)  # an author's rules may share by what they heard
         # A frugal node merges what it hears into the weights that it trains.
@@ -135,17 +140,11 @@ class FreeCoordinator(Coordinator):
     def _ask_round(self, node: int, number: int) -> None:
         known, peers = self._told.get(node), self._medium.peers(self._listed[node], node, self._now_s())
         if known is None or (known is not peers and not np.array_equal(known, peers)):
-            self._dialogue.tell(node, MessageType.PEERS, Peers(tuple(peers.tolist())).pack())
             self._told[node] = peers
-            self._keep(Entry("peers", node, tuple(peers.tolist())))
-        self._dialogue.send_of(node, number, MessageType.ROUND)
-        self._keep(Entry("round", node, (number,)))
+            self._windows[node].put(partial(self._send_peers, node, tuple(peers.tolist())))
+        self._windows[node].put(partial(self._send_round, node, number))
         if self._hears or self._is_frugal[node]:
             self._held.setdefault(node, [])
-
-    def _keep(self, entry: Entry) -> None:
-        if self._journal is not None:
-            self._journal.note(entry)
 
     def _pump(self) -> None:
         """Carry what there is, waiting for the first of it."""
@@ -155,6 +154,8 @@ class FreeCoordinator(Coordinator):
         for node, type_, round_, message in self._dialogue.hear(max(0.0, min(until_s, self._poll_s))):
             self._heard_s[node] = self._clock_s()
             at = self._done[node]
+            if type_ == MessageType.ACK and node not in self._dialogue.gone:
+                self._windows[node].confirm()
             if round_ != at:
                 continue
             if type_ == MessageType.DONE:
@@ -180,8 +181,7 @@ class FreeCoordinator(Coordinator):
         for node in nodes:
             if node in self._sharing and node not in self._dialogue.gone:
                 self._asked_s[node] = self._now_s()
-                self._dialogue.send_of(node, self._done[node], MessageType.COMMIT)
-                self._keep(Entry("commit", node, (self._done[node],)))
+                self._windows[node].put(partial(self._send_commit, node, self._done[node]))
                 self._held.setdefault(node, [])
             self._sharing.discard(node)
 
@@ -224,6 +224,34 @@ class FreeCoordinator(Coordinator):
                 mend = "check the node's own output; start a new run with another --out"
                 self.lose(NodeLostError([node], what, f"node {node}, round {at}", mend))
 
+    # --- messages, which enter the journal when they leave ------------------------------------------------------------
+
+    def _send_peers(self, node: int, peers: tuple[int, ...]) -> None:
+        self._dialogue.tell(node, MessageType.PEERS, Peers(peers).pack())
+        self._keep(Entry("peers", node, peers))
+
+    def _send_round(self, node: int, number: int) -> None:
+        self._dialogue.send_of(node, number, MessageType.ROUND)
+        self._keep(Entry("round", node, (number,)))
+
+    def _send_commit(self, node: int, number: int) -> None:
+        self._dialogue.send_of(node, number, MessageType.COMMIT)
+        self._keep(Entry("commit", node, (number,)))
+
+    def _send_data(self, node: int, frame: bytes) -> None:
+        self._dialogue.deliver(node, [frame])
+        if self._journal is not None:
+            head = Header.of(frame)
+            self._journal.note(Entry("data", node, (head.src, head.seq)))
+
+    def _ask_for_receipt(self, node: int) -> None:
+        """Send an empty chunk of the shard, which every release of the firmware answers at any time, with no effect."""
+        self._dialogue.tell(node, MessageType.PROVISION, Provision(self._shard_bytes[node], 0, b"").pack(), once=True)
+
+    def _keep(self, entry: Entry) -> None:
+        if self._journal is not None:
+            self._journal.note(entry)
+
     # --- the medium ---------------------------------------------------------------------------------------------------
 
     def _offer(self, frames: list[bytes]) -> None:
@@ -252,10 +280,7 @@ class FreeCoordinator(Coordinator):
         if node in self._held:
             self._held[node].append(frame)
             return
-        self._dialogue.deliver(node, [frame])
-        if self._journal is not None:
-            head = Header.of(frame)
-            self._journal.note(Entry("data", node, (head.src, head.seq)))
+        self._windows[node].put(partial(self._send_data, node, frame), is_data=True)
 
     def _release(self, node: int) -> None:
         """Hand over what arrived while a node was at work."""

@@ -131,6 +131,7 @@ class LinePlace(ABC):
                 on_lost=self._on_lost if self.tolerant else None,
                 say=self._say,
                 journal=None if committed else Journal(self._folder / JOURNAL),  # a refused --resume leaves it as it is
+                window_frames=self.window_frames,
             )
         else:
             absences = [Absence(*words) for words in kept.get("absences", [])]

@@ -13,6 +13,8 @@ from gossamer.hil._pacing import board_patience, line_window_frames
 from gossamer.hil.place import TRIES
 from gossamer.job import Job
 from gossamer.link.coordinator import Coordinator
+from gossamer.link.free import FreeCoordinator
+from gossamer.link.journal import Journal
 from gossamer.link.line_place import REVIVALS_MAX
 from gossamer.place import Row
 from gossamer.spec.constants import MessageType
@@ -56,7 +58,7 @@ class Board:
 class SlowBench:
     """A transport with its own clock, and a coordinator that treats lost boards as `HilPlace` does."""
 
-    def __init__(self, job: Job, cable: Cable, training_s: float = 0.0) -> None:
+    def __init__(self, job: Job, cable: Cable, training_s: float = 0.0, journal: Journal | None = None) -> None:
         self.now_s = 0.0
         self.overflows = 0
         self.losses: list[tuple[float, NodeLostError]] = []
@@ -71,14 +73,17 @@ class SlowBench:
         self._boards: dict[int, Board] = {}
         for node in range(len(job.shards)):
             self.reset(node)
-        self._coordinator = Coordinator(
+        is_free = job.experiment.experiment.pace == "free"
+        coordinator = (
+            partial(FreeCoordinator, journal=journal) if is_free else partial(Coordinator, revive=self._revive)
+        )
+        self._coordinator = coordinator(
             job,
             self,
             KEY,
             board_patience(job, TRIES),
             lambda: self.now_s,
             lambda error: self.losses.append((self.now_s, error)),
-            revive=self._revive,
             say=self.said.append,
             window_frames=line_window_frames(int(job.config["mtu"])),
         )
@@ -125,7 +130,7 @@ class SlowBench:
             self.agenda.put(board.line_free_s, partial(self._arrive, board, frame))
 
     def receive(self, timeout_s: float) -> Sequence[tuple[int, bytes]]:
-        end_s = self.now_s + timeout_s
+        end_s = self.now_s + max(timeout_s, 1e-6)  # As on a real clock, time passes even if the wait rounds to nothing.
         while not (self._came or self._unplugged) or self.now_s < self._asleep_until_s:
             until_s = max(end_s, self._asleep_until_s) if self.now_s >= self._asleep_until_s else self._asleep_until_s
             if self.agenda.next_s > until_s:

@@ -11,6 +11,7 @@ import pytest
 
 from gossamer.errors import NodeLostError
 from gossamer.job import Job
+from gossamer.link.journal import Journal, read_journal
 from gossamer.place import Row
 from tests.conformance.test_equal import first_difference, run
 from tests.hil.slow_bench import UART, USB, Cable, SlowBench
@@ -63,6 +64,22 @@ def test_random_pauses_resets_and_unplugged_cables(cable: Cable, experiments: li
             assert dead in error.nodes, seed
         assert not bench.overflows, seed
         assert not (bench.losses and has_only_pauses and dead is None), seed
+
+
+@pytest.mark.parametrize("cable", [UART, USB], ids=["uart", "usb"])
+def test_free_running_boards_get_all_that_the_journal_names(cable: Cable, tmp_path: Path) -> None:
+    """Each round's 24 KB arrive while a board trains or pauses, and its buffer holds a third of that at most."""
+    options = {"data": FEW, "model": {"layers": [64, 40, 10]}, "policy": {"name": "dpsgd", "bits": 32}}
+    job = small_job(tmp_path, nodes=3, rounds=4, experiment={"pace": "free"}, **options)
+    bench = SlowBench(job, cable, training_s=1.0, journal=Journal(tmp_path / "journal"))
+    for at_s, node, time_s in ((0.5, 0, 5.0), (6.0, 1, 30.0), (8.0, 2, 2.0)):
+        bench.agenda.put(at_s, partial(bench.pause, node, time_s))
+    rounds = bench.run()
+    assert not bench.overflows and not bench.losses
+    for node in range(3):
+        kinds = [entry.kind for entry in read_journal(tmp_path / "journal", 3) if entry.node == node]
+        before_last_merge = kinds[: len(kinds) - kinds[::-1].index("commit")]
+        assert sum(rows[node]["frames_received"] for rows in rounds) == before_last_merge.count("data") > 24
 
 
 def test_a_board_that_sends_for_minutes_is_not_silent_and_shows_progress(experiments: list[Experiment]) -> None:

@@ -11,6 +11,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -182,7 +183,8 @@ def test_random_trouble_at_a_broker(
                 time.sleep(chance.uniform(0, 0.3))
             case "PC reconnects":
                 if connection := client._mqtt.socket():
-                    connection.shutdown(socket.SHUT_RDWR)
+                    with suppress(OSError):  # A broker that has just restarted may have ended it.
+                        connection.shutdown(socket.SHUT_RDWR)
             case "broker restarts":
                 broker._process.kill()
                 broker._process.wait()
