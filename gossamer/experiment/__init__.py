@@ -55,6 +55,7 @@ from gossamer.experiment._room import (
     FREE_RAM_BYTES_WITH_WIFI,
     NodeBuffers,
     NodeLink,
+    fleet_room,
     node_room_bytes,
 )
 from gossamer.experiment._rules_needs import chooses_steps, drains, metrics_of, reads_charge

@@ -7,7 +7,8 @@ that is leaner than the starters has more room.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, fields, replace
 from typing import Final, Literal
 
 NodeLink = Literal["a serial line", "MQTT", "MQTT with TLS"]
@@ -32,24 +33,56 @@ BLOCK_BYTES: Final = FREE_RAM_BYTES - _SMALL_BLOCKS_BYTES
 BLOCK_BYTES_WITH_WIFI: Final = _rounded_down(min(_STARTER_RAM_BYTES["words"], _STARTER_RAM_BYTES["machine"]))
 BLOCK_BYTES_WITH_CAMERA: Final = _rounded_down(_STARTER_RAM_BYTES["camera"])
 
-# An experiment's node at a broker, measured in the same way with the default buffers and frames of 1,024 bytes.
-_NODE_AND_FREE_BYTES: Final = 216_000  # once it is connected
+# A program's static RAM plus the largest free block once Wi-Fi runs. It was 323,499 bytes for the starter `words` and
+# 339,271 for `machine`.
+_STATIC_AND_BLOCK_BYTES: Final = 320_000
+_DOUBT_BYTES: Final = 20_000  # that another program may have beyond this
+
+# A program's static RAM plus its whole heap once Wi-Fi and MQTT are connected, without the frames' buffers. It was
+# measured with an experiment's node.
+_STATIC_AND_HEAP_BYTES: Final = 394_831
+_NODE_STATIC_BYTES: Final = 131_175
+_SENSING_BYTES: Final = 4096  # the stack of the task that a fleet's board has and a node has not
 _TLS_BYTES: Final = 28_000
-_TCP_BYTES: Final = 5_760  # lwIP's send buffer, which fills only while the node sends
+_TCP_BYTES: Final = 5_760  # lwIP's send buffer, which fills only while the board sends
 _LINE_BYTES: Final = 12_288  # the serial driver's buffers, and the stack of the task that reads them
 
 
 @dataclass(frozen=True)
 class NodeBuffers:
-    """The sizes that the ESP-IDF node's options GOSSAMER_INBOX, GOSSAMER_KEPT_MESSAGES and GOSSAMER_OUTBOX_KB set."""
+    """The sizes that the ESP-IDF options GOSSAMER_INBOX, GOSSAMER_KEPT_MESSAGES and GOSSAMER_OUTBOX_KB set."""
 
     inbox: int = 12
     kept_messages: int = 32
     outbox_kb: int = 32
 
+    @classmethod
+    def configured(cls, settings: Mapping[str, str]) -> NodeBuffers:
+        """Read the sizes from the options of an sdkconfig, whose names lack the prefix CONFIG_."""
+        values = {field.name: settings.get(f"GOSSAMER_{field.name.upper()}", "") for field in fields(cls)}
+        return cls(**{name: int(value) for name, value in values.items() if value.isdecimal()})
+
     def frames_bytes(self, mtu_bytes: int) -> int:
         """Return the memory for frames at a broker, with the client's two buffers."""
         return (self.inbox + self.kept_messages + 2) * (mtu_bytes + 12)
+
+    def sending_bytes(self, mtu_bytes: int) -> int:
+        """Return the memory that a board at a broker takes only while its messages wait."""
+        return max(1024 * self.outbox_kb, 2 * mtu_bytes) + _TCP_BYTES
+
+
+@dataclass(frozen=True)
+class FleetRoom:
+    """The bytes of internal RAM that a fleet can count on, and those beyond which it is refused."""
+
+    usual_bytes: int
+    most_bytes: int
+
+
+def _heap_beside_broker(link: NodeLink, mtu_bytes: int, static_bytes: int, buffers: NodeBuffers) -> int:
+    """Return the heap that a program, its network stack and its full buffers leave."""
+    taken_bytes = static_bytes + buffers.frames_bytes(mtu_bytes) + buffers.sending_bytes(mtu_bytes)
+    return _STATIC_AND_HEAP_BYTES - taken_bytes - (_TLS_BYTES if link == "MQTT with TLS" else 0)
 
 
 def node_room_bytes(link: NodeLink, mtu_bytes: int, buffers: NodeBuffers | None = None) -> int:
@@ -58,11 +91,23 @@ def node_room_bytes(link: NodeLink, mtu_bytes: int, buffers: NodeBuffers | None 
     if link == "a serial line":
         left_bytes = FREE_RAM_BYTES - (buffers.inbox + 1) * mtu_bytes - _LINE_BYTES
     else:
-        left_bytes = _NODE_AND_FREE_BYTES + NodeBuffers().frames_bytes(1024) - buffers.frames_bytes(mtu_bytes)
-        left_bytes -= max(1024 * buffers.outbox_kb, 2 * mtu_bytes) + _TCP_BYTES
-        if link == "MQTT with TLS":
-            left_bytes -= _TLS_BYTES
+        left_bytes = _heap_beside_broker(link, mtu_bytes, _NODE_STATIC_BYTES, buffers)
     return max(1000, min(left_bytes // 1000 * 1000, BLOCK_BYTES))
+
+
+def fleet_room(
+    link: NodeLink | None,
+    mtu_bytes: int,
+    static_bytes: int = _STATIC_AND_BLOCK_BYTES - BLOCK_BYTES_WITH_WIFI,
+    buffers: NodeBuffers | None = None,
+) -> FleetRoom:
+    """Return what a program with Wi-Fi leaves for a fleet's board. `link` is None for a board without a broker."""
+    left_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes
+    if link is not None:
+        buffers = replace(buffers or NodeBuffers(), kept_messages=0)  # A fleet repeats its messages by itself.
+        heap_bytes = _heap_beside_broker(link, mtu_bytes, static_bytes + _SENSING_BYTES, buffers)
+        left_bytes = min(left_bytes, heap_bytes // 1000 * 1000)
+    return FleetRoom(max(left_bytes, 0), max(left_bytes + _DOUBT_BYTES, 0))
 
 
 _APP_BYTES: Final = 0x180000  # of the program's partition, in every table

@@ -13,6 +13,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from gossamer.broker import CA_FILE_VARIABLE
 from gossamer.cli import main
 from gossamer.fleet._flashing import console, idf
 from gossamer.fleet._flashing.contents import parse_table
@@ -265,6 +266,24 @@ def test_a_program_that_cannot_run_is_not_written_or_is_reported(
         board.log = "W (300) gossamer: there is not enough free RAM"
         monkeypatch.setattr(console, "START_S", 0.3)
         assert mentions(flash(capfd, *ports, "--set=model.layers=[17,9,2]", code=2), "has not said", "enough free RAM")
+
+
+@long
+def test_the_memory_check_counts_the_broker_its_buffers_and_tls(
+    capfd: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The program leaves about 50 kB in one piece, but a large inbox and TLS take most of that."""
+    monkeypatch.setenv("IDF_BSS", "163000")
+    monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "")
+    monkeypatch.setenv(CA_FILE_VARIABLE, "ca.pem")
+    Path("ca.pem").write_text("-----BEGIN CERTIFICATE-----\n")
+    words = "--wifi=home", "--broker=mqtts://broker.example"
+    with plugged(board := chip(1)) as ports:
+        with Path("home/sdkconfig.defaults").open("a") as defaults:
+            defaults.write("CONFIG_GOSSAMER_INBOX=64\n")
+        assert mentions(flash(capfd, *ports, *words, code=2), "over MQTT with TLS", "leaves about", "fleet.keep")
+        assert not board.written
+        assert "over MQTT, the program leaves" in flash(capfd, *ports, "--wifi=home", "--broker=mqtt://broker.example")
 
 
 @long

@@ -7,7 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from gossamer.experiment import NodeLink
 from gossamer.experiment._room import BLOCK_BYTES_WITH_WIFI
+from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._flashing.program import Program
 from gossamer.fleet._releases.review import review
 from gossamer.fleet._releases.store import Store
 from gossamer.native import FIRMWARE
@@ -28,6 +31,22 @@ def test_a_fleet_above_the_largest_block_gets_a_warning_or_psram(
     (line,) = [line for line in said.splitlines() if "a board needs" in line]
     assert 184_096 < int(re.findall(r"needs ([\d,]+)", line)[0].replace(",", "")) < 211_000
     assert (line.startswith("warning"), "180,000" in line, "its PSRAM" in line) == (warns, warns, not warns)
+
+
+def test_a_fleet_that_fits_only_without_tls_is_told(tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 10, ())
+    said = build(file, tmp_path / "out", "model.layers=[17, 460, 2]")
+    (line,) = [line for line in said.splitlines() if "a board needs" in line]
+    assert "with TLS, only about 169,000" in line and not line.startswith("warning"), line
+
+
+@pytest.mark.parametrize(("link", "warns"), [(None, False), ("MQTT", False), ("MQTT with TLS", True)])
+def test_a_linked_program_is_checked_with_its_link(link: NodeLink | None, warns: bool, tmp_path: Path) -> None:
+    """The largest block leaves 5,000 bytes to spare, but TLS and a full outbox need more."""
+    build(write_fleet(tmp_path / "fleet", 10, ()), tmp_path / "out")
+    image = (tmp_path / "out/experiment.bin").read_bytes()
+    program = Program({}, {}, 0, 0, 315_000 - board_sizes(image)[0], uses_psram=False)
+    assert program.check_ram(image, 0, link).startswith("warning") == warns
 
 
 @pytest.mark.long

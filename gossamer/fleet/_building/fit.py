@@ -18,6 +18,7 @@ from gossamer.experiment import (
     Fleet,
     describe_choices,
     describe_untrained,
+    fleet_room,
 )
 from gossamer.fleet._building.profiles import Finding, Needs, check_group
 from gossamer.fleet._building.sdkconfig import enables_psram
@@ -176,4 +177,6 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
         )
     if has_camera and heap_bytes > BLOCK_BYTES_WITH_CAMERA:
         note += f"; beside a camera about {BLOCK_BYTES_WITH_CAMERA:,} are free, so the program must enable PSRAM"
+    elif heap_bytes > (left_bytes := fleet_room("MQTT with TLS", fleet.rules.link.mtu_bytes).usual_bytes):
+        note += f"; at a broker with TLS, only about {left_bytes:,} are free"
     return Finding(needs + note)

@@ -11,7 +11,7 @@ from typing import Protocol
 
 from gossamer._system import system
 from gossamer.errors import RunError
-from gossamer.experiment import BoardKind, Fleet, missing_controls
+from gossamer.experiment import BoardKind, Fleet, NodeBuffers, missing_controls
 from gossamer.fleet._building.board_notes import check_application
 from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of
 from gossamer.fleet._building.project import link_project, linked_folder
@@ -119,7 +119,7 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
         link_project(fleet.path, out)
         result.placements = _with_losses(out, result.placements)  # now with the release that was just built
         _settle_network(request, network, register, result.placements, dialog)
-        _build_programs(request, idf, result, dialog)
+        _build_programs(request, idf, network, result, dialog)
         _write(request, register, network, result, dialog)
         placed = {placement.board.port: placement for placement in result.placements}
 
@@ -295,7 +295,9 @@ def _listed(numbers: Sequence[int]) -> str:
     return ", ".join(map(str, numbers))
 
 
-def _build_programs(request: FlashRequest, idf: Idf, result: FlashResult, dialog: Dialog) -> None:
+def _build_programs(
+    request: FlashRequest, idf: Idf, network: Network | None, result: FlashResult, dialog: Dialog
+) -> None:
     image, built, said = FleetFolder.read(request.out).image, dict[Path, Program](), set()
     if idf.needs_download:
         dialog.say("Docker first downloads Espressif's image, which has several gigabytes")
@@ -310,7 +312,9 @@ def _build_programs(request: FlashRequest, idf: Idf, result: FlashResult, dialog
             built[variant.configured] = variant.build(idf, partial(dialog.progress, "building"))
             dialog.say(built[variant.configured].describe())
         program = result.programs[placement.number] = built[variant.configured]
-        if (line := program.check_ram(image, placement.number)) not in said:
+        settings = variant.settings()
+        link = None if network is None or settings.get(RADIO) == "y" else network.link
+        if (line := program.check_ram(image, placement.number, link, NodeBuffers.configured(settings))) not in said:
             said.add(line)
             dialog.say(line)
         if not request.replace:

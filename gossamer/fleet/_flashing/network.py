@@ -16,6 +16,7 @@ from typing import Final, Self
 
 from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import RunError
+from gossamer.experiment import NodeLink
 from gossamer.files import write_whole
 from gossamer.fleet._flashing.sectors import SECTOR_BYTES
 from gossamer.keys import guarding
@@ -60,6 +61,11 @@ class Network:
             return cls(**{key: str(value) for key, value in stored.items()}, logins=logins)
         except (ValueError, TypeError, AttributeError):
             raise RunError("is damaged", str(out / NETWORK), "delete it, and give --wifi and --broker again") from None
+
+    @property
+    def link(self) -> NodeLink:
+        """Return how boards reach the broker."""
+        return "MQTT with TLS" if self.broker_uri.startswith("mqtts://") else "MQTT"
 
     def save(self, out: Path) -> None:
         """Write the file, for this user alone and hidden from git. Raises OSError."""

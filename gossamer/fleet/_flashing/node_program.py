@@ -98,9 +98,8 @@ def _users_options() -> list[bytes]:
 
 
 def _users_buffers() -> NodeBuffers:
-    pattern = r"^CONFIG_GOSSAMER_(INBOX|KEPT_MESSAGES|OUTBOX_KB)=(\d+)"
-    found = re.findall(pattern, b"\n".join(_users_options()).decode(errors="replace"), re.MULTILINE)
-    return NodeBuffers(**{name.lower(): int(value) for name, value in found})
+    text = b"\n".join(_users_options()).decode(errors="replace")
+    return NodeBuffers.configured(dict(re.findall(r"^CONFIG_(\w+)=(\d+)", text, re.MULTILINE)))
 
 
 def variant_for(

@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 from gossamer._system import quoted
 from gossamer.errors import RunError
-from gossamer.experiment import BoardKind, Profile
+from gossamer.experiment import BoardKind, NodeBuffers, NodeLink, Profile, fleet_room
 from gossamer.files import write_whole
 from gossamer.fleet._building.board_files import psram_options
 from gossamer.fleet._building.fit import board_sizes
@@ -21,10 +21,8 @@ from gossamer.fleet._flashing.contents import Board, Table, parse_table
 from gossamer.fleet._flashing.idf import Idf, StaleBuildError
 from gossamer.fleet.partitions import flash_mb_of
 from gossamer.hil import check_module
+from gossamer.spec.image import parse_image
 
-# A program's static RAM plus the largest free block once Wi-Fi runs. It was 323,499 bytes for the starter `words` and
-# 339,271 for `machine`, with ESP-IDF 5.5.4 on an emulator of the whole chip (docs/hardware/profiles.md).
-_USUAL_RAM_BYTES, _MOST_RAM_BYTES = 320_000, 340_000
 _STATIC: Final = re.compile(r"^\.(?:iram0\.(?:vectors|text)|dram0\.(?:data|bss)|noinit)\s+0x\w+\s+(0x\w+)", re.M)
 _TARGET: Final = "esp32s3"
 _FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
@@ -51,18 +49,25 @@ class Program:
         flash = f"{self.flash_bytes:,} of {self.room_bytes:,} bytes of flash"
         return f"the program takes {flash}, and {self.static_bytes:,} bytes of static RAM"
 
-    def check_ram(self, image: bytes, board: int) -> str:
-        """Return a line about the memory that a board allocates. Raises RunError if the program leaves too little."""
-        needed, free = board_sizes(image, board)[0], max(_USUAL_RAM_BYTES - self.static_bytes, 0)
-        what = f"the fleet needs {needed:,} bytes of RAM, and the program leaves about {free:,}"
+    def check_ram(
+        self, image: bytes, board: int, link: NodeLink | None = None, buffers: NodeBuffers | None = None
+    ) -> str:
+        """Return a line about the memory that a board allocates. Raises RunError if the program leaves too little.
+
+        `link` is the board's connection to a broker, if it has one.
+        """
+        needed = board_sizes(image, board)[0]
+        room = fleet_room(link, int(parse_image(image).config["mtu"]), self.static_bytes, buffers)
+        program = "the program" if link is None else f"over {link}, the program"
+        what = f"the fleet needs {needed:,} bytes of RAM, and {program} leaves about {room.usual_bytes:,}"
         mend = "lower fleet.keep, choose a smaller model, or set CONFIG_SPIRAM=y for boards that have PSRAM"
-        if needed <= free:
+        if needed <= room.usual_bytes:
             return what
         if self.uses_psram:
             return f"{what}, so boards use their PSRAM"
-        if needed > _MOST_RAM_BYTES - self.static_bytes:
+        if needed > room.most_bytes:
             raise RunError(what, None, mend)
-        return f"warning: {what}; if a board does not start, {mend}"
+        return f"warning: {what}; if a board does not start{' or connect' if link else ''}, {mend}"
 
 
 @dataclass(frozen=True)
