@@ -5,6 +5,7 @@ Commands import what they need when they run: `gossamer --help` loads neither nu
 
 from __future__ import annotations
 
+import atexit
 import copy
 import gc
 import io
@@ -150,6 +151,7 @@ def main(arguments: list[str] | None = None) -> int:
 
     if arguments is None:  # The process is ours. Imports and tables create many objects, but hardly any cycles.
         gc.set_threshold(10_000)
+        atexit.register(gc.freeze)  # This spares the last collections, which would visit every object.
     given = system.expanded(sys.argv[1:]) if arguments is None else arguments
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):

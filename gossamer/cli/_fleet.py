@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import asdict
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from gossamer._quantities import duration, significant
 from gossamer.cli._printing import print_table
@@ -19,7 +19,6 @@ from gossamer.fleet import (
     RADIO,
     REASSEMBLY,
     Draw,
-    Margins,
     Narrator,
     RadioReport,
     count_text,
@@ -36,8 +35,11 @@ from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs import Asked, Thresholds, Verdict, fleet_figures, judge_fleet
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.twin_emu import Costs
 from gossamer.words import counted
+
+if TYPE_CHECKING:
+    from gossamer.fleet import Margins
+    from gossamer.twin_emu import Costs
 
 _INSTRUCTIONS_A_MS: Final = 240_000
 _CAUSES: Final = {

@@ -34,6 +34,7 @@ _GONE_MS: Final = 300_000  # of silence, as boards have it
 _UNIX_MS: Final = 2**32  # the virtual times of `fleet try` are below it, and those of a clock above
 _DOUBT_MS: Final = 5000  # that a board has to contradict a report that it left
 _ASK_AGAIN_MS: Final = 60_000  # a chapter is written to flash, too
+_FIRST_STATUS: Final = Status()
 
 
 class Watcher:
@@ -61,6 +62,8 @@ class Watcher:
         self._whole: set[int] = set()  # boards whose journal has no gap since its last chapter
         self._warned: set[tuple[int, str]] = set()
         self._bursts = BurstLog(recorder.folder) if folder.fleet.bursts else None
+        own = folder.fleet.own
+        self._shows_windows = own.home == "off" and bool(folder.fleet.has_distance or own.unknown_below)
 
     def hear(self, ms: int, frame: bytes) -> bool:
         """Take a frame; return whether it is one of this fleet's."""
@@ -108,12 +111,10 @@ class Watcher:
 
     def see(self, event: Event) -> None:
         """Take a window of a board on this PC, whose answers are shown even if it would not publish them."""
-        fleet, here = self._folder.fleet, self.there.get(event.board)
-        is_plain = not fleet.has_distance and not fleet.own.unknown_below
-        if event.kind != Line.WINDOW or fleet.own.home != "off" or is_plain or here is None:
+        if not self._shows_windows or event.kind != Line.WINDOW or (here := self.there.get(event.board)) is None:
             return
         guess = event.label if event.rounds else -1
-        status = self.statuses.last.setdefault(event.board, Status())
+        status = self.statuses.last.setdefault(event.board, _FIRST_STATUS)
         status = replace(status, guess=guess, samples=here.samples, distance=round(1000 * event.distance))
         if event.reported != UNKNOWN:
             status = replace(status, event=event.reported, events=status.events + 1)

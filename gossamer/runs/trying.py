@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
 from gossamer._system import system
 from gossamer.air.shaping import LinkModel
@@ -16,20 +16,16 @@ from gossamer.experiment import Fleet, has_independent_frames, load_fleet
 from gossamer.fleet import (
     IDLE_APP,
     Answerer,
-    ChipAir,
-    ChipProgram,
     Draw,
     DriverAudit,
     Follower,
     Line,
-    Margins,
     Meter,
     RadioModel,
     RadioReport,
     Recordings,
     Strain,
     Teacher,
-    build_for_chip,
     cautions,
     check_backbone,
     check_fit,
@@ -39,7 +35,6 @@ from gossamer.fleet import (
     describe_start,
     emptied,
     explain_troubles,
-    find_chip_tools,
     fits_radio,
     front_sources,
     idle_trace,
@@ -68,8 +63,11 @@ from gossamer.keys import new_secret
 from gossamer.link.processes import files_for
 from gossamer.native import BuildError
 from gossamer.runs._asking import Asked, Questions, load_teacher
-from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
+
+if TYPE_CHECKING:  # Only the runs that use emulators import them.
+    from gossamer.fleet import ChipAir, ChipProgram, Margins
+    from gossamer.twin_emu import Costs, EmulatedAir
 
 _IGNORED_REGION: Final = (
     "the program ignores fleet.front.region, so a real board would refuse all pictures, despite this score; "
@@ -207,7 +205,8 @@ class Trying:
             what = f"no board started within {air.ms / 1000:g} s"
             raise RunError(what, str(self._setup.app), "call gossamer_start in app_main")
         self.check_drivers()
-        costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
+        is_emulated = self._request.emulate and not self._request.chip
+        costs = list(map(cast("EmulatedAir", air).costs, range(len(traces)))) if is_emulated else []
         events = self._follower.answers
         scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
         for board, score in enumerate(scores):
@@ -229,7 +228,7 @@ class Trying:
             Draw.of(meter, fleet.rules, air.ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)
         ]
         radio = air.radio.report(air.ms) if air.radio else None
-        margins = air.margins if isinstance(air, ChipAir) else []
+        margins = cast("ChipAir", air).margins if self._request.chip else []
         names = [trace.name for trace in traces]
         sent_bytes = [meter.sent_bytes for meter in air.meters]
         return Tried(fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes, self.strain())
@@ -287,9 +286,15 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
 def _air_of(request: TryRequest, setup: _Setup, key: bytes) -> Air:
     parts = setup.image, key, setup.traces, setup.folder
     if request.chip:
+        from gossamer.fleet import ChipAir
+
         return ChipAir(setup.program, *parts, setup.chips)
     assert setup.program is not None
-    return EmulatedAir(setup.program, *parts, setup.rules) if request.emulate else Air(setup.program, *parts)
+    if request.emulate:
+        from gossamer.twin_emu import EmulatedAir
+
+        return EmulatedAir(setup.program, *parts, setup.rules)
+    return Air(setup.program, *parts)
 
 
 def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
@@ -297,7 +302,11 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     if request.emulate:
         need_linux("--on emu", instead="leave the option out")
     fleet = load_fleet(request.file, request.overrides)
-    chip_tools = find_chip_tools() if request.chip else None
+    chip_tools = None
+    if request.chip:
+        from gossamer.fleet import build_for_chip, find_chip_tools
+
+        chip_tools = find_chip_tools()
     app, image, traces, is_synthetic = _read_scene(request, fleet, say)
     rules = rules_sources(fleet, image)
     chips = build_for_chip(chip_tools, fleet, app, image, len(traces), say) if chip_tools else ()
@@ -309,6 +318,8 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         program = None
         say(_NOT_COMPARED)
     if request.emulate:
+        from gossamer.twin_emu import board_image
+
         rules += front_sources(fleet.own.front, for_chip=True)
         board_image(rules)
         if fleet.own.front.file is not None:

@@ -34,7 +34,10 @@ def compare_readings(delivered: Counts, trace: Counts, step: float) -> str | Non
     tolerance = 1 + step + _READING_TOLERANCE * np.abs(wanted)
 
     def matches(readings: _Reals) -> NDArray[np.bool_]:
-        return np.asarray(np.any(np.all(np.abs(readings[:, None] - wanted) <= tolerance, axis=2), axis=1))
+        at, rows = np.nonzero(np.abs(readings[:, :1] - wanted[:, 0]) <= tolerance[:, 0])  # Few pairs pass this.
+        is_right = np.zeros(len(readings), np.bool_)
+        is_right[at[(np.abs(readings[at] - wanted[rows]) <= tolerance[rows]).all(axis=1)]] = True
+        return is_right
 
     if (is_right := matches(found)).mean() >= _MATCHING_SHARE:
         return None

@@ -6,6 +6,7 @@ import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import accumulate
 from typing import Final
 
 import numpy as np
@@ -44,6 +45,7 @@ class Span:
         self._fleet = fleet
         self._front = fleet.own.front
         self._channels = self._front.channels
+        self._picture = self._front.picture
         self._trace = trace
         self._from_ms = from_ms
         self._to_ms = to_ms
@@ -57,7 +59,7 @@ class Span:
 
     def lasts_ms(self, delivery: Delivery) -> float:
         """Return how much of the trace a delivery stands for."""
-        return 1000 * (1 if self._front.picture else len(delivery.data) / (2 * self._channels)) / self._front.rate_hz
+        return 1000 * (1 if self._picture else len(delivery.data) / (2 * self._channels)) / self._front.rate_hz
 
     def pace_fault(self) -> str | None:
         """Return what is wrong with the number of readings, if the trace had no gap."""
@@ -67,7 +69,7 @@ class Span:
         lasted_ms = others[-1].last_ms - first.last_ms
         row_ms = self._trace.ms[self._rows(first.last_ms, others[-1].last_ms)].astype(np.int64)
         pauses_ms = np.diff(row_ms, prepend=first.last_ms, append=others[-1].last_ms)
-        if lasted_ms < _PACE_MS_MIN or pauses_ms.max() > 1.5 * self._row_ms or self._front.picture:
+        if lasted_ms < _PACE_MS_MIN or pauses_ms.max() > 1.5 * self._row_ms or self._picture:
             return None
         rate_hz = self._front.rate_hz
         if failures := sum(delivery.failures > 0 for delivery in others):
@@ -82,16 +84,18 @@ class Span:
         """Return what is wrong with a sample of the deliveries."""
         if not self._deliveries:
             return None
-        if shape := self._front.picture:
+        if shape := self._picture:
             return self._picture_fault(self._deliveries[-1], shape)
         return self._sound_fault() if self._front.is_sound else self._readings_fault()
 
     def _readings_fault(self) -> str | None:
         """Compare the delivery with the widest range, in which a mistake shows best."""
-        usable = [delivery for delivery in self._deliveries if len(self._values(delivery)) >= _READINGS_MIN]
+        usable = [delivery for delivery in self._deliveries if len(delivery.data) >= 2 * self._channels * _READINGS_MIN]
         if not usable:
             return None
-        delivery = max(usable, key=lambda other: np.ptp(self._values(other)[:, 0].astype(np.int32)))
+        firsts = np.frombuffer(b"".join(other.data for other in usable), "<i2")[:: self._channels].astype(np.int32)
+        starts = [0, *accumulate(len(other.data) // (2 * self._channels) for other in usable[:-1])]
+        delivery = usable[(np.maximum.reduceat(firsts, starts) - np.minimum.reduceat(firsts, starts)).argmax()]
         values = self._values(delivery)
         if not len(source := self._source(delivery)):
             return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 from typing import Final
 
@@ -51,7 +51,7 @@ def choose_clips(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]]) -
     count, size_bytes = 0, 0
     for moment in filter(None, (moment for turn in zip_longest(*queues) for moment in turn)):
         clip = replace(cut_clip(fleet, boards[moment.board][0], moment.first_ms, moment.last_ms), remark=moment.remark)
-        text, own = json.dumps(asdict(clip), separators=(",", ":")), clips[moment.kind, moment.label]
+        text, own = json.dumps(clip, separators=(",", ":"), default=vars), clips[moment.kind, moment.label]
         if text not in own:  # boards that sensed the same share a clip
             count, size_bytes = count + 1, size_bytes + len(text)
             if count > CLIPS_MAX or size_bytes > CLIPS_BYTES:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
@@ -46,7 +45,9 @@ def write_guesses(
     confusion = sorted((truth, guess, count) for (truth, guess), count in counts.items())
     remark = "Windows that span a gap or a change in the truth are not scored." * fleet.learner.learns_normal
     content = FleetGuesses(list(own.truths), quiet, unit, confusion, end_ms, len(boards), timelines, remark)
-    write_whole(folder / GUESSES, json.dumps({"format": GUESSES_FORMAT, **asdict(content)}, separators=(",", ":")))
+    write_whole(
+        folder / GUESSES, json.dumps({"format": GUESSES_FORMAT, **vars(content)}, separators=(",", ":"), default=vars)
+    )
 
 
 def confusion_of(fleet: Fleet, score: Score) -> Counter[tuple[int, int]]:

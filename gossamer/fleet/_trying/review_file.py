@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
@@ -60,7 +59,9 @@ def write_review(
         f"{caveat[0].upper()}{caveat[1:]}." if caveat else "",
         _region_view(fleet, [trace for trace, *_ in boards]),
     )
-    write_whole(folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **asdict(review)}, separators=(",", ":")))
+    write_whole(
+        folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **vars(review)}, separators=(",", ":"), default=vars)
+    )
 
 
 def _region_view(fleet: Fleet, traces: Sequence[Trace]) -> RegionView | None:
