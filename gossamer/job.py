@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gossamer._interface import Interface
 from gossamer.experiment import READING, Experiment, Placement
 from gossamer.spec import Roles, TaskDefinition
+from gossamer.spec.image import NodeImages
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.nn import Model
 from gossamer.spec.plan import Plan
@@ -57,6 +58,14 @@ class Job:
             return np.array([most if len(y) else 0 for _, y in self.shards], np.int64)
         epochs = int(self.config["epochs"])
         return np.array([min(most, epoch_steps(epochs, len(y), permille, batch)) for _, y in self.shards], np.int64)
+
+    @cached_property
+    def _node_images(self) -> NodeImages:
+        return NodeImages(self.image)
+
+    def image_of(self, node: int) -> bytes:
+        """Return `image` without the first weights of other nodes. The images of all nodes are equally long."""
+        return self.image if self.starts is None else self._node_images.of(node)
 
     @property
     def task(self) -> TaskDefinition:

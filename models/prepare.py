@@ -193,7 +193,7 @@ def _board_warnings(
     experiment: Experiment, image: bytes, roles: Roles, placements: Mapping[int, Placement]
 ) -> Iterator[str]:
     """Tell what the memory of the boards changes, unless it is so small that the experiment is refused."""
-    if not experiment.boards.groups or not all(placement.fits for placement in placements.values()):
+    if not experiment.boards.groups or not all(placement.fits_memory for placement in placements.values()):
         return
     yield from describe_choices(experiment, roles)
     yield from describe_untrained(experiment, roles, experiment.experiment.nodes)

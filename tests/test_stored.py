@@ -99,6 +99,17 @@ def test_checkpoints_of_c_keep_the_statistics_of_a_batch_normalization() -> None
     assert np.array_equal(read_run(Path("normalized/cut")).tensor_crcs, read_run(Path("whole")).tensor_crcs)
 
 
+def test_checkpoints_of_nodes_that_held_the_first_weights_of_all_are_resumed() -> None:
+    needs("host")
+    unpack("cut-own-weights")
+    assert main(["run", "own/tiny.toml", "--on", "host", "--out", "own/cut", "--resume"]) == 0
+    events = [json.loads(line) for line in Path("own/cut/events.jsonl").read_text().splitlines()]
+    assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
+    assert main(["run", "own/tiny.toml", "--engine", "numpy", "--out", "whole"]) == 0
+    assert np.array_equal(read_run(Path("own/cut")).tensor_crcs, read_run(Path("whole")).tensor_crcs)
+    assert models.prepare(load_experiment(Path("own/tiny.toml"))).image_of(1) == Path("own/node-1.bin").read_bytes()
+
+
 def test_checkpoints_of_c_keep_the_slices_that_wait() -> None:
     needs("host")
     unpack("cut-sliced")

@@ -82,9 +82,12 @@ class EmuPlace(RoutedPlace):
 
     def open_line(self, node: int, log: NodeLog) -> Line:
         """Start a node."""
-        secret = identity(node, self._image, self._key), address(self._firmware, "gs_identity")
+        image = self._image_file(node)
+        secret = identity(node, image, self._key), address(self._firmware, "gs_identity")
         mtu = int(self._job.config["mtu"])
-        boot = Boot(self._firmware.elf, list(self._contents(node)), secret, mtu, self._counted, self._ethernet_at())
+        boot = Boot(
+            self._firmware.elf, list(self._contents(node, image)), secret, mtu, self._counted, self._ethernet_at()
+        )
         line, self._monitors[node] = self._emulators.start(node, boot, log)
         return line
 
@@ -149,9 +152,9 @@ class EmuPlace(RoutedPlace):
         self._drop_kept(node)
         super().resume(node)
 
-    def _contents(self, node: int) -> Iterator[tuple[Path, int]]:
+    def _contents(self, node: int, image: Path) -> Iterator[tuple[Path, int]]:
         """List what is in a node's flash besides its program and its identity: files and addresses."""
-        yield self._image, address(self._firmware, "gs_experiment")
+        yield image, address(self._firmware, "gs_experiment")
         for number, path in enumerate(self._stored(node)):
             if path.exists():
                 yield path, slot_address(self._firmware, number)

@@ -63,6 +63,11 @@ static bool has_sound_roles(const gs_config_t *config)
 
 bool gs_config_select(gs_config_t *config, uint16_t id)
 {
+    size_t bytes;
+    const uint8_t *own_start = gs_config_block(config, GS_BLOCK_OWN_START, &bytes);
+    if (own_start && gs_load_u32(own_start) != id) {
+        return false;
+    }
     const uint8_t *entry = find_roles(config, id);
     if (!entry) {
         return true;

@@ -53,7 +53,7 @@ class LinePlace(ABC):
         self._job = job
         self._folder = run_dir
         self._state = run_dir / "state"
-        self._image = self._state / "experiment.image"
+        self._image = self._state / "experiment.image"  # This is for all nodes, if they start from the same weights.
         self._kept_file = self._state / "coordinator.json"
         self._nodes = job.experiment.experiment.nodes
         self._faults = job.experiment.fault_schedule()
@@ -70,6 +70,15 @@ class LinePlace(ABC):
     @abstractmethod
     def open_line(self, node: int, log: NodeLog) -> Line:
         """Start a node. Raises OSError, RunError."""
+
+    def _image_file(self, node: int) -> Path:
+        """Return a file with a node's image. One with its own first weights lasts until the place is closed."""
+        if self._job.starts is None:
+            return self._image
+        path = self._state / f"experiment-{node:05}.image"
+        path.write_bytes(self._job.image_of(node))
+        self._closing.callback(path.unlink, missing_ok=True)
+        return path
 
     def carry(self, lines: Lines) -> Carrier:
         """Return what carries frames from and to the lines; what it opens is closed by `self._closing`."""
@@ -112,7 +121,8 @@ class LinePlace(ABC):
         """Start the nodes; continue from the newest round that all of them kept."""
         self._state.mkdir(parents=True, exist_ok=True)
         (self._folder / "nodes").mkdir(exist_ok=True)
-        self._image.write_bytes(self._job.image)
+        if self._job.starts is None:
+            self._image.write_bytes(self._job.image)
         if not committed:
             self.forget()
             self._kept_file.unlink(missing_ok=True)

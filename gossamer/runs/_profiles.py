@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import get_args
 
@@ -21,10 +22,12 @@ from gossamer.native import rules_sources
 from gossamer.timing import parts_if_large
 
 
-def misfits(job: Job) -> list[Problem]:
-    """Return a problem for each group whose boards are too small."""
+def misfits(job: Job, where: str = "hil") -> list[Problem]:
+    """Return a problem for each group whose boards are too small. Only real boards all hold the same image."""
     found = []
-    for at, placement in job.placements.items():
+    image_bytes = len(job.image if where == "hil" else job.image_of(0))
+    for at, shared in job.placements.items():
+        placement = replace(shared, image_bytes=image_bytes)
         if misfit := placement.misfit():
             what, mend = misfit
             hint = None if placement.fits_memory else why_not_frugal(job.experiment, job.experiment.boards.groups[at])
@@ -32,9 +35,9 @@ def misfits(job: Job) -> list[Problem]:
     return found
 
 
-def check_profiles(job: Job) -> None:
+def check_profiles(job: Job, where: str = "hil") -> None:
     """Raise ExperimentError if the nodes of any group do not fit its boards."""
-    if problems := misfits(job):
+    if problems := misfits(job, where):
         raise ExperimentError(problems)
 
 
@@ -52,7 +55,7 @@ def place_misfits(job: Job, where: str) -> list[Problem]:
         return []
     what = f"a node needs {arena_bytes:,} bytes of RAM, but an emulated one without a module has {free_bytes:,}"
     mend = "choose a smaller model, shard or FIFO (see `gossamer experiment size`)"
-    module = next((name for name in MODULES if Placement(Profile.of(name), parts, len(job.image)).fits), None)
+    module = next((name for name in MODULES if Placement(Profile.of(name), parts, len(job.image_of(0))).fits), None)
     if module is None:
         mend = f"no module holds such a node, so {mend}"
     elif job.experiment.boards.groups:

@@ -92,7 +92,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     resumed = folder if request.resume and is_run(folder) else None
     reading = recorded_reading(folder) if resumed else READING
     job = prepare(request.experiment, request.overrides, watcher.warn, reading, resumed)
-    check_profiles(job)
+    check_profiles(job, request.on)
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
     tracker = reach(request.track)

@@ -291,7 +291,7 @@ def find_problems(experiment: Experiment, where: str = "sim") -> tuple[list[Prob
 
     try:
         job = models.prepare(experiment)
-        problems = [*misfits(job), *place_misfits(job, where)]
+        problems = [*misfits(job, where), *place_misfits(job, where)]
     except ExperimentError as error:
         return list(error.problems), ()
     except GossamerError as error:

@@ -33,6 +33,7 @@ from gossamer.spec.nn import Model, faults, task_words
 
 _HEADER = struct.Struct("<IHHII")
 _BLOCK = struct.Struct("<II")
+_OWNER = struct.Struct("<II")  # The block OWN_START begins with a node, and the CRC of the image of all nodes.
 _EMPTY_BLOCKS = {"convex": Block.CONVEX, "frames": Block.FRAMES, "statistics": Block.STATISTICS}
 _AS_BLOCKS = ("task", "epochs", *_EMPTY_BLOCKS)  # How the keys of a config begin that are not words of the image.
 _NAMES = {SPEC_VERSION_PLAIN: CONFIG_WORDS, SPEC_VERSION: CONFIG_WORDS | RULES_WORDS}  # by version
@@ -99,6 +100,30 @@ def pack_block(tag: Block, contents: bytes) -> bytes:
 def starts_block(starts: NDArray[np.float32] | None) -> bytes:
     """Return the block STARTS of each node's first weights [P, N]; nothing for None."""
     return b"" if starts is None else pack_block(Block.STARTS, starts.T.astype("<f4").tobytes())
+
+
+class NodeImages:
+    """Makes each node's own image from an image with the block STARTS (SPEC.md 11). Raises MalformedError."""
+
+    def __init__(self, image: bytes) -> None:
+        parsed = parse_image(image)
+        blocks_at = len(image) - sum(_BLOCK.size + len(contents) for contents in parsed.blocks.values())
+        others = [pack_block(tag, contents) for tag, contents in parsed.blocks.items() if tag is not Block.STARTS]
+        self._header = _HEADER.unpack_from(image)
+        self._common = b"".join([image[IMAGE_HEADER_BYTES:blocks_at], *others])
+        self._starts = np.frombuffer(parsed.blocks[Block.STARTS], "<f4").reshape(int(parsed.config["nodes"]), -1)
+
+    def of(self, node: int) -> bytes:
+        """Return the image that holds only this node's first weights."""
+        magic, spec_version, wire_version, _, crc = self._header
+        body = self._common + pack_block(Block.OWN_START, _OWNER.pack(node, crc) + self._starts[node].tobytes())
+        return _HEADER.pack(magic, spec_version, wire_version, IMAGE_HEADER_BYTES + len(body), zlib.crc32(body)) + body
+
+
+def _is_own_start(contents: bytes, nodes: int, parameters: int) -> bool:
+    if len(contents) != _OWNER.size + 4 * parameters or _OWNER.unpack_from(contents)[0] >= nodes:
+        return False
+    return bool(np.isfinite(np.frombuffer(contents, "<f4", offset=_OWNER.size)).all())
 
 
 def _parse_blocks(chain: bytes) -> dict[Block, bytes] | None:
@@ -210,6 +235,9 @@ def parse_image(image: bytes) -> Image:
         starts = np.frombuffer(blocks[Block.STARTS], "<f4")
         if starts.size != config["nodes"] * model.parameters or not np.isfinite(starts).all():
             raise MalformedError("the image's block STARTS does not hold finite weights for every node")
+    if (own := blocks.get(Block.OWN_START)) is not None:
+        if Block.STARTS in blocks or not _is_own_start(own, int(config["nodes"]), model.parameters):
+            raise MalformedError("the image's block OWN_START does not hold the only first weights of one node")
     labels = np.frombuffer(image, np.uint8, count, labels_at)
     return Image(
         config,

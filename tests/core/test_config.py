@@ -207,6 +207,10 @@ def test_a_size_that_does_not_fit_is_refused() -> None:
 FLEET = b"GFLT\x0c\0\0\0abcd"
 
 
+def own_start(node: int, weights: bytes) -> bytes:
+    return pack_block(Block.OWN_START, struct.pack("<II", node, 0x12345678) + weights)
+
+
 @pytest.mark.parametrize(
     ("chain", "error", "said"),
     [
@@ -221,6 +225,12 @@ FLEET = b"GFLT\x0c\0\0\0abcd"
         (FLEET + pack_block(Block.STARTS, bytes(4 * 4 * 74)), "OK", None),  # 4 nodes of 74 parameters
         (pack_block(Block.STARTS, bytes(3 * 4 * 74)), "IMAGE_BLOCK", "finite weights for every node"),
         (pack_block(Block.STARTS, b"\xff" * (4 * 4 * 74)), "IMAGE_BLOCK", "finite weights for every node"),
+        (FLEET + own_start(3, bytes(4 * 74)), "OK", None),
+        (own_start(4, bytes(4 * 74)), "IMAGE_BLOCK", "OWN_START"),
+        (own_start(3, bytes(4 * 73)), "IMAGE_BLOCK", "OWN_START"),
+        (own_start(3, b"\xff" * (4 * 74)), "IMAGE_BLOCK", "OWN_START"),
+        (b"GOWN\x0c\0\0\0\0\0\0\0", "IMAGE_BLOCK", "OWN_START"),
+        (own_start(3, bytes(4 * 74)) + pack_block(Block.STARTS, bytes(4 * 4 * 74)), "IMAGE_BLOCK", "OWN_START"),
         (FLEET + bytes(4), "IMAGE_LENGTH", "does not hold"),
         (b"GFLT\0\0\0\0", "IMAGE_LENGTH", "does not hold"),
         (b"GFLT\x09\0\0\0a", "IMAGE_LENGTH", "does not hold"),

@@ -73,7 +73,7 @@ def test_nodes_that_lose_their_power_and_a_resumed_run_have_the_bits_of_the_simu
         {"do": "pause", "nodes": [0], "at": "round 3"},
         {"do": "resume", "nodes": [0], "at": "round 4"},
     ]
-    job = small_job(tmp_path, rounds=5, emu=ESP32S3, faults={"event": events})
+    job = small_job(tmp_path, rounds=5, emu=ESP32S3, faults={"event": events}, model={"node_init": "he"})
     place = open_place(job, "emu", "", tmp_path / "emu", lambda kind, **details: None)
     assert isinstance(place, EspEmuPlace) and place.facts["emulator"] == "esp-emu 1.3.0"
     found = rows(place, 0, 4) + rows(EspEmuPlace(job, tmp_path / "emu"), 4, 5)

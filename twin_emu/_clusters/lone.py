@@ -44,13 +44,15 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
     """
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossamer-")))
-        image = folder / "experiment.image"
-        image.write_bytes(job.image)
+        images = {node: folder / f"{'all' if job.starts is None else node}.image" for node in nodes}
+        for node, image in images.items():
+            if not image.exists():
+                image.write_bytes(job.image_of(node))
         kept = folder if keep is None else keep
         kept.mkdir(parents=True, exist_ok=True)
         mtu = int(job.config["mtu"])
         firmware = node_image(rules_sources(job))
-        left = {node: _Node(node, _last_round(job, node), image, kept, mtu, key, firmware) for node in nodes}
+        left = {node: _Node(node, _last_round(job, node), images[node], kept, mtu, key, firmware) for node in nodes}
         for node in left.values():
             stack.callback(node.stop)
         status = 0

@@ -39,8 +39,8 @@ class ChipPlace(FlashPlace):
         }
 
     def blank(self) -> bytes:
-        """Return program and experiment."""
-        return esp32s3.write_images(self._program, self._job.image, self._files)[1].read_bytes()
+        """Return the program and the first node's image."""
+        return esp32s3.write_images(self._program, self._job.image_of(0), self._files)[1].read_bytes()
 
     def start_all(self) -> None:
         """Write all flash, then start the emulators."""

@@ -38,14 +38,13 @@ class FlashPlace(RoutedPlace):
 
     @abstractmethod
     def blank(self) -> bytes:
-        """Return what all nodes' flash has in common, from its beginning."""
+        """Return the flash from its beginning, in which each node then gets its own image and identity."""
 
     def fill(self) -> None:
         """Write every node's flash: what is common, who it is, and its checkpoints saved last, if there are some."""
         blank = self.blank()
         for node in range(self._nodes):
-            identity = pack_identity(node, len(self._job.image), self._key)
-            flash = flash_of(self._program, blank, identity)
+            flash = flash_of(self._program, blank, node, self._job.image_of(node), self._key)
             saved = self._saved / flash_name(node)
             if saved.exists():
                 kept = saved.read_bytes()
@@ -89,9 +88,10 @@ def flash_name(node: int) -> str:
     return f"node-{node:05}.bin"
 
 
-def flash_of(program: Image, blank: bytes, identity: bytes) -> bytearray:
+def flash_of(program: Image, blank: bytes, node: int, image: bytes, key: bytes) -> bytearray:
     """Return the whole flash of a node that has kept nothing yet."""
     flash = bytearray(blank.ljust(_FLASH_BYTES, _ERASED))
-    at = address(program, "gs_identity_offset")
-    flash[at : at + len(identity)] = identity
+    for symbol, part in ("gs_experiment_offset", image), ("gs_identity_offset", pack_identity(node, len(image), key)):
+        at = address(program, symbol)
+        flash[at : at + len(part)] = part
     return flash
