@@ -1,4 +1,4 @@
-/* Rows of floats that an application has computed (SPEC.md 15.22): their way into bytes, and the recognition of rows that
+/* Rows of floats that an application has computed (SPEC.md 15.25): their way into bytes, and the recognition of rows that
    a board is given again after a restart. */
 #ifndef GS_ROW_H
 #define GS_ROW_H

@@ -17,6 +17,7 @@ from gossamer.fleet._building.adapting import INPUT_RMS, adapted, root_mean_squa
 from gossamer.fleet._building.recorded_lessons import with_lessons
 from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of, mean_of
+from gossamer.fleet._traces.sample_files import wanted_columns
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.recall import recall
@@ -137,7 +138,7 @@ def _checked_scaling(fleet: Fleet, given: Given, measured: tuple[F32, F32]) -> F
     Raises: RunError if it would clip most of what the traces hold, or round it away.
     """
     own_mean, own_gain = measured
-    spread = np.maximum(BYTES_PER_UNIT / own_gain - _LEAST_SPREAD, 0)
+    spread = np.maximum(BYTES_PER_UNIT / own_gain - (0 if fleet.own.features else _LEAST_SPREAD), 0)
     usual = 1.0 if given.samples is None else root_mean_square(given.samples)
 
     def size_under(scaling: F32) -> float:
@@ -157,12 +158,15 @@ def _check_columns(fleet: Fleet, given: Given) -> None:
     """Raise RunError if the traces have the columns of the training table in another order."""
     front = fleet.own.front
     trained = () if given.interface is None else given.interface.features
-    if front.kind != "raw" or len(trained) != front.channels:
+    if front.kind not in ("raw", "rows") or len(trained) != wanted_columns(fleet)[1]:
         return
-    own = fleet.own.traces.channels or channel_names(fleet)
+    has_tables = (fleet.path.parent / fleet.own.scaling).exists()
+    own = fleet.own.traces.channels or (channel_names(fleet) if has_tables else ())
     if own != trained and sorted(own) == sorted(trained):
         fix = f"write channels = {as_toml_line(trained)} under [fleet.traces], and let boards read them in that order"
-        if fleet.own.traces.counts_per_unit is not None:
+        if fleet.own.features:
+            fix = f"write features = {as_toml_line(trained)}, and pass rows in that order"
+        elif fleet.own.traces.counts_per_unit is not None:
             fix += "; a list in counts_per_unit needs that order too"
         raise _refusal(fleet, f"was trained with another order of the columns {', '.join(own)}", fix)
 
