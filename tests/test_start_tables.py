@@ -47,6 +47,8 @@ def dealt(*names: str | Path, label: str | None = None) -> BoardTables:
         ("a,b,label", "{a},{b},{word}", "a b", "xyz"),
         ("kind;a;b", "{word};{a};{b}", "a b", "xyz"),
         ("a,Class,b", "{a},{number},{b}", "a b", "012"),
+        ("a,b,target,who", "{a},{b},{number},p{row}", "a b", "012"),
+        ("a,b,class,", "{a},{b},{number},", "a b", "012"),
         ("a,b,state", "{a},{b},{number}", "a b", "012"),
         ("millis,a,b,label", "{row}00,{a},{b},{word}", "a b", "xyz"),
         ("a,b,sample_id,label", "{a},{b},9{id},{word}", "a b", "xyz"),

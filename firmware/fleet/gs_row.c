@@ -145,7 +145,7 @@ bool gs_row_admit(gs_fleet_t *fleet, const gs_sample_t *sample)
     const gs_row_state_t *rows = fleet->rows;
     const uint32_t crc = rows_crc(fleet, sample);
     uint32_t given = 0;
-    for (uint32_t i = 0; i < gs_min_u32(rows->count, fleet->config->shard_max); ++i) {
+    for (uint32_t i = 0; i < rows->count && i < fleet->config->shard_max; ++i) {
         given += rows->crcs[i] == crc;
     }
     if (gs_fleet_count_copies(fleet, sample) > given) {

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import csv
-import io
 import re
+import zlib
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -22,7 +22,7 @@ from gossamer.models.files import Findings, UnreadableError, bare, find_sheet, f
 from gossamer.spec import ROW_FEATURES_MAX
 
 _TEST_NAME: Final = re.compile(r"(?<![a-z])test(s|ing|set|data)?(?![a-z])|evaluation|(?<![a-z])eval(?![a-z])")
-_CLASS_NAME: Final = re.compile(r"class(es)?|labels?|target|category|output", re.IGNORECASE)
+_CLASS_NAME: Final = re.compile(r"class(es)?|labels|target|category", re.IGNORECASE)
 _ID_NAME: Final = re.compile(r"(.*[ _])?(id|index|idx|no|nr)\.?|#|row|sample", re.IGNORECASE)
 _TIME_NAME: Final = re.compile(r"time(stamp)?([ _(\[].*)?|t|ts|ms|millis|micros|epoch", re.IGNORECASE)
 _NO_LABEL: Final = "there is no column 'label'"
@@ -65,13 +65,18 @@ def read_tables(given: Sequence[Path], label: str | None) -> Samples:
     tests = tests if len(tests) < len(files) else []
     files = [file for file in files if file not in tests]
     notes = [f"set aside for testing, because of the name: {listed([file.name for file in tests])}"] if tests else []
+    columns = () if label or _labels_beside(files[0]) else _column_names(files[0])
+    has_label = "label" in map(str.casefold, columns)
+    guess = None if has_label else next(filter(_CLASS_NAME.fullmatch, columns), None)
     try:
-        data, dataset = _read(files, tests, label)
+        data, dataset = _read(files, tests, label or guess)
     except ExperimentError as error:
-        if label is not None or _NO_LABEL not in str(error) or (label := _guess_label(files[0])) is None:
+        if not columns or _NO_LABEL not in str(error):
             raise
-        notes.append(f"the classes are taken from column {label!r}; --label names another")
-        data, dataset = _read(files, tests, label)
+        guess = columns[-1]
+        data, dataset = _read(files, tests, guess)
+    if guess is not None:
+        notes.append(f"the classes are taken from column {guess!r}; --label names another")
     names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
     groups = np.zeros(len(dataset.y), np.int64) if dataset.groups is None else dataset.groups
     is_test = np.zeros(len(dataset.y), np.bool_) if dataset.test is None else dataset.test
@@ -145,7 +150,9 @@ def _read(files: Sequence[Path], tests: Sequence[Path], label: str | None) -> tu
     dataset, problems = (None, problems) if problems else read(data)
     if problems or dataset is None:
         raise ExperimentError(
-            Problem(one.where or str(files[0]), "", _reworded(one.what), one.mend and _reworded(one.mend))
+            Problem(
+                one.where or str(files[0]), _reworded(one.key), _reworded(one.what), one.mend and _reworded(one.mend)
+            )
             for one in problems
         )
     return data, dataset
@@ -157,13 +164,14 @@ def _reworded(text: str) -> str:
     return text
 
 
-def _guess_label(file: Path) -> str | None:
-    """Return the column that is named like a class, or else the last one."""
-    with suppress(OSError, UnreadableError, csv.Error), open_unpacked(file) as stream:
-        content = stream.read()
-        names = find_sheet(find_text(lambda: io.BytesIO(content), Findings(str(file))), frozenset()).names
-        return next(filter(_CLASS_NAME.fullmatch, names), next(filter(None, reversed(names)), None))
-    return None
+def _column_names(file: Path) -> tuple[str, ...]:
+    """Return the names in a CSV file, or nothing if that fails. Reading the file then says why."""
+    if DataSection(file=(file.name,)).kind not in ("csv", None):
+        return ()
+    with suppress(OSError, EOFError, zlib.error, UnreadableError, csv.Error):
+        text = find_text(lambda: open_unpacked(file), Findings(str(file)))
+        return tuple(filter(None, find_sheet(text, frozenset()).names))
+    return ()
 
 
 def _without_ids(samples: Samples) -> Samples:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from gossamer.errors import RunError
 from gossamer.experiment import Fleet, TracesSection
 from gossamer.fleet._traces.board import Trace as Trace
 from gossamer.fleet._traces.board import trace_of as trace_of
@@ -40,6 +41,8 @@ def read_fleet_trace(fleet: Fleet, path: Path, *, any_rate: bool = False) -> Tra
 
     With `any_rate` the rows keep their own times, for a sensor that holds each reading until the next.
     """
+    if fleet.own.features:
+        raise RunError("cannot be played to a fleet with fleet.features", str(path), "put it into fleet.scaling")
     if is_media(path):
         trace, notes = read_media(fleet, path)
         _warn(path, notes, 3)

@@ -9,9 +9,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+import gossamer
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._building.given import image_of
 from gossamer.fleet._building.recorded_lessons import IDLE_APP, stored_samples
 from gossamer.fleet._building.recordings import read_recordings
 from gossamer.fleet._messages import Line
@@ -19,6 +21,7 @@ from gossamer.fleet._trying.playing import idle_trace
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.image import build_fleet_image, scaling_of
+from tests.archives import unpack
 from tests.messages import mentions
 
 APP = Path(__file__).with_name("rows_app.c")
@@ -160,3 +163,43 @@ def test_a_wrong_file_names_its_fix(options, words, tmp_path):
 def test_a_fleet_needs_tables_or_ranges(tmp_path):
     with pytest.raises(RunError, match="fleet.ranges"):
         build_fleet_image(write_fleet(tmp_path, "features = 3"))
+
+
+def test_pauses_for_the_flash_cost_no_row_of_a_table(tmp_path):
+    options = WITH_RANGES + 'keep = 600\ntraces = { test_file = "test.csv" }'
+    fleet = write_fleet(tmp_path, options, train=TABLE + 2 * TABLE.partition("\n")[2], test=TABLE)
+    traces = list(read_recordings(fleet, None, print).values())
+    air = Air(build_board(IDLE_APP), build_fleet_image(fleet), bytes(32), traces, tmp_path / "run")
+    air.is_timed = True
+    with air:
+        log_until(air, 62_000)
+    assert stored(air) == Counter(map(by_hand, 3 * NUMBERS)) and air.boards[0].gaps == 0
+
+
+def test_a_stored_board_keeps_its_rows_and_its_weights(tmp_path):
+    unpack(Path(__file__).parents[1] / "stored/fleet-rows.tar.gz", tmp_path)
+    image = (tmp_path / "run/0/experiment.bin").read_bytes()
+    trace = idle_trace("0", write_fleet(tmp_path, WITH_RANGES))
+    with Air(build_board(APP), image, bytes(32), [trace], tmp_path / "run") as air:
+        log = log_until(air, 5000)
+    assert "added 200" in log and "errors 4 4 3 0, guess 255" not in log and "errors 4 4 3 0" in log
+    assert stored(air) == Counter(map(by_hand, NUMBERS))
+
+
+@pytest.mark.long
+def test_given_weights_need_their_order_of_features_in_any_units(tmp_path):
+    fleet = write_fleet(tmp_path, 'features = ["tiny", "huge", "plain"]', rows=TABLE)
+    tables = {
+        "experiment": {"name": "given", "seed": 1, "nodes": 2, "rounds": 1},
+        "data": {"file": str(tmp_path / "traces/rows.csv"), "features": ["tiny", "plain"], "classes": ["low", "high"]},
+        "model": {"layers": [2, 2]},
+        "train": {"batch": 4, "local_steps": 1, "lr": 0.1},
+        "policy": {"name": "dpsgd"},
+        "topology": {"kind": "full"},
+    }
+    gossamer.run(tables, engine="numpy", out=tmp_path / "given", show=False)
+    given = "model.weights=given"
+    mean, _ = scaling_of(image_of(load_fleet(fleet.path, [given, 'fleet.features=["tiny", "plain"]']), {}))
+    assert mean == pytest.approx([6e-9, 3], rel=0.1)
+    with pytest.raises(RunError, match=r'features = \["tiny", "plain"\]'):
+        image_of(load_fleet(fleet.path, [given, 'fleet.features=["plain", "tiny"]']), {})

@@ -46,6 +46,7 @@ static uint32_t start_number;
 static uint64_t began_us; /* of the fleet */
 static FILE *flash;
 static bool tells_calls;
+static bool has_pauses;
 static uint32_t period_ms;
 static uint32_t traces_opened;
 
@@ -332,9 +333,29 @@ static void speak_trace(void)
     (void)gs_tasks_doze_until_us(UINT64_MAX);
 }
 
+/* Teach a table as an application does. A label would miss its row after a pause, since it names windows by their time. */
+static void teach_rows(void)
+{
+    static float values[GS_FLEET_RAW_CHANNELS_MAX];
+    gs_trace_row_t row;
+    for (uint32_t at = 0; gs_trace_row(at, &row); ++at) {
+        for (uint32_t i = 0; row.is_read && i < form.features; ++i) {
+            values[i] = gs_load_f32(row.readings + sizeof(float) * i);
+        }
+        if (row.said != GS_TRACE_NOBODY && 1000 * (uint64_t)row.ms >= began_us) {
+            gs_tasks_sleep_until_us(1000 * (uint64_t)row.ms);
+            (void)gossamer_add_row(values, form.features, row.said);
+        }
+    }
+}
+
 static void speak(void *arg)
 {
     (void)arg;
+    if (plan.is_rows && has_pauses) {
+        teach_rows();
+        gs_tasks_end();
+    }
     for (;;) {
         speak_trace();
     }
@@ -582,7 +603,7 @@ bool gs_os_read(const gossamer_app_t *app, int16_t *channels)
     if (has_reading && app->read) {
         gs_pauses_see_poll(form.rate_hz);
     }
-    if (has_reading && is_late && !was_late) {
+    if (has_reading && is_late && !was_late && !plan.is_rows) {
         gs_pauses_see_gap();
     }
     const bool is_read = has_reading && !is_late;
@@ -654,7 +675,8 @@ int main(int count, char **words)
     }
     folder = words[1];
     tells_calls = count > 4 && strcmp(words[4], "calls") == 0;
-    gs_pauses_open(count > 4 && strcmp(words[4], "timed") == 0);
+    has_pauses = count > 4 && strcmp(words[4], "timed") == 0;
+    gs_pauses_open(has_pauses);
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));
     gs_rtos_boot(gs_tasks_now_us(), start_number);

@@ -135,6 +135,9 @@ def _target(fleet: Fleet | None, files: Sequence[Found], where: str) -> Target:
             fix = "name the fleet file with --fleet, as it states the sensor's rate and channels"
             raise RunError("has tables of readings", where, fix)
         return Target(sense)
+    if fleet.own.features:
+        fix = "put the tables into the folder fleet.scaling as they are"
+        raise RunError("has fleet.features, so it takes no recordings", str(fleet.path), fix)
     if fleet.own.front.picture:
         return Target.of(fleet, Sense.PICTURES)
     is_sound = listens(fleet) or counts[Sense.SOUND] > counts[Sense.READINGS]
