@@ -24,6 +24,8 @@ from gossamer.spec.constants import BURST_SHARING_ROUNDS
 _STEPS_PER_SPREAD: Final = 32
 _SPREADS_PER_RANGE: Final = 6  # A byte holds 8, which leaves room for values a little outside the range.
 _SPREAD_MIN: Final = 1e-30  # The gain must be a finite float.
+_OUTLIER_SHARE: Final = 100  # One value in so many may be an outlier, at each end.
+_OUTLIER_RATIO: Final = 4
 _WITHOUT_TABLES_MS: Final = 120_000
 _ROUND_MS: Final = 1000  # A round of several teachers lasts at least this long (SPEC.md 16.5).
 _AROUND_BURST_MS: Final = 30_000  # This covers the wait for the call, and the handover of the result.
@@ -39,10 +41,21 @@ def row_scaling(fleet: Fleet, say: Callable[[str], None]) -> tuple[F32, F32]:
     parts: list[Rows | None] = [table.rows for table in found.tables.values()] or [found.tests]
     readings = np.concatenate([rows["readings"] for rows in parts if rows is not None])
     values = front_features(fleet.own.front, readings[:, None]).astype(np.float64)
-    mean, spread = values.mean(axis=0), values.std(axis=0)
+    mean, spread = _moments(values)
     # A column that never changes in the tables may well do so on a board, and only its size hints at its unit.
     is_constant = values.min(axis=0) == values.max(axis=0)
     return _scaling(mean, np.where(is_constant, np.where(mean == 0, 1, np.abs(mean)), spread))
+
+
+def _moments(values: NDArray[np.float64]) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
+    """Return each column's mean and deviation, without a few wild values that would leave the rest a single step."""
+    trimmed = min(-(-len(values) // _OUTLIER_SHARE), (len(values) - 1) // 4)
+    usual = np.sort(values, axis=0)[trimmed : len(values) - trimmed]
+    has_outliers = (usual[0] < usual[-1]) & (values.std(axis=0) > _OUTLIER_RATIO * usual.std(axis=0))
+    return (
+        np.where(has_outliers, usual.mean(axis=0), values.mean(axis=0)),
+        np.where(has_outliers, usual.std(axis=0), values.std(axis=0)),
+    )
 
 
 def _scaling(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F32, F32]:
