@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "gs_below.h"
-#include "gs_math.h"
+#include "gs_channels.h"
 #include "gs_model.h"
+#include "gs_short_math.h"
 
 enum { GS_NORMAL_ROWS = 3, GS_BATCH_NORM_ROWS = 4 }; /* of C floats: in a gs_normal_t, and in the scratch */
 
@@ -22,6 +23,16 @@ static inline gs_normal_t gs_normal_at(const gs_layer_t *layer, float *rows)
     return (gs_normal_t){rows, rows + layer->channels, rows + 2 * (size_t)layer->channels};
 }
 
+static inline gs_channels_t gs_normal_channels(const gs_layer_t *layer, gs_normal_t normal)
+{
+    return (gs_channels_t){normal.mean, normal.gamma, layer->channels, layer->y.in * layer->x.in};
+}
+
+static inline float gs_inverse_deviation(const gs_layer_t *layer, float variance)
+{
+    return gs_short_divide(1.0f, gs_short_sqrt(variance + gs_layer_epsilon(layer)));
+}
+
 /* Merges of quantized or noisy values can leave a negative number in the place of a variance. */
 static inline float gs_running_variance(const float *channel)
 {
@@ -34,7 +45,7 @@ static inline gs_normal_t gs_normal_running(const gs_layer_t *layer, const float
     const gs_normal_t normal = gs_normal_at(layer, rows);
     for (uint32_t c = 0; c < layer->channels; ++c, w += GS_STATISTIC_WORDS) {
         normal.mean[c] = w[GS_STATISTIC_MEAN];
-        normal.r[c] = 1.0f / gs_sqrtf(gs_running_variance(w) + gs_layer_epsilon(layer));
+        normal.r[c] = gs_inverse_deviation(layer, gs_running_variance(w));
         normal.gamma[c] = w[GS_STATISTIC_GAMMA];
     }
     return normal;
@@ -59,12 +70,17 @@ static inline void gs_batch_mean(const gs_layer_t *layer, gs_spacing_t batch, co
     const size_t channels = layer->channels;
     memset(means, 0, channels * sizeof *means);
     for (uint32_t s = 0; s < batch.count; ++s, x += batch.stride) {
+#if GS_TUNED
+        gs_loop_clear(row, layer->channels);
+        gs_channels_sum(row, x, centre, layer->channels, layer->y.in * layer->x.in);
+#else
         memset(row, 0, channels * sizeof *row);
         for (const float *in = x; in < x + gs_layer_inputs(layer); in += channels) {
             for (size_t c = 0; c < channels; ++c) {
                 row[c] = row[c] + (centre ? (in[c] - centre[c]) * (in[c] - centre[c]) : in[c]);
             }
         }
+#endif
         gs_row_add(means, row, channels);
     }
     for (size_t c = 0; c < channels; ++c) {
@@ -85,7 +101,7 @@ static inline void gs_batch_norm_measure(const gs_layer_t *layer, const float *w
     for (uint32_t c = 0; c < layer->channels; ++c, w += GS_STATISTIC_WORDS) {
         *running++ = (1.0f - momentum) * w[GS_STATISTIC_MEAN] + momentum * normal.mean[c];
         *running++ = (1.0f - momentum) * gs_running_variance(w) + momentum * (variance[c] * unbias);
-        normal.r[c] = 1.0f / gs_sqrtf(variance[c] + gs_layer_epsilon(layer));
+        normal.r[c] = gs_inverse_deviation(layer, variance[c]);
         normal.gamma[c] = w[GS_STATISTIC_GAMMA];
     }
 }
@@ -94,8 +110,12 @@ static inline void gs_batch_norm_measure(const gs_layer_t *layer, const float *w
 static inline void gs_batch_norm_apply(const gs_layer_t *layer, const float *w, gs_normal_t normal, const float *x,
                                        float *restrict z)
 {
-    const size_t channels = layer->channels;
     const float *beta = w + layer->weights;
+#if GS_TUNED
+    const gs_channels_t norm = gs_normal_channels(layer, normal);
+    gs_channels_normalize(&norm, beta, x, z, layer->relu);
+#else
+    const size_t channels = layer->channels;
     const bool relu = layer->relu;
     for (const float *end = x + gs_layer_inputs(layer); x < end; x += channels, z += channels) {
         for (size_t c = 0; c < channels; ++c) {
@@ -103,6 +123,7 @@ static inline void gs_batch_norm_apply(const gs_layer_t *layer, const float *w, 
             z[c] = !relu || sum > 0.0f ? sum : 0.0f;
         }
     }
+#endif
 }
 
 /* Of a frozen layer: turn dz of one sample into the gradient by x. */
@@ -120,10 +141,19 @@ static inline void gs_batch_norm_gradient(const gs_layer_t *layer, gs_normal_t n
                                           const float *dz, const float *x, float *g, float *restrict scratch)
 {
     const size_t channels = layer->channels;
-    const size_t end = gs_layer_inputs(layer);
     float *own = scratch + 2 * channels;
     memset(scratch, 0, 2 * channels * sizeof *scratch);
     for (uint32_t s = 0; s < batch.count; ++s, x += batch.stride, dz += batch.stride) {
+#if GS_TUNED
+        const gs_channels_t norm = gs_normal_channels(layer, normal);
+        float *own_beta = g + layer->weights; /* which leaves the last row of the scratch spare (gs_pass.h) */
+        gs_loop_clear(own, layer->channels);
+        gs_loop_clear(own_beta, layer->channels);
+        gs_channels_gradient(&norm, dz, x, own, own_beta, NULL);
+        gs_loop_add(scratch, scratch, 1.0f, own_beta, layer->channels);
+        gs_loop_add(scratch + channels, scratch + channels, 1.0f, own, layer->channels);
+#else
+        const size_t end = gs_layer_inputs(layer);
         memset(own, 0, 2 * channels * sizeof *own);
         for (size_t at = 0; at < end; at += channels) {
             for (size_t c = 0; c < channels; ++c) {
@@ -132,6 +162,7 @@ static inline void gs_batch_norm_gradient(const gs_layer_t *layer, gs_normal_t n
             }
         }
         gs_row_add(scratch, own, 2 * channels);
+#endif
     }
     for (size_t c = 0; c < channels; ++c) {
         g[layer->weights + c] = scratch[c];
@@ -142,10 +173,14 @@ static inline void gs_batch_norm_gradient(const gs_layer_t *layer, gs_normal_t n
     }
 }
 
-/* Pass the gradient of one sample down. The scratch is as gs_batch_norm_gradient left it. */
-static inline void gs_batch_norm_pass_down(const gs_layer_t *layer, gs_normal_t normal, const float *dz,
+/* Pass the gradient of one sample down. The scratch is as gs_batch_norm_gradient left it. This may overwrite dz. */
+static inline void gs_batch_norm_pass_down(const gs_layer_t *layer, gs_normal_t normal, float *dz,
                                            const gs_below_t *below, float *scratch)
 {
+#if GS_TUNED
+    const gs_channels_t norm = gs_normal_channels(layer, normal);
+    gs_channels_pass_down(&norm, scratch, dz, below, true);
+#else
     const size_t channels = layer->channels;
     const size_t end = gs_layer_inputs(layer);
     float *restrict row = scratch + 2 * channels;
@@ -156,6 +191,7 @@ static inline void gs_batch_norm_pass_down(const gs_layer_t *layer, gs_normal_t 
         }
         gs_below_take(below, at, row, channels);
     }
+#endif
 }
 
 #endif

@@ -21,4 +21,10 @@
 #define GS_SIDE_BY_SIDE
 #endif
 
+#ifdef __GNUC__
+#define GS_RARELY(condition) __builtin_expect(condition, 0)
+#else
+#define GS_RARELY(condition) (condition)
+#endif
+
 #endif

@@ -39,9 +39,32 @@ GS_INLINE float *gs_loop_to(float *base, size_t bytes)
     return (float *)(void *)((char *)base + bytes);
 }
 
+/* The same for a distance that may be negative. */
+GS_INLINE const float *gs_loop_step(const float *base, int32_t bytes)
+{
+    return (const float *)(const void *)((const char *)base + bytes);
+}
+
 #if defined(__XTENSA__) && __XCHAL_HAVE_LOOPS && __XCHAL_HAVE_FP
+#define GS_LOOPS_IN_HARDWARE 1
+#else
+#define GS_LOOPS_IN_HARDWARE 0
+#endif
+
+#if GS_LOOPS_IN_HARDWARE && defined(GS_WIDE_LOADS)
+#define GS_LOOPS_LOAD_WIDE 1
+#else
+#define GS_LOOPS_LOAD_WIDE 0
+#endif
+
+#if GS_LOOPS_IN_HARDWARE
 #include "gs_loops_xtensa.h"
 #else
+
+GS_INLINE float gs_loop_pass(float gate, float x)
+{
+    return gate > 0.0f ? x : 0.0f;
+}
 
 GS_INLINE float gs_loop_relu(float x)
 {
@@ -49,13 +72,13 @@ GS_INLINE float gs_loop_relu(float x)
 }
 
 /* Append the numbers that are not +0 to a list with room for all; number i gets the place at_bytes + i * step_bytes.
-   Returns the new end of the list. */
-GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
-                                  uint32_t step_bytes)
+   With `either_sign`, which takes a cycle more, -0 is left out too. Returns the new end of the list. */
+GS_INLINE gs_term_t *gs_loop_list_signed(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
+                                         uint32_t step_bytes, const bool either_sign)
 {
     for (uint32_t i = 0; i < count; ++i) {
         *end = (gs_term_t){x[i], at_bytes + i * step_bytes};
-        end += gs_bits_of(x[i]) != 0;
+        end += gs_bits_of(x[i]) << either_sign != 0;
     }
     return end;
 }
@@ -63,15 +86,16 @@ GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count
 /* The same for `fours` times 4 numbers of which most are +0, with a step of 4 bytes. */
 GS_INLINE gs_term_t *gs_loop_list_few(gs_term_t *end, const float *x, uint32_t fours, uint32_t at_bytes)
 {
-    return gs_loop_list(end, x, 4 * fours, at_bytes, 4);
+    return gs_loop_list_signed(end, x, 4 * fours, at_bytes, 4, false);
 }
 
-/* The same for `lines` > 0 runs that are x_line floats apart; their places count floats from `at` on, and w_line per run. */
+/* The same, with either sign, for `lines` > 0 runs that are x_line floats apart; their places count floats from `at` on,
+   and w_line per run. */
 GS_INLINE gs_term_t *gs_loop_list_lines(gs_term_t *end, const float *x, uint32_t at, uint32_t run, uint32_t lines,
                                         uint32_t x_line, uint32_t w_line)
 {
     for (uint32_t line = 0; line < lines; ++line) {
-        end = gs_loop_list(end, x + (size_t)line * x_line, run, 4 * (at + line * w_line), 4);
+        end = gs_loop_list_signed(end, x + (size_t)line * x_line, run, 4 * (at + line * w_line), 4, true);
     }
     return end;
 }
@@ -126,16 +150,6 @@ GS_INLINE void gs_loop_fill(gs_loop_row_t *panel, const float *from, size_t step
     for (uint32_t k = 0; k < count; ++k) {
         for (uint32_t i = 0; i < GS_LOOP_SUMS; ++i) {
             panel[k].column[i] = gs_loop_from(from, i * step_bytes)[k];
-        }
-    }
-}
-
-/* For each k in order, c[i] += x[k] * panel[k].column[i]. */
-GS_INLINE void gs_loop_dot_panel(float c[GS_LOOP_SUMS], const float *x, const gs_loop_row_t *panel, uint32_t count)
-{
-    for (uint32_t k = 0; k < count; ++k) {
-        for (uint32_t i = 0; i < GS_LOOP_SUMS; ++i) {
-            c[i] = c[i] + x[k] * panel[k].column[i];
         }
     }
 }
@@ -219,11 +233,65 @@ GS_INLINE void gs_loop_gate(float *values, const float *passed, uint32_t count)
     }
 }
 
+/* to[i] = gates[i] > 0 ? from[i] : from[i] * slope: a leaky ReLU, or its gradient. `to` may be either. */
+GS_INLINE void gs_loop_leak(float *to, const float *gates, const float *from, float slope, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; ++i) {
+        to[i] = gates[i] > 0.0f ? from[i] : from[i] * slope;
+    }
+}
+
+/* to[i] = RELU6(from[i]). */
+GS_INLINE void gs_loop_relu6(float *to, const float *from, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; ++i) {
+        to[i] = from[i] > 0.0f ? (from[i] < 6.0f ? from[i] : 6.0f) : 0.0f;
+    }
+}
+
+/* Multiply dz[i] by the derivative of RELU6 at x[i]. */
+GS_INLINE void gs_loop_relu6_back(float *dz, const float *x, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; ++i) {
+        dz[i] = dz[i] * (x[i] > 0.0f && x[i] < 6.0f ? 1.0f : 0.0f);
+    }
+}
+
 /* to[i] = 0 where bit i of the mask is set, else from[i] * scale; for up to 32 numbers. `to` may be `from`. */
 GS_INLINE void gs_loop_drop(float *to, const float *from, float scale, uint32_t mask, uint32_t count)
 {
     for (uint32_t i = 0; i < count; ++i) {
         to[i] = mask >> i & 1 ? 0.0f : from[i] * scale;
+    }
+}
+
+/* Four numbers side by side: a vector where there are any. */
+typedef float gs_loop_four_t __attribute__((vector_size(16), aligned(4), may_alias));
+
+/* z[i] = the mean of x[i], x(right_bytes)[i] and the two that are line_bytes behind them, for `fours` times 4 numbers. */
+GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_bytes, size_t line_bytes, uint32_t fours)
+{
+    const size_t tap_bytes[4] = {0, right_bytes, line_bytes, line_bytes + right_bytes};
+    for (size_t i = 0; i < 4 * (size_t)fours; i += 4) {
+        gs_loop_four_t sum = {0};
+        GS_UNROLL for (uint32_t t = 0; t < 4; ++t)
+        {
+            sum = sum + *(const gs_loop_four_t *)gs_loop_from(x + i, tap_bytes[t]);
+        }
+        *(gs_loop_four_t *)(z + i) = sum * 0.25f;
+    }
+}
+
+/* Write a quarter of dz[i] to the same four places of dx. It is a sum of one term, so -0 becomes 0. */
+GS_INLINE void gs_loop_spread_squares(float *dx, const float *dz, size_t right_bytes, size_t line_bytes, uint32_t fours)
+{
+    const size_t tap_bytes[4] = {0, right_bytes, line_bytes, line_bytes + right_bytes};
+    for (size_t i = 0; i < 4 * (size_t)fours; i += 4) {
+        const gs_loop_four_t share = 0.0f + *(const gs_loop_four_t *)(dz + i) * 0.25f;
+        GS_UNROLL for (uint32_t t = 0; t < 4; ++t)
+        {
+            *(gs_loop_four_t *)gs_loop_to(dx + i, tap_bytes[t]) = share;
+        }
     }
 }
 
@@ -260,6 +328,11 @@ GS_INLINE void gs_loop_pass_to_maxima(float *x, const uint32_t tap_bytes[GS_LOOP
 }
 
 #endif
+
+GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes, uint32_t step_bytes)
+{
+    return gs_loop_list_signed(end, x, count, at_bytes, step_bytes, false);
+}
 
 /* to[i] = a[i] + scale * b[i]; `to` may be a or b. */
 static inline void gs_loop_add(float *to, const float *a, float scale, const float *b, uint32_t count)

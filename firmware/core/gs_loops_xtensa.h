@@ -8,6 +8,14 @@
 
 /* clang-format off */
 
+GS_INLINE float gs_loop_pass(float gate, float x)
+{
+    __asm__("olt.s b0, %[zero], %[gate]\n"
+            "movf.s %[x], %[zero], b0\n"
+            : [x] "+f"(x) : [gate] "f"(gate), [zero] "f"(0.0f) : "b0");
+    return x;
+}
+
 GS_INLINE float gs_loop_relu(float x)
 {
     __asm__("olt.s b0, %[zero], %[x]\n"
@@ -17,21 +25,22 @@ GS_INLINE float gs_loop_relu(float x)
 }
 
 /* Every number is stored, and the end moves on only after those that count: a branch would cost more. */
-GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
-                                  uint32_t step_bytes)
+GS_INLINE gs_term_t *gs_loop_list_signed(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
+                                         uint32_t step_bytes, const bool either_sign)
 {
     uint32_t bits, next;
     __asm__ volatile("loopnez %[count], 1f\n"
                      "l32i %[bits], %[x], 0\n"
                      "s32i %[at], %[end], 4\n"
                      "s32i %[bits], %[end], 0\n"
+                     ".if %[either]\n slli %[bits], %[bits], 1\n.endif\n"
                      "addi %[next], %[end], 8\n"
                      "movnez %[end], %[next], %[bits]\n"
                      "addi %[x], %[x], 4\n"
                      "add %[at], %[at], %[step]\n"
                      "1:\n"
                      : [end] "+&r"(end), [x] "+&r"(x), [at] "+&r"(at_bytes), [bits] "=&r"(bits), [next] "=&r"(next)
-                     : [count] "r"(count), [step] "r"(step_bytes)
+                     : [count] "r"(count), [step] "r"(step_bytes), [either] "i"(either_sign)
                      : "memory");
     return end;
 }
@@ -73,6 +82,7 @@ GS_INLINE gs_term_t *gs_loop_list_lines(gs_term_t *end, const float *x, uint32_t
                      "l32i %[bits], %[x], 0\n"
                      "s32i %[at], %[end], 4\n"
                      "s32i %[bits], %[end], 0\n"
+                     "slli %[bits], %[bits], 1\n"
                      "addi %[next], %[end], 8\n"
                      "movnez %[end], %[next], %[bits]\n"
                      "addi %[x], %[x], 4\n"
@@ -185,33 +195,6 @@ GS_INLINE void gs_loop_fill(gs_loop_row_t *panel, const float *from, size_t step
                      : [panel] "+&r"(panel), [from] "+&r"(from)
                      : [count] "r"(count), [step] "r"(step_bytes), [back] "r"(sizeof *from - GS_LOOP_SUMS * step_bytes)
                      : "f0", "memory");
-}
-
-#ifdef GS_WIDE_LOADS
-#define GS_LOAD_FOUR "ee.ldf.128.ip f3, f2, f1, f0, %[panel], 16\n"
-#else
-#define GS_LOAD_FOUR \
-    "lsi f0, %[panel], 0\n lsi f1, %[panel], 4\n lsi f2, %[panel], 8\n lsi f3, %[panel], 12\n addi %[panel], %[panel], 16\n"
-#endif
-
-GS_INLINE void gs_loop_dot_panel(float c[GS_LOOP_SUMS], const float *x, const gs_loop_row_t *panel, uint32_t count)
-{
-    __asm__ volatile("lsi f8, %[c], 0\n lsi f9, %[c], 4\n lsi f10, %[c], 8\n lsi f11, %[c], 12\n"
-                     "lsi f12, %[c], 16\n lsi f13, %[c], 20\n lsi f14, %[c], 24\n lsi f15, %[c], 28\n"
-                     "loopnez %[count], 1f\n"
-                     GS_LOAD_FOUR
-                     "lsxp f4, %[x], %[four]\n"
-                     "mul.s f0, f4, f0\n mul.s f1, f4, f1\n mul.s f2, f4, f2\n mul.s f3, f4, f3\n"
-                     "add.s f8, f8, f0\n add.s f9, f9, f1\n add.s f10, f10, f2\n add.s f11, f11, f3\n"
-                     GS_LOAD_FOUR
-                     "mul.s f0, f4, f0\n mul.s f1, f4, f1\n mul.s f2, f4, f2\n mul.s f3, f4, f3\n"
-                     "add.s f12, f12, f0\n add.s f13, f13, f1\n add.s f14, f14, f2\n add.s f15, f15, f3\n"
-                     "1:\n"
-                     "ssi f8, %[c], 0\n ssi f9, %[c], 4\n ssi f10, %[c], 8\n ssi f11, %[c], 12\n"
-                     "ssi f12, %[c], 16\n ssi f13, %[c], 20\n ssi f14, %[c], 24\n ssi f15, %[c], 28\n"
-                     : [x] "+&r"(x), [panel] "+&r"(panel)
-                     : [c] "r"(c), [count] "r"(count), [four] "r"(sizeof *x)
-                     : "f0", "f1", "f2", "f3", "f4", "f8", "f9", "f10", "f11", "f12", "f13", "f14", "f15", "memory");
 }
 
 GS_INLINE void gs_loop_moments(const gs_loop_adam_t *adam, const float *g, float *m, float *v, float *pairs,
@@ -357,6 +340,44 @@ GS_INLINE void gs_loop_gate(float *values, const float *passed, uint32_t count)
                      : "f0", "f1", "b0", "memory");
 }
 
+GS_INLINE void gs_loop_leak(float *to, const float *gates, const float *from, float slope, uint32_t count)
+{
+    __asm__ volatile("loopnez %[count], 1f\n"
+                     "lsxp f0, %[from], %[four]\n mul.s f1, f0, %[slope]\n"
+                     "lsxp f2, %[gates], %[four]\n olt.s b0, %[zero], f2\n movt.s f1, f0, b0\n"
+                     "ssxp f1, %[to], %[four]\n"
+                     "1:\n"
+                     : [to] "+&r"(to), [gates] "+&r"(gates), [from] "+&r"(from)
+                     : [count] "r"(count), [slope] "f"(slope), [zero] "f"(0.0f), [four] "r"(sizeof *to)
+                     : "f0", "f1", "f2", "b0", "memory");
+}
+
+GS_INLINE void gs_loop_relu6(float *to, const float *from, uint32_t count)
+{
+    __asm__ volatile("loopnez %[count], 1f\n"
+                     "lsxp f0, %[from], %[four]\n"
+                     "olt.s b0, %[zero], f0\n movf.s f0, %[zero], b0\n"
+                     "olt.s b0, f0, %[six]\n movf.s f0, %[six], b0\n"
+                     "ssxp f0, %[to], %[four]\n"
+                     "1:\n"
+                     : [to] "+&r"(to), [from] "+&r"(from)
+                     : [count] "r"(count), [zero] "f"(0.0f), [six] "f"(6.0f), [four] "r"(sizeof *to)
+                     : "f0", "b0", "memory");
+}
+
+GS_INLINE void gs_loop_relu6_back(float *dz, const float *x, uint32_t count)
+{
+    __asm__ volatile("loopnez %[count], 1f\n"
+                     "lsi f0, %[dz], 0\n mul.s f1, f0, %[zero]\n"
+                     "lsxp f2, %[x], %[four]\n olt.s b0, %[zero], f2\n movf.s f0, f1, b0\n"
+                     "olt.s b0, f2, %[six]\n movf.s f0, f1, b0\n"
+                     "ssxp f0, %[dz], %[four]\n"
+                     "1:\n"
+                     : [dz] "+&r"(dz), [x] "+&r"(x)
+                     : [count] "r"(count), [zero] "f"(0.0f), [six] "f"(6.0f), [four] "r"(sizeof *dz)
+                     : "f0", "f1", "f2", "b0", "memory");
+}
+
 GS_INLINE void gs_loop_drop(float *to, const float *from, float scale, uint32_t mask, uint32_t count)
 {
     uint32_t bit;
@@ -371,6 +392,41 @@ GS_INLINE void gs_loop_drop(float *to, const float *from, float scale, uint32_t 
                      : [to] "+&r"(to), [from] "+&r"(from), [mask] "+&r"(mask), [bit] "=&r"(bit)
                      : [count] "r"(count), [s] "f"(scale), [zero] "f"(0.0f)
                      : "f0", "memory");
+}
+
+GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_bytes, size_t line_bytes, uint32_t fours)
+{
+    const float *right = gs_loop_from(x, right_bytes);
+    const float *lower = gs_loop_from(x, line_bytes);
+    const float *last = gs_loop_from(lower, right_bytes);
+    __asm__ volatile("loopnez %[count], 1f\n"
+                     ".irp i, 0, 1, 2, 3\n lsxp f\\i, %[x], %[four]\n add.s f\\i, %[zero], f\\i\n.endr\n"
+                     ".irp tap, %[right], %[lower], %[last]\n"
+                     "lsxp f4, \\tap, %[four]\n add.s f0, f0, f4\n lsxp f4, \\tap, %[four]\n add.s f1, f1, f4\n"
+                     "lsxp f4, \\tap, %[four]\n add.s f2, f2, f4\n lsxp f4, \\tap, %[four]\n add.s f3, f3, f4\n"
+                     ".endr\n"
+                     ".irp i, 0, 1, 2, 3\n mul.s f\\i, f\\i, %[quarter]\n.endr\n"
+                     ".irp i, 0, 1, 2, 3\n ssxp f\\i, %[z], %[four]\n.endr\n"
+                     "1:\n"
+                     : [z] "+&r"(z), [x] "+&r"(x), [right] "+&r"(right), [lower] "+&r"(lower), [last] "+&r"(last)
+                     : [count] "r"(fours), [four] "r"(sizeof *x), [zero] "f"(0.0f), [quarter] "f"(0.25f)
+                     : "f0", "f1", "f2", "f3", "f4", "memory");
+}
+
+GS_INLINE void gs_loop_spread_squares(float *dx, const float *dz, size_t right_bytes, size_t line_bytes, uint32_t fours)
+{
+    __asm__ volatile("loopnez %[count], 1f\n"
+                     ".irp i, 0, 1, 2, 3\n lsxp f\\i, %[dz], %[four]\n mul.s f\\i, f\\i, %[quarter]\n.endr\n"
+                     ".irp i, 0, 1, 2, 3\n add.s f\\i, %[zero], f\\i\n.endr\n"
+                     ".irp i, 0, 1, 2, 3\n"
+                     "ssx f\\i, %[dx], %[right]\n ssx f\\i, %[dx], %[lower]\n ssx f\\i, %[dx], %[last]\n"
+                     "ssxp f\\i, %[dx], %[four]\n"
+                     ".endr\n"
+                     "1:\n"
+                     : [dx] "+&r"(dx), [dz] "+&r"(dz)
+                     : [count] "r"(fours), [four] "r"(sizeof *dx), [right] "r"(right_bytes), [lower] "r"(line_bytes),
+                       [last] "r"(right_bytes + line_bytes), [zero] "f"(0.0f), [quarter] "f"(0.25f)
+                     : "f0", "f1", "f2", "f3", "memory");
 }
 
 GS_INLINE void gs_loop_maxima(float *to, const float *first, const float *x, const uint32_t tap_bytes[GS_LOOP_TAPS],
@@ -420,7 +476,6 @@ GS_INLINE void gs_loop_pass_to_maxima(float *x, const uint32_t tap_bytes[GS_LOOP
 
 /* clang-format on */
 
-#undef GS_LOAD_FOUR
 #undef GS_APPEND
 #undef GS_FOUR
 #undef GS_IF

@@ -121,6 +121,7 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
     if (model->batchwise) {
         return batchwise_gradient((pass_t){model, w, &drops, NULL, NULL, choices}, batch, g, scratch);
     }
+    scratch = aligned_values(model, scratch);
     const pass_t pass = {model, w, &drops, scratch, scratch + shared_at(model), choices};
 #if GS_LANES > 1
     if (group_size(model, batch->count) > 1) {
@@ -144,7 +145,8 @@ void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *ba
     }
 #endif
     gs_sparse_choice_t choices[CHOICES] = {{0}};
-    const pass_t pass = {model, w, NULL, scratch, scratch + shared_at(model), choices};
+    float *values = perceptron ? scratch : aligned_values(model, scratch);
+    const pass_t pass = {model, w, NULL, values, values + shared_at(model), choices};
 #if GS_LANES > 1
     if (!perceptron && group_size(model, batch->count) > 1) {
         sweep_groups(pass, batch, NULL, loss, sums);

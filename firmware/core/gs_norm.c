@@ -2,8 +2,9 @@
 
 #include <string.h>
 
+#include "gs_channels.h"
 #include "gs_lanes.h"
-#include "gs_math.h"
+#include "gs_short_math.h"
 
 static uint32_t positions(const gs_layer_t *layer)
 {
@@ -20,9 +21,21 @@ static void share(const gs_layer_t *layer, float *sums)
         for (uint32_t c = first; c < first + size; ++c) {
             sum = sum + sums[c];
         }
-        const float quotient = sum / n;
+        const float quotient = gs_short_divide(sum, n);
         for (uint32_t c = first; c < first + size; ++c) {
             sums[c] = quotient;
+        }
+    }
+}
+
+/* Turn the variance of each channel's group into 1 / deviation. */
+GS_INLINE void invert(const gs_layer_t *layer, float *r)
+{
+    const uint32_t size = layer->channels / layer->option;
+    for (uint32_t first = 0; first < layer->channels; first += size) {
+        const float inverse = gs_short_divide(1.0f, gs_short_sqrt(r[first] + gs_layer_epsilon(layer)));
+        for (uint32_t c = first; c < first + size; ++c) {
+            r[c] = inverse;
         }
     }
 }
@@ -42,18 +55,6 @@ static size_t row_floats(const gs_layer_t *layer)
 size_t gs_norm_scratch_floats(const gs_layer_t *layer)
 {
     return 4 * row_floats(layer);
-}
-
-/* Turn the variance of each channel's group into 1 / deviation. */
-static void invert(const gs_layer_t *layer, float *r)
-{
-    const uint32_t size = layer->channels / layer->option;
-    for (uint32_t first = 0; first < layer->channels; first += size) {
-        const float inverse = 1.0f / gs_sqrtf(r[first] + gs_layer_epsilon(layer));
-        for (uint32_t c = first; c < first + size; ++c) {
-            r[c] = inverse;
-        }
-    }
 }
 
 /* Sum `vectors` * LANES channels over all positions: the numbers or, if there is a mean, their squared distances from it. */
@@ -189,20 +190,6 @@ void gs_norm_pass_down(const gs_layer_t *layer, const float *w, const float *dz,
     }
 }
 
-void gs_norm_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
-{
-    gs_layer_t linear = *layer;
-    linear.relu = false;
-    gs_norm_activate(&linear, w, x, z, scratch);
-}
-
-void gs_norm_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
-                      const gs_below_t *below, float *scratch)
-{
-    measure(layer, x, scratch, scratch + row_floats(layer));
-    gs_norm_pass_down(layer, w, dz, x, g, below, scratch);
-}
-
 #else
 
 /* Scratch: the mean and 1 / deviation of each channel's group, two sums a channel, and the channels of one position. */
@@ -211,11 +198,49 @@ size_t gs_norm_scratch_floats(const gs_layer_t *layer)
     return 5 * (size_t)layer->channels;
 }
 
+#if GS_TUNED
+
+/* Compute the mean and r of each channel's group into the first two rows of the scratch. */
+static gs_channels_t measure(const gs_layer_t *layer, const float *w, const float *x, float *mean)
+{
+    const uint32_t channels = layer->channels;
+    float *r = mean + channels;
+    gs_loop_clear(mean, 2 * channels);
+    gs_channels_sum(mean, x, NULL, channels, positions(layer));
+    share(layer, mean);
+    gs_channels_sum(r, x, mean, channels, positions(layer));
+    share(layer, r);
+    invert(layer, r);
+    return (gs_channels_t){mean, w, channels, positions(layer)};
+}
+
+void gs_norm_activate(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
+{
+    const gs_channels_t norm = measure(layer, w, x, scratch);
+    gs_channels_normalize(&norm, w + layer->channels, x, z, layer->relu);
+}
+
+void gs_norm_backward(const gs_layer_t *layer, const float *w, float *dz, const float *x, float *g,
+                      const gs_below_t *below, float *scratch)
+{
+    const uint32_t channels = layer->channels;
+    const gs_channels_t norm = measure(layer, w, x, scratch);
+    float *sums = scratch + 2 * channels;
+    gs_loop_clear(sums, 2 * channels);
+    gs_channels_gradient(&norm, dz, x, g, g ? g + channels : NULL, sums);
+    if (below) {
+        share(layer, sums);
+        share(layer, sums + channels);
+        gs_channels_pass_down(&norm, sums, dz, below, false);
+    }
+}
+
+#else
+
 /* Compute mean[C] and r[C], each channel's that of its group. */
 static void measure(const gs_layer_t *layer, const float *x, float *restrict mean, float *restrict r)
 {
     const uint32_t channels = layer->channels;
-    const uint32_t size = channels / layer->option;
     memset(mean, 0, channels * sizeof *mean);
     memset(r, 0, channels * sizeof *r);
     for (uint32_t p = 0; p < positions(layer); ++p) {
@@ -231,12 +256,7 @@ static void measure(const gs_layer_t *layer, const float *x, float *restrict mea
         }
     }
     share(layer, r);
-    for (uint32_t first = 0; first < channels; first += size) {
-        const float inverse = 1.0f / gs_sqrtf(r[first] + gs_layer_epsilon(layer));
-        for (uint32_t c = first; c < first + size; ++c) {
-            r[c] = inverse;
-        }
-    }
+    invert(layer, r);
 }
 
 void gs_norm_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
@@ -254,7 +274,7 @@ void gs_norm_forward(const gs_layer_t *layer, const float *w, const float *x, fl
     }
 }
 
-void gs_norm_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
+void gs_norm_backward(const gs_layer_t *layer, const float *w, float *dz, const float *x, float *g,
                       const gs_below_t *below, float *scratch)
 {
     const uint32_t channels = layer->channels;
@@ -296,5 +316,7 @@ void gs_norm_backward(const gs_layer_t *layer, const float *w, const float *dz, 
         gs_below_take(below, (size_t)p * channels, row, channels);
     }
 }
+
+#endif
 
 #endif

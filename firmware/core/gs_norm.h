@@ -4,18 +4,25 @@
 
 #include "gs_below.h"
 #include "gs_model.h"
-#include "gs_product.h"
+#include "gs_tuned.h"
 
 size_t gs_norm_scratch_floats(const gs_layer_t *layer);
+
+#if GS_LANES > 1 || GS_TUNED
+/* The forward pass with the layer's ReLU. */
+void gs_norm_activate(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch);
+#else
 void gs_norm_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch);
-void gs_norm_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
-                      const gs_below_t *below, float *scratch);
+#endif
 
 #if GS_LANES > 1
-/* A faster pair: the first includes the layer's ReLU, and the second needs the scratch as the first left it. */
-void gs_norm_activate(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch);
+/* The backward pass, which needs the scratch as gs_norm_activate left it. */
 void gs_norm_pass_down(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
                        const gs_below_t *below, float *scratch);
+#else
+/* This may overwrite dz. */
+void gs_norm_backward(const gs_layer_t *layer, const float *w, float *dz, const float *x, float *g,
+                      const gs_below_t *below, float *scratch);
 #endif
 
 #endif

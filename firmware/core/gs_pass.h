@@ -6,6 +6,7 @@
 
 #include "gs_batch_norm.h"
 #include "gs_conv.h"
+#include "gs_conv_blocks.h"
 #include "gs_dense.h"
 #include "gs_depthwise.h"
 #include "gs_loops.h"
@@ -71,6 +72,41 @@ static size_t shared_floats(const gs_model_t *model)
         most = floats > most ? floats : most;
     }
     return most;
+}
+
+#if GS_TUNED
+/* How much of its scratch layer l uses in a tuned build, when the pass has choices. */
+static size_t tuned_scratch_floats(const gs_model_t *model, uint32_t l)
+{
+    const gs_layer_t *layer = &model->layer[l];
+    if (layer->kind == GS_KIND_CONV && (gs_conv_blocks_fit_inputs(layer) || (l <= model->lowest && !is_depthwise(layer)))) {
+        return 0;
+    }
+    const bool is_norm = layer->kind == GS_KIND_NORM || layer->kind == GS_KIND_BATCH_NORM;
+    return layer_scratch_floats(layer) - (is_norm ? layer->channels : 0);
+}
+
+/* The floats at the end of the shared scratch that such a pass leaves unused. */
+static size_t spare_floats(const gs_model_t *model)
+{
+    size_t most = model->classes;
+    for (uint32_t l = 0; l < model->layers; ++l) {
+        const size_t floats = tuned_scratch_floats(model, l);
+        most = floats > most ? floats : most;
+    }
+    return shared_floats(model) - most;
+}
+#else
+#define spare_floats(model) ((size_t)0)
+#endif
+
+/* The chip's wide loads need 16 bytes of alignment, which an arena does not promise. So the values move up to the next such
+   place if the scratch behind them can spare that much, and every build needs the same memory. */
+GS_INLINE float *aligned_values(const gs_model_t *model, float *values)
+{
+    const size_t gap = (0 - (uintptr_t)values) % 16 / sizeof *values;
+    (void)model;
+    return GS_TUNED && gap > 0 && gap <= spare_floats(model) ? values + gap : values;
 }
 
 #define MASK_WORDS (GS_TUNED ? 16u : 1u)
@@ -191,11 +227,20 @@ static void forward_layer(const pass_t *pass, uint32_t l)
         gs_dense_forward(layer, w, x, z);
         break;
     case GS_KIND_CONV:
+#if GS_TUNED
+        if (gs_conv_blocks_fit_outputs(layer)) {
+            gs_conv_blocks_forward(layer, w, x, z, false);
+            return;
+        }
+#endif
         (is_depthwise(layer) ? gs_depthwise_forward : gs_conv_forward)(layer, w, x, z, pass->scratch);
         break;
     case GS_KIND_NORM:
 #if GS_LANES > 1
         gs_norm_activate(layer, w, x, z, norm_scratch(pass, l));
+        return;
+#elif GS_TUNED
+        gs_norm_activate(layer, w, x, z, pass->scratch);
         return;
 #else
         gs_norm_forward(layer, w, x, z, pass->scratch);
@@ -207,9 +252,13 @@ static void forward_layer(const pass_t *pass, uint32_t l)
         break;
     case GS_KIND_ADD: {
         const float *other = pass->values + pass->model->layer[layer->option].value;
+#if GS_TUNED
+        gs_loop_add(z, x, 1.0f, other, count);
+#else
         for (uint32_t i = 0; i < count; ++i) {
             z[i] = x[i] + other[i];
         }
+#endif
         break;
     }
     case GS_KIND_SIGMOID:
@@ -310,7 +359,11 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, const reade
     const gs_below_t place = below_of(pass, l, readers);
     const gs_below_t *below = l > pass->model->lowest ? &place : NULL;
 #if GS_TUNED
-    if (gs_sparse_backward(layer, w, dz, x, own, below, &pass->choices[l])) {
+    if (gs_sparse_backward(layer, w, dz, x, own, below, pass->scratch, &pass->choices[l])) {
+        return;
+    }
+    if (layer->kind == GS_KIND_RELU && !place.relu && !place.others) { /* which saves a copy */
+        gs_loop_leak(place.values, x, dz, gs_layer_rate(layer), gs_layer_outputs(layer));
         return;
     }
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "gs_below.h"
+#include "gs_loops.h"
 #include "gs_model.h"
 
 #define GS_SIXTH 0x1.555556p-3f
@@ -19,6 +20,10 @@ static inline void gs_piecewise_forward(const gs_layer_t *layer, const float *x,
     const size_t count = gs_layer_outputs(layer);
     const uint8_t kind = layer->kind;
     const float slope = gs_layer_rate(layer);
+    if (GS_TUNED && (kind == GS_KIND_RELU || kind == GS_KIND_RELU6)) {
+        kind == GS_KIND_RELU ? gs_loop_leak(z, x, x, slope, (uint32_t)count) : gs_loop_relu6(z, x, (uint32_t)count);
+        return;
+    }
     for (size_t i = 0; i < count; ++i) {
         if (kind == GS_KIND_RELU) {
             z[i] = x[i] > 0.0f ? x[i] : x[i] * slope;
@@ -37,6 +42,10 @@ static inline void gs_piecewise_backward(const gs_layer_t *layer, const float *x
     const size_t count = gs_layer_outputs(layer);
     const uint8_t kind = layer->kind;
     const float slope = gs_layer_rate(layer);
+    if (GS_TUNED && (kind == GS_KIND_RELU || kind == GS_KIND_RELU6)) {
+        kind == GS_KIND_RELU ? gs_loop_leak(dz, x, dz, slope, (uint32_t)count) : gs_loop_relu6_back(dz, x, (uint32_t)count);
+        return;
+    }
     for (size_t i = 0; i < count; ++i) {
         float derivative;
         if (kind == GS_KIND_RELU) {

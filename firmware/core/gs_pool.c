@@ -5,6 +5,7 @@
 #include "gs_lanes.h"
 #include "gs_loops.h"
 #include "gs_short_math.h"
+#include "gs_sparse.h"
 
 /* Whether every input position is in one window, and every window is whole. */
 static bool is_tiled(const gs_axis_t *axis)
@@ -14,9 +15,7 @@ static bool is_tiled(const gs_axis_t *axis)
 
 #if GS_LANES > 1 || GS_TUNED
 
-/* Channels that are computed together: in a vector, or one after the other so that no sum waits for the one before. */
-#define SIDE_BY_SIDE 4u
-typedef float channels_t __attribute__((vector_size(4 * SIDE_BY_SIDE), aligned(4), may_alias));
+#define SIDE_BY_SIDE 4u /* channels that the loops over squares take at a time */
 
 /* Whether the layer averages tiles of 2 x 2, the usual case. Multiplying by 1/4 rounds exactly as dividing by 4 does. */
 static bool averages_squares(const gs_layer_t *layer)
@@ -27,37 +26,22 @@ static bool averages_squares(const gs_layer_t *layer)
 
 static void average_squares(const gs_layer_t *layer, const float *x, float *z)
 {
-    const size_t channels = layer->channels;
-    const size_t line = layer->x.in * channels;
+    const uint32_t channels = layer->channels;
+    const size_t line = (size_t)layer->x.in * channels;
     for (const float *end = x + gs_layer_inputs(layer); x < end; x += line) {
-        for (const float *lower = x + line; x < lower; x += channels) {
-            for (const float *right = x + channels; x < right; x += SIDE_BY_SIDE, z += SIDE_BY_SIDE) {
-                const float *const taps[4] = {x, x + channels, x + line, x + line + channels};
-                channels_t sum = {0};
-                GS_UNROLL for (uint32_t t = 0; t < 4; ++t)
-                {
-                    sum = sum + *(const channels_t *)taps[t];
-                }
-                *(channels_t *)z = sum * 0.25f;
-            }
+        for (const float *lower = x + line; x < lower; x += 2 * (size_t)channels, z += channels) {
+            gs_loop_average_squares(z, x, channels * sizeof *x, line * sizeof *x, channels / SIDE_BY_SIDE);
         }
     }
 }
 
 static void spread_over_squares(const gs_layer_t *layer, const float *dz, float *dx)
 {
-    const size_t channels = layer->channels;
-    const size_t line = layer->x.in * channels;
+    const uint32_t channels = layer->channels;
+    const size_t line = (size_t)layer->x.in * channels;
     for (const float *end = dx + gs_layer_inputs(layer); dx < end; dx += line) {
-        for (const float *lower = dx + line; dx < lower; dx += channels) {
-            for (const float *right = dx + channels; dx < right; dx += SIDE_BY_SIDE, dz += SIDE_BY_SIDE) {
-                float *const taps[4] = {dx, dx + channels, dx + line, dx + line + channels};
-                const channels_t share = 0.0f + *(const channels_t *)dz * 0.25f; /* a sum of one term: -0 becomes 0 */
-                GS_UNROLL for (uint32_t t = 0; t < 4; ++t)
-                {
-                    *(channels_t *)taps[t] = share;
-                }
-            }
+        for (const float *lower = dx + line; dx < lower; dx += 2 * (size_t)channels, dz += channels) {
+            gs_loop_spread_squares(dx, dz, channels * sizeof *dx, line * sizeof *dx, channels / SIDE_BY_SIDE);
         }
     }
 }
@@ -437,6 +421,18 @@ void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const 
         const gs_range_t ys = gs_axis_readers(&layer->y, y_in);
         for (uint32_t x_in = 0; x_in < layer->x.in; ++x_in) {
             const gs_range_t xs = gs_axis_readers(&layer->x, x_in);
+#if GS_TUNED
+            if (!is_max) {
+                gs_loop_clear(row, channels);
+                for (uint32_t v = ys.first; v < ys.end; ++v) {
+                    for (uint32_t u = xs.first; u < xs.end; ++u) {
+                        gs_loop_add(row, row, 1.0f, dz + ((size_t)v * layer->x.out + u) * channels, channels);
+                    }
+                }
+                gs_sparse_take(below, ((size_t)y_in * layer->x.in + x_in) * channels, row, channels);
+                continue;
+            }
+#endif
             memset(row, 0, channels * sizeof *row);
             for (uint32_t v = ys.first; v < ys.end; ++v) {
                 for (uint32_t u = xs.first; u < xs.end; ++u) {

@@ -116,5 +116,7 @@ void gs_product_add(const gs_product_t *product)
 #endif
 
 #define GS_PARTS
+#include "gs_blocks.c"
+#include "gs_channels.c"
 #include "gs_panel.c"
 #include "gs_terms.c"

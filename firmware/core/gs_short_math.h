@@ -7,12 +7,6 @@
 #include "gs_math.h"
 #include "gs_tuned.h"
 
-#ifdef __GNUC__
-#define GS_RARELY(condition) __builtin_expect(condition, 0)
-#else
-#define GS_RARELY(condition) (condition)
-#endif
-
 GS_INLINE uint32_t gs_short_mantissa(uint32_t bits)
 {
     return (bits << 8 | 0x80000000u) >> 8;

@@ -1,5 +1,7 @@
 #include "gs_sparse.h"
 
+#include "gs_conv.h"
+#include "gs_conv_blocks.h"
 #include "gs_panel.h"
 #include "gs_terms.h"
 
@@ -7,15 +9,26 @@
 
 #define TERMS 80u  /* inputs that are listed at a time */
 #define SLOPES 32u /* gradients by outputs that are listed at a time */
-#define STRIP 24u  /* rows of a panel */
 #define BELOW 128u /* inputs whose gradients are summed at a time */
 
-/* The panels of gs_conv.c take fewer cycles per product, and win where more sixteenths than these are not zero. Lists
-   always win over gs_dense.c. */
+/* Densities are sixteenths of the factors that are not zero. Lists win over the panels of gs_conv.c up to these, and
+   always over gs_dense.c. */
 #define FORWARD_DENSITY_MOST 9u
 #define BACKWARD_DENSITY_MOST 8u
+/* Blocks (gs_blocks.h) win over lists above the first, and test their factors for zeros up to the second. */
+#define LISTS_DENSITY_MOST 3u
+#define TESTS_DENSITY_MOST 12u
+#define LISTED_WEIGHTS_MOST 6144u
 
 /* --- DENSE ------------------------------------------------------------------------------------------------------ */
+
+/* gs_terms_of without -0, which the layer RELU makes of every negative number. */
+GS_INLINE gs_terms_t list_inputs(gs_term_t *room, const float *x, uint32_t first, uint32_t inputs)
+{
+    const uint32_t count = gs_panel_next(inputs, first, TERMS);
+    const gs_term_t *end = gs_loop_list_signed(room, x + first, count, first * GS_FLOAT_BYTES, GS_FLOAT_BYTES, true);
+    return (gs_terms_t){room, (uint32_t)(end - room)};
+}
 
 static void sparse_dense_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
 {
@@ -24,7 +37,7 @@ static void sparse_dense_forward(const gs_layer_t *layer, const float *w, const 
     gs_terms_sums_t sums = {w + layer->weights, w, z, (size_t)inputs * GS_FLOAT_BYTES, layer->outputs, false};
     for (uint32_t first = 0; first < inputs; first += TERMS, sums.start = z) {
         sums.relu = layer->relu && inputs - first <= TERMS;
-        gs_terms_sum(&sums, gs_terms_of(room, x, first, gs_panel_next(inputs, first, TERMS)));
+        gs_terms_sum(&sums, list_inputs(room, x, first, inputs));
     }
 }
 
@@ -37,7 +50,7 @@ static void sparse_dense_gradient(const gs_layer_t *layer, const float *dz, cons
         const gs_terms_t slopes = gs_terms_of(slope_room, dz, o, gs_panel_next(layer->outputs, o, SLOPES));
         gs_loop_scatter(g + layer->weights, slopes.first, slopes.count);
         for (uint32_t first = 0; first < inputs; first += TERMS) {
-            gs_terms_outer(g, inputs, slopes, gs_terms_of(room, x, first, gs_panel_next(inputs, first, TERMS)));
+            gs_terms_outer(g, inputs, slopes, list_inputs(room, x, first, inputs));
         }
     }
 }
@@ -99,7 +112,7 @@ static void sum_large_window(const gs_terms_sums_t *whole, gs_term_t *room, cons
             count = gs_panel_next(run, k, TERMS - listed);
             const uint32_t at_bytes = (at + line * w_line + k) * GS_FLOAT_BYTES;
             const float *from = x + (size_t)line * x_line + k;
-            listed = (uint32_t)(gs_loop_list(room + listed, from, count, at_bytes, GS_FLOAT_BYTES) - room);
+            listed = (uint32_t)(gs_loop_list_signed(room + listed, from, count, at_bytes, GS_FLOAT_BYTES, true) - room);
         }
     }
     sums.relu = whole->relu;
@@ -114,6 +127,7 @@ static void sparse_conv_forward(const gs_layer_t *layer, const float *w, const f
     const int32_t step = (int32_t)(layer->x.stride * layer->channels);
     gs_term_t room[TERMS];
     gs_terms_sums_t sums = {w + layer->weights, w, z, (size_t)filter * GS_FLOAT_BYTES, layer->outputs, layer->relu};
+    gs_loop_clear(z, layer->lacks_bias ? gs_layer_outputs(layer) : 0);
     for (uint32_t v = 0; v < layer->y.out; ++v) {
         const span_t ys = rows_at(&layer->y, v, (gs_range_t){0, layer->y.in});
         const float *row = x + (size_t)ys.in * x_line;
@@ -121,6 +135,7 @@ static void sparse_conv_forward(const gs_layer_t *layer, const float *w, const f
         int32_t start = -(int32_t)(layer->x.before * layer->channels);
         for (uint32_t left = layer->x.out; left > 0; --left, start += step, sums.c += sums.columns) {
             const span_t xs = clip(start, w_line, (gs_range_t){0, x_line});
+            sums.start = layer->lacks_bias ? sums.c : sums.start;
             if (filter > TERMS) {
                 sum_large_window(&sums, room, row + xs.in, at + xs.tap, (uint32_t)xs.count, (uint32_t)ys.count, x_line,
                                  w_line);
@@ -136,40 +151,6 @@ static void sparse_conv_forward(const gs_layer_t *layer, const float *w, const f
             }
         }
     }
-}
-
-/* All products, for a multiple of GS_LOOP_SUMS outputs: a strip of their filters is copied to a panel, and goes through
-   every window. */
-static void panel_conv_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
-{
-    const uint32_t outputs = layer->outputs;
-    const uint32_t x_line = layer->x.in * layer->channels;
-    const uint32_t w_line = layer->x.kernel * layer->channels;
-    const uint32_t filter = layer->y.kernel * w_line;
-    const uint32_t floats = gs_layer_outputs(layer);
-    const int32_t step = (int32_t)(layer->x.stride * layer->channels);
-    gs_loop_row_t panel[STRIP];
-    gs_loop_repeat(z, w + layer->weights, outputs, floats);
-    for (uint32_t o = 0; o < outputs; o += GS_LOOP_SUMS) {
-        for (uint32_t k = 0, count; k < filter; k += count) {
-            const uint32_t k_y = k / w_line;
-            const gs_range_t vs = gs_axis_outputs(&layer->y, k_y);
-            count = gs_panel_next(w_line, k % w_line, STRIP);
-            gs_loop_fill(panel, w + (size_t)o * filter + k, (size_t)filter * GS_FLOAT_BYTES, count);
-            for (uint32_t v = vs.first; v < vs.end; ++v) {
-                const float *row = x + (size_t)(v * layer->y.stride + k_y - layer->y.before) * x_line;
-                size_t at = (size_t)v * layer->x.out * outputs + o;
-                int32_t start = (int32_t)(k % w_line) - (int32_t)(layer->x.before * layer->channels);
-                for (uint32_t left = layer->x.out; left > 0; --left, start += step, at += outputs) {
-                    const span_t xs = clip(start, count, (gs_range_t){0, x_line});
-                    if (xs.count > 0) {
-                        gs_loop_dot_panel(z + at, row + xs.in, panel + xs.tap, (uint32_t)xs.count);
-                    }
-                }
-            }
-        }
-    }
-    gs_loop_gate(z, z, layer->relu ? floats : 0);
 }
 
 /* On the way back, each gradient by an output that is not +0 adds a multiple of one rectangle to another: of the window
@@ -270,7 +251,8 @@ GS_INLINE void add_windows(const gs_layer_t *layer, gs_range_t rows, gs_range_t 
     }
 }
 
-static void sparse_conv_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g)
+/* Not inlined, so that the other ways do not pay for its stack. */
+__attribute__((noinline)) static void sparse_conv_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g)
 {
     add_windows(layer, (gs_range_t){0, layer->y.in}, (gs_range_t){0, layer->x.in * layer->channels}, dz, x, g, true);
 }
@@ -294,56 +276,119 @@ static void sparse_conv_down(const gs_layer_t *layer, const float *w, const floa
 
 /* --- choosing --------------------------------------------------------------------------------------------------- */
 
-enum { UNDECIDED, ALL_PRODUCTS, SKIP_ZEROS };
+enum { UNDECIDED, PLAIN, LISTS, BLOCKS, BLOCKS_WITHOUT_X, BLOCKS_WITHOUT_DZ };
 
-static uint8_t choose(const gs_layer_t *layer, bool may_skip, const float *factors, uint32_t count, uint32_t most)
+#define DENSITY_FULL 16u
+
+static uint8_t choose_forward(const gs_layer_t *layer, const float *x, bool may_skip)
 {
-    const bool skips = may_skip && (layer->kind == GS_KIND_DENSE || gs_terms_density(factors, count) <= most);
-    return skips ? SKIP_ZEROS : ALL_PRODUCTS;
+    if (layer->kind != GS_KIND_CONV) {
+        return may_skip && !layer->lacks_bias ? LISTS : PLAIN;
+    }
+    const uint32_t density = may_skip ? gs_terms_density(x, gs_layer_inputs(layer)) : DENSITY_FULL;
+    if (gs_conv_blocks_fit_outputs(layer)) {
+        /* Blocks pay for each panel that a filter fills. Lists read all of W at each position, which a cache must hold. */
+        const bool has_long_filters = layer->weights > GS_CONV_PANEL_ROWS * layer->outputs;
+        const bool suits_lists = has_long_filters && layer->outputs > GS_LOOP_SUMS && layer->weights <= LISTED_WEIGHTS_MOST;
+        if (density <= (suits_lists ? FORWARD_DENSITY_MOST : LISTS_DENSITY_MOST)) {
+            return LISTS;
+        }
+        return density <= TESTS_DENSITY_MOST ? BLOCKS_WITHOUT_X : BLOCKS;
+    }
+    const bool has_short_rows = layer->x.kernel * layer->channels < 8; /* too short to pay for a panel */
+    return may_skip && (has_short_rows || density <= FORWARD_DENSITY_MOST) ? LISTS : PLAIN;
 }
 
 bool gs_sparse_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, gs_sparse_choice_t *choice)
 {
-    const bool is_conv = layer->kind == GS_KIND_CONV && layer->option == 1;
-    if (layer->lacks_bias) { /* the loops of this file start from b */
-        return false;
-    }
-    const bool has_panels = is_conv && layer->outputs % GS_LOOP_SUMS == 0;
+    const bool is_conv = layer->kind == GS_KIND_CONV;
     if (choice->forward == UNDECIDED) {
-        const bool has_short_rows = layer->x.kernel * layer->channels < 8; /* too short to pay for a panel */
-        choice->may_skip = (is_conv || layer->kind == GS_KIND_DENSE) && gs_terms_may_skip(layer, w);
-        choice->forward =
-            choose(layer, choice->may_skip, x, gs_layer_inputs(layer), has_short_rows ? 16 : FORWARD_DENSITY_MOST);
+        choice->may_skip = (is_conv ? layer->option == 1 : layer->kind == GS_KIND_DENSE) && gs_terms_may_skip(layer, w);
+        choice->forward = choose_forward(layer, x, choice->may_skip);
     }
-    if (choice->forward != SKIP_ZEROS) {
-        if (has_panels) {
-            panel_conv_forward(layer, w, x, z);
-        }
-        return has_panels;
+    if (choice->forward == LISTS) {
+        (is_conv ? sparse_conv_forward : sparse_dense_forward)(layer, w, x, z);
+    } else if (choice->forward != PLAIN) {
+        gs_conv_blocks_forward(layer, w, x, z, choice->forward == BLOCKS_WITHOUT_X);
     }
-    (is_conv ? sparse_conv_forward : sparse_dense_forward)(layer, w, x, z);
-    return true;
+    return choice->forward != PLAIN;
+}
+
+static void choose_backward(const gs_layer_t *layer, const float *dz, const float *x, gs_sparse_choice_t *choice)
+{
+    const bool has_lists = choice->may_skip && !layer->lacks_bias;
+    if (layer->kind != GS_KIND_CONV) {
+        choice->gradient = choice->down = has_lists ? LISTS : PLAIN;
+        return;
+    }
+    const uint32_t density = choice->may_skip ? gs_terms_density(dz, gs_layer_outputs(layer)) : DENSITY_FULL;
+    const bool is_sparse = density <= TESTS_DENSITY_MOST;
+    choice->gradient = choice->down = has_lists && density <= BACKWARD_DENSITY_MOST ? LISTS : PLAIN;
+    if (has_lists && density <= LISTS_DENSITY_MOST) {
+        return;
+    }
+    if (gs_conv_blocks_fit_inputs(layer)) {
+        choice->down = is_sparse ? BLOCKS_WITHOUT_DZ : BLOCKS;
+    }
+    if (gs_conv_blocks_fit_outputs(layer)) {
+        const bool has_zeros = choice->forward == LISTS || choice->forward == BLOCKS_WITHOUT_X;
+        choice->gradient = has_zeros ? BLOCKS_WITHOUT_X : BLOCKS;
+    }
+    if (choice->down == BLOCKS_WITHOUT_DZ &&
+        (choice->gradient != BLOCKS_WITHOUT_X || density < gs_terms_density(x, gs_layer_inputs(layer)))) {
+        choice->gradient = BLOCKS_WITHOUT_DZ;
+    }
+}
+
+/* Add to the gradient by W and b of a CONV. Zeros of one factor are skipped only if the other factor is finite. */
+static void conv_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, uint8_t way)
+{
+    if (way == BLOCKS_WITHOUT_X) {
+        way = gs_loop_are_finite(dz, gs_layer_outputs(layer)) ? way : BLOCKS;
+    } else if (way == LISTS || way == BLOCKS_WITHOUT_DZ) {
+        way = gs_loop_are_finite(x, gs_layer_inputs(layer)) ? way : PLAIN;
+    }
+    if (way == PLAIN) {
+        gs_conv_backward(layer, NULL, dz, x, g, NULL, NULL);
+    } else if (way == LISTS) {
+        sparse_conv_gradient(layer, dz, x, g);
+    } else {
+        gs_conv_blocks_gradient(layer, dz, x, g,
+                                way == BLOCKS ? GS_CONV_SKIPS_NOTHING : way == BLOCKS_WITHOUT_X ? GS_CONV_SKIPS_X : GS_CONV_SKIPS_DZ);
+    }
 }
 
 bool gs_sparse_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
-                        const gs_below_t *below, gs_sparse_choice_t *choice)
+                        const gs_below_t *below, float *scratch, gs_sparse_choice_t *choice)
 {
-    const bool is_conv = layer->kind == GS_KIND_CONV;
-    if (choice->backward == UNDECIDED) {
-        choice->backward = choose(layer, choice->may_skip, dz, gs_layer_outputs(layer), BACKWARD_DENSITY_MOST);
+    if (choice->down == UNDECIDED) {
+        choose_backward(layer, dz, x, choice);
     }
-    if (choice->backward != SKIP_ZEROS) {
+    if (choice->gradient == PLAIN && choice->down == PLAIN) {
         return false;
     }
-    if (g) {
-        /* A CONV skips only the zeros of dz, and a DENSE layer those of x too. */
-        if (!gs_loop_are_finite(x, gs_layer_inputs(layer)) || !(is_conv || gs_loop_are_finite(dz, layer->outputs))) {
-            return false;
+    if (layer->kind == GS_KIND_DENSE) {
+        if (g) {
+            /* A DENSE layer skips the zeros of both factors. */
+            if (!gs_loop_are_finite(x, gs_layer_inputs(layer)) || !gs_loop_are_finite(dz, layer->outputs)) {
+                return false;
+            }
+            sparse_dense_gradient(layer, dz, x, g);
         }
-        (is_conv ? sparse_conv_gradient : sparse_dense_gradient)(layer, dz, x, g);
+        if (below) {
+            sparse_dense_down(layer, w, dz, below);
+        }
+        return true;
     }
-    if (below) {
-        (is_conv ? sparse_conv_down : sparse_dense_down)(layer, w, dz, below);
+    if (g) {
+        conv_gradient(layer, dz, x, g, choice->gradient);
+    }
+    if (below && choice->down == PLAIN) {
+        gs_conv_backward(layer, w, dz, x, NULL, below, scratch);
+    } else if (below && choice->down == LISTS) {
+        sparse_conv_down(layer, w, dz, below);
+    } else if (below) {
+        gs_conv_blocks_down(layer, w, dz, below, choice->down == BLOCKS_WITHOUT_DZ);
     }
     return true;
 }

@@ -13,15 +13,16 @@
 /* What the first sample of a batch showed about a layer. It starts as zeros and holds until the weights change. */
 typedef struct {
     uint8_t forward;
-    uint8_t backward;
+    uint8_t gradient : 4;
+    uint8_t down : 4;
     bool may_skip;
 } gs_sparse_choice_t;
 
-/* One sample through a DENSE layer or a CONV of one group. The contract is that of gs_dense.h, but `forward` includes
+/* One sample through a DENSE layer or a CONV. The contract is that of gs_dense.h, but `forward` includes
    the layer's ReLU. With false, nothing has been written. */
 bool gs_sparse_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, gs_sparse_choice_t *choice);
 bool gs_sparse_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
-                        const gs_below_t *below, gs_sparse_choice_t *choice);
+                        const gs_below_t *below, float *scratch, gs_sparse_choice_t *choice);
 
 /* A batch through a perceptron, sample by sample, in gs_perceptron_scratch_floats of scratch. Both add the losses to
    *loss. With false, *loss and the sums are unchanged, and g is undefined. */

@@ -217,7 +217,12 @@ static void sweep_gradient(sweep_t *sweep, const gs_batch_t *batch, float *g, fl
 /* Lay out the values of `count` samples from `values` on, and the shared scratch behind them. */
 static sweep_t sweep_at(pass_t pass, float *values, uint32_t count)
 {
-    const gs_spacing_t spacing = {count, sample_floats(pass.model)};
+    gs_spacing_t spacing = {count, sample_floats(pass.model)};
+#if GS_TUNED
+    const size_t gap = (0 - spacing.stride) % 4; /* aligns every sample like the first */
+    values = aligned_values(pass.model, values);
+    spacing.stride += 3 + count * gap <= spare_floats(pass.model) ? gap : 0;
+#endif
     pass.scratch = values + count * spacing.stride;
     return (sweep_t){pass, spacing, NULL, values, 0, pass.drops ? pass.drops->first : 0};
 }

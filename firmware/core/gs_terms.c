@@ -55,7 +55,7 @@ void gs_terms_outer(float *matrix, uint32_t width, gs_terms_t rows, gs_terms_t c
 
 bool gs_terms_may_skip(const gs_layer_t *layer, const float *w)
 {
-    for (uint32_t o = 0; o < layer->outputs; ++o) {
+    for (uint32_t o = 0; o < gs_layer_biases(layer); ++o) {
         if (gs_bits_of(w[layer->weights + o]) == 0x80000000u) {
             return false;
         }
@@ -67,7 +67,7 @@ uint32_t gs_terms_density(const float *x, uint32_t count)
 {
     uint32_t found = 0;
     for (uint32_t i = 0; i < count; ++i) {
-        found += gs_bits_of(x[i]) != 0;
+        found += gs_bits_of(x[i]) << 1 != 0;
     }
     return (16 * found + count - 1) / count;
 }

@@ -93,6 +93,7 @@ gs_define3 movt, 13, 3
 gs_define3 lsx, 0, 8
 gs_define3 lsxp, 1, 8
 gs_define3 ssx, 4, 8
+gs_define3 ssxp, 5, 8
 
 gs_define3 add.s, 0, 10
 gs_define3 sub.s, 1, 10
@@ -136,7 +137,8 @@ gs_define_branch bt, 0
 
 # Hardware loops: what stands between here and `end`, at most 256 bytes, runs as often as the register says. The first
 # instruction inside may not lie in two words, so it begins one; the jump is because the assembler pads with what is no
-# instruction.
+# instruction. Code that starts the same loop again can spare itself that jump by going to the label 9997.
+.set gs_loops_have_a_label, 1
 .macro gs_define_loop name, op
 .macro \name s, end
   j 9997f

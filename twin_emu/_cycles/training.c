@@ -1,18 +1,17 @@
-/* Three rounds of a node's local steps, then its test, for training.py. It trains on the test samples, which the
-   experiment's image contains, and writes the weights and the test's loss. */
+/* Some rounds of a node's local steps, then its test, for training.py. It trains on the test samples, which the
+   experiment's image contains, and writes the bytes of memory that it took, the weights and the test's loss. */
 #include "gs_board.h"
 #include "gs_config.h"
 #include "gs_nn.h"
-#include "training_job.h" /* image[], PARAMETERS */
+#include "training_job.h" /* image[], PARAMETERS, ROUNDS, IN_PSRAM */
 
-#define ROUNDS 3
-#define SCRATCH_FLOATS 16000u
+/* From the linker script. */
+extern float gs_memory_begin[], gs_memory_end[], gs_psram_begin[], gs_psram_end[];
 
-void train(void);
-void test(void);
+void measured(bool is_test);
 
 static gs_config_t config;
-static float w[PARAMETERS + 1], g[PARAMETERS], state[2 * PARAMETERS + 2], scratch[SCRATCH_FLOATS];
+static float *w, *g, *state, *scratch;
 
 _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
 {
@@ -20,7 +19,7 @@ _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
     gs_board_stop();
 }
 
-__attribute__((noipa)) void train(void)
+static void train(void)
 {
     const gs_config_t *c = &config;
     for (uint32_t step = 0; step < c->local_steps; ++step) {
@@ -32,7 +31,7 @@ __attribute__((noipa)) void train(void)
     }
 }
 
-__attribute__((noipa)) void test(void)
+static void test(void)
 {
     const gs_config_t *c = &config;
     uint32_t correct = 0;
@@ -42,22 +41,53 @@ __attribute__((noipa)) void test(void)
     }
 }
 
+__attribute__((noipa)) void measured(bool is_test)
+{
+    (is_test ? test : train)();
+}
+
+static void put(const void *data, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; ++i) {
+        gs_board_put(((const uint8_t *)data)[i]);
+    }
+}
+
+/* To 8 bytes, like the parts of a node's arena. */
+static size_t aligned(size_t floats)
+{
+    return (floats + 1) / 2 * 2;
+}
+
 int main(void)
 {
     uint32_t bad;
     gs_board_init();
-    if (gs_config_load(&config, image, sizeof image, &bad) != GS_OK || config.model.parameters != PARAMETERS ||
-        config.test_count <= config.batch || gs_nn_scratch_floats(&config.model, config.batch) > SCRATCH_FLOATS) {
+    if (gs_config_load(&config, image, sizeof image, &bad) != GS_OK || config.model.parameters != PARAMETERS) {
+        return 1;
+    }
+    /* The weights of a node lie 8 bytes behind a place that suits wide loads, so they do here. */
+    w = (IN_PSRAM ? gs_psram_begin : gs_memory_begin) + 2;
+    g = w + aligned(PARAMETERS + 1);
+    state = g + aligned(PARAMETERS);
+    scratch = state + aligned(gs_optimizer_floats(&config.optimizer, PARAMETERS));
+    const uint32_t bytes = ((size_t)(scratch - w) + gs_nn_scratch_floats(&config.model, config.batch)) * sizeof *w;
+    put(&bytes, sizeof bytes);
+    if (bytes > (uintptr_t)(IN_PSRAM ? gs_psram_end : gs_memory_end) - (uintptr_t)w) {
         return 1;
     }
     gs_nn_init(&config.model, config.init, config.seed, w);
+    size_t starts_bytes;
+    const uint8_t *starts = gs_config_block(&config, GS_BLOCK_STARTS, &starts_bytes);
+    if (starts) { /* the first node's own initial weights */
+        memcpy(w, starts, PARAMETERS * sizeof *w);
+    }
     gs_optimizer_reset(&config.optimizer, PARAMETERS, state);
+    w[PARAMETERS] = 0.0f;
     for (int round = 0; round < ROUNDS; ++round) {
-        train();
+        measured(false);
     }
-    test();
-    for (size_t i = 0; i < sizeof w; ++i) {
-        gs_board_put(((const uint8_t *)w)[i]);
-    }
+    measured(true);
+    put(w, (PARAMETERS + 1) * sizeof *w);
     return 0;
 }

@@ -1,0 +1,148 @@
+#include "gs_blocks.h"
+
+#if defined(GS_PARTS) && GS_TUNED /* a part of gs_product.c */
+
+#define SUMS GS_LOOP_SUMS
+#define NEXT ((int32_t)sizeof(float))
+
+#if GS_LOOPS_IN_HARDWARE
+#include "gs_blocks_xtensa.h"
+#else
+
+GS_INLINE void load_sums(float sum[SUMS], const float *from, int32_t step)
+{
+    for (int32_t i = 0; i < (int32_t)SUMS; ++i) {
+        sum[i] = *gs_loop_step(from, i * step);
+    }
+}
+
+GS_INLINE void store_sums(float *to, int32_t step, const float sum[SUMS])
+{
+    for (int32_t i = 0; i < (int32_t)SUMS; ++i) {
+        to[i * step / NEXT] = sum[i];
+    }
+}
+
+/* Add the terms of one plane. The chip reads a row in so many `loads`: 2 or 3 wide ones, or SUMS. */
+GS_INLINE void add_lines(float sum[SUMS], const gs_blocks_factor_t factor, const uint32_t loads, const float *a,
+                         const float *b, gs_blocks_terms_t terms, gs_blocks_terms_t lines, uint32_t columns)
+{
+    (void)loads;
+    for (int32_t line = 0; line < (int32_t)lines.count; ++line) {
+        for (int32_t k = 0; k < (int32_t)terms.count; ++k) {
+            const float *left = gs_loop_step(a, line * lines.a + k * terms.a);
+            const float *right = gs_loop_step(b, line * lines.b + k * terms.b);
+            for (uint32_t i = 0; i < columns && (factor != GS_BLOCKS_NONZERO || *left != 0.0f); ++i) {
+                sum[i] = sum[i] + left[factor == GS_BLOCKS_ROW ? i : 0] * right[i];
+            }
+        }
+    }
+}
+
+#endif
+
+GS_INLINE void finish_sums(float sum[SUMS], const gs_blocks_t *p, const float *c)
+{
+    if (p->others) {
+        const float *others = p->others + (c - p->c);
+        GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+        {
+            sum[i] = others[i] + sum[i];
+        }
+    }
+    if (p->finish == GS_BLOCKS_GATE) {
+        GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+        {
+            sum[i] = gs_loop_pass(c[i], sum[i]);
+        }
+    } else if (p->finish == GS_BLOCKS_RELU) {
+        GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+        {
+            sum[i] = gs_loop_relu(sum[i]);
+        }
+    }
+}
+
+GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, const uint32_t loads)
+{
+    const gs_blocks_terms_t terms = p->terms;
+    const gs_blocks_terms_t lines = p->lines;
+    const bool has_more = p->planes.count > 1 || p->others || p->finish != GS_BLOCKS_KEEP;
+    const float *a = p->a;
+    float *c = p->c;
+    uint32_t rows = p->rows.count;
+    for (uint32_t places = p->places.count;;) {
+        float sum[SUMS];
+        const float *start = p->start;
+        load_sums(sum, start ? start : c, start ? NEXT : p->c_column);
+        add_lines(sum, factor, loads, a, p->b, terms, lines, p->columns);
+        if (GS_RARELY(has_more)) {
+            for (int32_t plane = 1; plane < (int32_t)p->planes.count; ++plane) {
+                add_lines(sum, factor, loads, gs_loop_step(a, plane * p->planes.a),
+                          gs_loop_step(p->b, plane * p->planes.b), terms, lines, p->columns);
+            }
+            finish_sums(sum, p, c);
+        }
+        store_sums(c, p->c_column, sum);
+        if (GS_RARELY(--places == 0)) {
+            if (--rows == 0) {
+                return;
+            }
+            const int32_t row = (int32_t)(p->rows.count - rows);
+            places = p->places.count;
+            a = gs_loop_step(p->a, row * p->rows.a);
+            c = gs_loop_to(p->c, (size_t)(row * p->rows.c));
+        } else {
+            a = gs_loop_step(a, p->places.a);
+            c = gs_loop_to(c, (size_t)p->places.c);
+        }
+    }
+}
+
+void gs_blocks_add_whole(const gs_blocks_t *p)
+{
+    const uint32_t steps = (uint32_t)(p->terms.b | p->lines.b | p->planes.b) % 16;
+    const uint32_t offset = GS_LOOPS_LOAD_WIDE && steps == 0 ? (uint32_t)((uintptr_t)p->b % 16) : 4;
+    if (p->factor == GS_BLOCKS_ROW) {
+        const uintptr_t bits = (uintptr_t)p->a | (uintptr_t)(p->terms.a | p->lines.a | p->planes.a | p->places.a | p->rows.a);
+        offset == 0 && bits % 16 == 0 ? add_all(p, GS_BLOCKS_ROW, 2) : add_all(p, GS_BLOCKS_ROW, SUMS);
+    } else if (p->factor == GS_BLOCKS_NONZERO) {
+        offset == 0 ? add_all(p, GS_BLOCKS_NONZERO, 2) : offset == 8 ? add_all(p, GS_BLOCKS_NONZERO, 3) : add_all(p, GS_BLOCKS_NONZERO, SUMS);
+    } else {
+        offset == 0 ? add_all(p, GS_BLOCKS_NUMBER, 2) : offset == 8 ? add_all(p, GS_BLOCKS_NUMBER, 3) : add_all(p, GS_BLOCKS_NUMBER, SUMS);
+    }
+}
+
+/* Blocks that lack columns are computed one by one, in a copy that has all of them. */
+void gs_blocks_add_narrow(const gs_blocks_t *p)
+{
+    float c[SUMS] = {0.0f};
+    float start[SUMS] = {0.0f};
+    float others[SUMS] = {0.0f};
+    gs_blocks_t one = *p;
+    one.c = c;
+    one.start = p->start ? memcpy(start, p->start, p->columns * sizeof *start) : NULL;
+    one.others = p->others ? others : NULL;
+    one.c_column = NEXT;
+    one.rows.count = one.places.count = 1;
+    const size_t step = (size_t)(p->c_column / NEXT);
+    for (int32_t row = 0; row < (int32_t)p->rows.count; ++row) {
+        for (int32_t place = 0; place < (int32_t)p->places.count; ++place) {
+            const size_t at = (size_t)((row * p->rows.c + place * p->places.c) / NEXT);
+            for (uint32_t i = 0; i < p->columns; ++i) {
+                c[i] = p->c[at + i * step];
+                others[i] = p->others ? p->others[at + i] : 0.0f;
+            }
+            one.a = gs_loop_step(p->a, row * p->rows.a + place * p->places.a);
+            gs_blocks_add_whole(&one);
+            for (uint32_t i = 0; i < p->columns; ++i) {
+                p->c[at + i * step] = c[i];
+            }
+        }
+    }
+}
+
+#undef SUMS
+#undef NEXT
+
+#endif
