@@ -104,12 +104,17 @@ void gs_blocks_add_whole(const gs_blocks_t *p)
     const uint32_t steps = (uint32_t)(p->terms.b | p->lines.b | p->planes.b) % 16;
     const uint32_t offset = GS_LOOPS_LOAD_WIDE && steps == 0 ? (uint32_t)((uintptr_t)p->b % 16) : 4;
     if (p->factor == GS_BLOCKS_ROW) {
-        const uintptr_t bits = (uintptr_t)p->a | (uintptr_t)(p->terms.a | p->lines.a | p->planes.a | p->places.a | p->rows.a);
+        const uintptr_t bits =
+            (uintptr_t)p->a | (uintptr_t)(p->terms.a | p->lines.a | p->planes.a | p->places.a | p->rows.a);
         offset == 0 && bits % 16 == 0 ? add_all(p, GS_BLOCKS_ROW, 2) : add_all(p, GS_BLOCKS_ROW, SUMS);
     } else if (p->factor == GS_BLOCKS_NONZERO) {
-        offset == 0 ? add_all(p, GS_BLOCKS_NONZERO, 2) : offset == 8 ? add_all(p, GS_BLOCKS_NONZERO, 3) : add_all(p, GS_BLOCKS_NONZERO, SUMS);
+        offset == 0   ? add_all(p, GS_BLOCKS_NONZERO, 2)
+        : offset == 8 ? add_all(p, GS_BLOCKS_NONZERO, 3)
+                      : add_all(p, GS_BLOCKS_NONZERO, SUMS);
     } else {
-        offset == 0 ? add_all(p, GS_BLOCKS_NUMBER, 2) : offset == 8 ? add_all(p, GS_BLOCKS_NUMBER, 3) : add_all(p, GS_BLOCKS_NUMBER, SUMS);
+        offset == 0   ? add_all(p, GS_BLOCKS_NUMBER, 2)
+        : offset == 8 ? add_all(p, GS_BLOCKS_NUMBER, 3)
+                      : add_all(p, GS_BLOCKS_NUMBER, SUMS);
     }
 }
 

@@ -37,10 +37,10 @@ typedef struct {
     const float *a;
     const float *b;
     float *c;
-    const float *start;      /* one row for all blocks; NULL: the sums continue what c holds */
-    const float *others;     /* laid out like c; each finished sum is added to its number there. May be NULL. */
-    gs_blocks_terms_t terms; /* the innermost level */
-    gs_blocks_terms_t lines; /* at least one */
+    const float *start;       /* one row for all blocks; NULL: the sums continue what c holds */
+    const float *others;      /* laid out like c; each finished sum is added to its number there. May be NULL. */
+    gs_blocks_terms_t terms;  /* the innermost level */
+    gs_blocks_terms_t lines;  /* at least one */
     gs_blocks_terms_t planes; /* a count of 0 is taken for 1 */
     gs_blocks_places_t places;
     gs_blocks_places_t rows;

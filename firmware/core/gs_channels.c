@@ -102,7 +102,8 @@ void gs_channels_sum(float *sums, const float *x, const float *centre, uint32_t 
     for (uint32_t p = 0; p < positions; p += most) {
         const float *band = x + (size_t)p * channels;
         const uint32_t count = gs_panel_next(positions, p, most);
-        centre ? sum_band(sums, band, centre, true, channels, count) : sum_band(sums, band, NULL, false, channels, count);
+        centre ? sum_band(sums, band, centre, true, channels, count)
+               : sum_band(sums, band, NULL, false, channels, count);
     }
 }
 
@@ -155,7 +156,8 @@ void gs_channels_normalize(const gs_channels_t *norm, const float *beta, const f
     }
 }
 
-void gs_channels_pass_down(const gs_channels_t *norm, const float *s1, float *dz, const gs_below_t *below, bool of_batch)
+void gs_channels_pass_down(const gs_channels_t *norm, const float *s1, float *dz, const gs_below_t *below,
+                           bool of_batch)
 {
     const gs_channels_t own = *norm;
     const uint32_t end = own.positions * own.channels;

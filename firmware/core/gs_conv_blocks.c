@@ -47,7 +47,8 @@ GS_INLINE run_t outputs_from(const part_t *part, uint32_t out, uint32_t end)
     const int32_t start = part->start + (int32_t)out * part->step;
     const int32_t spare = part->units - start - part->length;
     if (start >= 0 && spare >= 0) {
-        return (run_t){gs_panel_next(end, out, (uint32_t)(spare / part->step) + 1), (uint32_t)part->length, 0, (uint32_t)start};
+        return (run_t){gs_panel_next(end, out, (uint32_t)(spare / part->step) + 1), (uint32_t)part->length, 0,
+                       (uint32_t)start};
     }
     const int32_t tap = start < 0 ? -start : 0;
     const int32_t terms = part->length - tap + (spare < 0 ? spare : 0);
@@ -103,7 +104,7 @@ static void fill_panel(gs_loop_row_t *panel, const float *from, uint32_t filter,
 
 /* Add the part of the filters that the panel holds to one block of channels, in some rows of the output. */
 GS_INLINE void add_part(const gs_layer_t *layer, gs_blocks_t *p, const part_t *rows, const part_t *numbers,
-                     const gs_loop_row_t *panel, gs_range_t band, const float *x, float *z)
+                        const gs_loop_row_t *panel, gs_range_t band, const float *x, float *z)
 {
     const bool begins_or_ends = p->start || p->finish != GS_BLOCKS_KEEP;
     p->lines.b = numbers->length * (int32_t)sizeof *panel;
@@ -145,7 +146,9 @@ void gs_conv_blocks_forward(const gs_layer_t *layer, const float *w, const float
         .places = {bytes_of(layer->x.stride * layer->channels), bytes_of(layer->outputs), 0},
         .rows = {(int32_t)layer->y.stride * x_line, bytes_of(layer->x.out * layer->outputs), 0},
         .c_column = sizeof *z,
-        .factor = is_depthwise ? GS_BLOCKS_ROW : skips ? GS_BLOCKS_NONZERO : GS_BLOCKS_NUMBER,
+        .factor = is_depthwise ? GS_BLOCKS_ROW
+                  : skips      ? GS_BLOCKS_NONZERO
+                               : GS_BLOCKS_NUMBER,
     };
     for (uint32_t v = 0; v < layer->y.out; v += rows) {
         for (uint32_t o = 0; o < layer->outputs; o += GS_LOOP_SUMS) {
@@ -218,7 +221,8 @@ void gs_conv_blocks_gradient(const gs_layer_t *layer, const float *dz, const flo
     const uint32_t rows = band_rows(layer, down->out, across->out);
     const uint32_t dz_line = across->out * layer->outputs;
     const bool is_turned = skips == GS_CONV_SKIPS_DZ;
-    const steps_t of_x = {bytes_of(across->stride * layer->channels), bytes_of(down->stride * across->in * layer->channels)};
+    const steps_t of_x = {bytes_of(across->stride * layer->channels),
+                          bytes_of(down->stride * across->in * layer->channels)};
     const steps_t of_dz = {bytes_of(layer->outputs), bytes_of(dz_line)};
     const bool has_gaps = of_x.line != (int32_t)across->out * of_x.term;
     gs_blocks_t p = gradient_product(layer, skips, is_turned ? of_dz : of_x, is_turned ? of_x : of_dz);
@@ -303,7 +307,9 @@ void gs_conv_blocks_down(const gs_layer_t *layer, const float *w, const float *d
         .places = {bytes_of(layer->outputs), bytes_of(layer->x.stride * layer->channels), 0},
         .rows = {bytes_of(layer->x.out * layer->outputs), bytes_of(layer->y.stride * layer->x.in * layer->channels), 0},
         .c_column = sizeof *dz,
-        .factor = is_depthwise ? GS_BLOCKS_ROW : skips ? GS_BLOCKS_NONZERO : GS_BLOCKS_NUMBER,
+        .factor = is_depthwise ? GS_BLOCKS_ROW
+                  : skips      ? GS_BLOCKS_NONZERO
+                               : GS_BLOCKS_NUMBER,
         .finish = below->relu ? GS_BLOCKS_GATE : GS_BLOCKS_KEEP,
     };
     /* The terms of an input are in the order (y, x, o). A depthwise layer has no o. */

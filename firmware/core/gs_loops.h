@@ -329,7 +329,8 @@ GS_INLINE void gs_loop_pass_to_maxima(float *x, const uint32_t tap_bytes[GS_LOOP
 
 #endif
 
-GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes, uint32_t step_bytes)
+GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
+                                  uint32_t step_bytes)
 {
     return gs_loop_list_signed(end, x, count, at_bytes, step_bytes, false);
 }

@@ -79,7 +79,8 @@ static size_t shared_floats(const gs_model_t *model)
 static size_t tuned_scratch_floats(const gs_model_t *model, uint32_t l)
 {
     const gs_layer_t *layer = &model->layer[l];
-    if (layer->kind == GS_KIND_CONV && (gs_conv_blocks_fit_inputs(layer) || (l <= model->lowest && !is_depthwise(layer)))) {
+    if (layer->kind == GS_KIND_CONV &&
+        (gs_conv_blocks_fit_inputs(layer) || (l <= model->lowest && !is_depthwise(layer)))) {
         return 0;
     }
     const bool is_norm = layer->kind == GS_KIND_NORM || layer->kind == GS_KIND_BATCH_NORM;

@@ -43,7 +43,8 @@ static inline void gs_piecewise_backward(const gs_layer_t *layer, const float *x
     const uint8_t kind = layer->kind;
     const float slope = gs_layer_rate(layer);
     if (GS_TUNED && (kind == GS_KIND_RELU || kind == GS_KIND_RELU6)) {
-        kind == GS_KIND_RELU ? gs_loop_leak(dz, x, dz, slope, (uint32_t)count) : gs_loop_relu6_back(dz, x, (uint32_t)count);
+        kind == GS_KIND_RELU ? gs_loop_leak(dz, x, dz, slope, (uint32_t)count)
+                             : gs_loop_relu6_back(dz, x, (uint32_t)count);
         return;
     }
     for (size_t i = 0; i < count; ++i) {

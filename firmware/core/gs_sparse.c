@@ -252,7 +252,8 @@ GS_INLINE void add_windows(const gs_layer_t *layer, gs_range_t rows, gs_range_t 
 }
 
 /* Not inlined, so that the other ways do not pay for its stack. */
-__attribute__((noinline)) static void sparse_conv_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g)
+__attribute__((noinline)) static void sparse_conv_gradient(const gs_layer_t *layer, const float *dz, const float *x,
+                                                           float *g)
 {
     add_windows(layer, (gs_range_t){0, layer->y.in}, (gs_range_t){0, layer->x.in * layer->channels}, dz, x, g, true);
 }
@@ -289,7 +290,8 @@ static uint8_t choose_forward(const gs_layer_t *layer, const float *x, bool may_
     if (gs_conv_blocks_fit_outputs(layer)) {
         /* Blocks pay for each panel that a filter fills. Lists read all of W at each position, which a cache must hold. */
         const bool has_long_filters = layer->weights > GS_CONV_PANEL_ROWS * layer->outputs;
-        const bool suits_lists = has_long_filters && layer->outputs > GS_LOOP_SUMS && layer->weights <= LISTED_WEIGHTS_MOST;
+        const bool suits_lists =
+            has_long_filters && layer->outputs > GS_LOOP_SUMS && layer->weights <= LISTED_WEIGHTS_MOST;
         if (density <= (suits_lists ? FORWARD_DENSITY_MOST : LISTS_DENSITY_MOST)) {
             return LISTS;
         }
@@ -354,7 +356,9 @@ static void conv_gradient(const gs_layer_t *layer, const float *dz, const float 
         sparse_conv_gradient(layer, dz, x, g);
     } else {
         gs_conv_blocks_gradient(layer, dz, x, g,
-                                way == BLOCKS ? GS_CONV_SKIPS_NOTHING : way == BLOCKS_WITHOUT_X ? GS_CONV_SKIPS_X : GS_CONV_SKIPS_DZ);
+                                way == BLOCKS             ? GS_CONV_SKIPS_NOTHING
+                                : way == BLOCKS_WITHOUT_X ? GS_CONV_SKIPS_X
+                                                          : GS_CONV_SKIPS_DZ);
     }
 }
 

@@ -1,13 +1,13 @@
 """Cases for the training code that is tuned for the ESP32-S3 (gs_tuned.h), which tuned_cases.c runs.
 
 The reference is the build with vectors, which shares no product with it, and which test_nn_core.py holds against the
-slow reading of SPEC.md.
+slow reading of SPEC.md. Its gradients of the random models are also compared with numpy here.
 """
 
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ from gossamer.spec.constants import CONFIG_WORDS
 from tests.core.naive_nn import Layer, Net, Shape, dense, model_words, perceptron
 from tests.core.nn_cases import AVERAGE, CASES, FLOAT, MAX, SAME, U8, Samples, conv, dropout, pool
 from tests.core.parts import LAYERS
+from tests.core.tuned_shapes import Drawn, drawn_model
 
 HERE = Path(__file__).parent
 SOURCES = [HERE / "tuned_cases.c", *(FIRMWARE / "core" / f"gs_{name}.c" for name in (*LAYERS, "math", "model", "rng"))]
@@ -59,7 +60,7 @@ MORE: dict[str, tuple[Shape, list[Layer], int, int]] = {
 @dataclass
 class Case:
     name: str
-    samples: Samples
+    samples: Samples | Drawn
 
 
 def drawn(name: str, zeros: float, seed: int = 0) -> Samples:
@@ -110,7 +111,9 @@ def write_cases(cases: Sequence[Case], folder: Path) -> None:
     rows = []
     for number, case in enumerate(cases):
         samples = case.samples
-        words = model_words(samples.shape, samples.layers)
+        words: Mapping[str, int | float] = (
+            samples.network.model.words() if isinstance(samples, Drawn) else model_words(samples.shape, samples.layers)
+        )
         fields = [
             array(np.array([words.get(name, 0) for name in CONFIG_WORDS], np.uint32)),
             *(array(samples.w), array(samples.frozen), array(samples.rows)),
@@ -132,12 +135,18 @@ def _words(written: bytes) -> NDArray[np.uint32]:
 class Cases:
     """Write all cases into a folder, and know what the reference makes of them."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder, self._cases = folder, [*ordinary(), *special()]
+    def __init__(self, folder: Path, seeds: range = range(40)) -> None:
+        drawn_models = [Case(f"random model {seed}", drawn_model(seed)) for seed in seeds]
+        self.folder = folder
+        self._cases = [*ordinary(), *special(), *drawn_models]
         write_cases(self._cases, folder)
         self._expected = _words(self.run_here("-O1"))
         self._ends = np.cumsum([3 * len(case.samples.w) + 6 for case in self._cases])
         assert self._ends[-1] == len(self._expected)
+        for case, first in zip(self._cases[1:], self._ends, strict=False):
+            if isinstance(case.samples, Drawn):  # Its first step wrote the test's loss, the loss, a count and g.
+                found = np.delete(self._expected[first : first + 3 + len(case.samples.w)], [0, 2])
+                assert np.array_equal(found, _words(case.samples.expected().tobytes())), case.name
 
     def run_here(self, *flags: str) -> bytes:
         program = executable("tuned", SOURCES, (*flags, f"-I{self.folder}"))

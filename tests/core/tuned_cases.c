@@ -25,13 +25,14 @@ _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
     gs_board_stop();
 }
 
-static float memory[30000];
+static _Alignas(16) float memory[80000];
 static size_t taken;
 
 static float *take(size_t floats)
 {
-    taken += floats;
-    return memset(memory + taken - floats, 0xff, floats * sizeof *memory);
+    float *first = memory + taken;
+    taken += (floats + 3) / 4 * 4;
+    return memset(first, 0xff, floats * sizeof *memory);
 }
 
 static void give_back(float *first)
@@ -66,17 +67,18 @@ static void put(const void *data, size_t words)
 }
 #endif
 
-static void run(const case_t *c)
+/* The weights and the scratch begin 0 to 3 floats behind a multiple of 16 bytes, since alignment selects the loops. */
+static void run(const case_t *c, size_t w_shift, size_t scratch_shift)
 {
     static gs_model_t model;
     const uint32_t seed[2] = {1, 2};
     const gs_batch_t batch = {&c->samples, c->rows, 0, c->batch, NULL};
     gs_model_read(&model, (const uint8_t *)c->words, false);
     float *given = memcpy(take(model.given_count), c->frozen, model.given_count * sizeof(float));
-    float *w = memcpy(take(model.parameters), c->w, model.parameters * sizeof(float));
+    float *w = memcpy(take(w_shift + model.parameters) + w_shift, c->w, model.parameters * sizeof(float));
     float *g = take(model.parameters);
     float *state = take(gs_optimizer_floats(&c->optimizer, model.parameters));
-    float *scratch = take(gs_nn_scratch_floats(&model, c->batch));
+    float *scratch = take(scratch_shift + gs_nn_scratch_floats(&model, c->batch)) + scratch_shift;
     model.given = given;
     gs_optimizer_reset(&c->optimizer, model.parameters, state);
     for (uint32_t step = 0; step < STEPS; ++step) {
@@ -92,10 +94,10 @@ static void run(const case_t *c)
         put(g, model.parameters);
     }
     put(w, model.parameters);
-    give_back(scratch);
+    give_back(scratch - scratch_shift);
     give_back(state);
     give_back(g);
-    give_back(w);
+    give_back(w - w_shift);
     give_back(given);
 }
 
@@ -105,7 +107,7 @@ int main(void)
     gs_board_init();
 #endif
     for (size_t i = 0; i < sizeof cases / sizeof *cases; ++i) {
-        run(&cases[i]);
+        run(&cases[i], i % 3, i / 3 % 4);
     }
     return 0;
 }
