@@ -8,7 +8,7 @@ import pytest
 
 from gossamer import toolchain
 from gossamer.cli import main
-from gossamer.twin_emu.firmware import PORT, RUN_TIME
+from gossamer.twin_emu._cycles.chip import link
 from tests.core.tuned import SOURCES, TUNED, Cases
 
 pytestmark = pytest.mark.long
@@ -21,11 +21,10 @@ def cases(tmp_path_factory: pytest.TempPathFactory) -> Cases:
 
 @pytest.mark.slow(after=1)
 @pytest.mark.parametrize("flags", [toolchain.WIDE_LOADS, TUNED], ids=["wide loads", "plain loads"])
-def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...], chain: toolchain.Toolchain) -> None:
-    sources, folder = [*RUN_TIME, *SOURCES], cases.folder
-    image = toolchain.build_image(
-        chain, sources, PORT / "link.ld", folder / "a.elf", include=[toolchain.BARE, folder], flags=flags
-    )
+@pytest.mark.usefixtures("chain")
+def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...]) -> None:
+    output = cases.folder / "a.elf"  # It has the memory of the cycle model, since a node's is too small for the cases.
+    image = link(SOURCES, output, include=[cases.folder], flags=flags, target=toolchain.Target.QEMU)
     assert not cases.differing(toolchain.run_image(image, timeout_s=300))
 
 
