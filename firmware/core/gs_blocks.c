@@ -41,7 +41,8 @@ GS_INLINE void add_lines(float sum[SUMS], const gs_blocks_factor_t factor, const
 
 #endif
 
-GS_INLINE void finish_sums(float sum[SUMS], const gs_blocks_t *p, const float *c)
+/* Do to finished sums what gs_below_take does. */
+GS_INLINE void pass_sums_down(float sum[SUMS], const gs_blocks_t *p, const float *c)
 {
     if (p->others) {
         const float *others = p->others + (c - p->c);
@@ -54,11 +55,6 @@ GS_INLINE void finish_sums(float sum[SUMS], const gs_blocks_t *p, const float *c
         GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
         {
             sum[i] = gs_loop_pass(c[i], sum[i]);
-        }
-    } else if (p->finish == GS_BLOCKS_RELU) {
-        GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
-        {
-            sum[i] = gs_loop_relu(sum[i]);
         }
     }
 }
@@ -76,12 +72,17 @@ GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, co
         const float *start = p->start;
         load_sums(sum, start ? start : c, start ? NEXT : p->c_column);
         add_lines(sum, factor, loads, a, p->b, terms, lines, p->columns);
-        if (GS_RARELY(has_more)) {
+        if (GS_RARELY(has_more) && p->finish == GS_BLOCKS_RELU) {
+            GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+            {
+                sum[i] = gs_loop_relu(sum[i]);
+            }
+        } else if (GS_RARELY(has_more)) {
             for (int32_t plane = 1; plane < (int32_t)p->planes.count; ++plane) {
                 add_lines(sum, factor, loads, gs_loop_step(a, plane * p->planes.a),
                           gs_loop_step(p->b, plane * p->planes.b), terms, lines, p->columns);
             }
-            finish_sums(sum, p, c);
+            pass_sums_down(sum, p, c);
         }
         store_sums(c, p->c_column, sum);
         if (GS_RARELY(--places == 0)) {
@@ -99,22 +100,30 @@ GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, co
     }
 }
 
+/* Choose the loads by where the rows of b lie within 16 bytes. */
+GS_INLINE void add_numbers(const gs_blocks_t *p, const gs_blocks_factor_t factor, uint32_t offset)
+{
+    if (offset == 0) {
+        add_all(p, factor, 2);
+    } else if (offset == 8) {
+        add_all(p, factor, 3);
+    } else {
+        add_all(p, factor, SUMS);
+    }
+}
+
 void gs_blocks_add_whole(const gs_blocks_t *p)
 {
-    const uint32_t steps = (uint32_t)(p->terms.b | p->lines.b | p->planes.b) % 16;
-    const uint32_t offset = GS_LOOPS_LOAD_WIDE && steps == 0 ? (uint32_t)((uintptr_t)p->b % 16) : 4;
-    if (p->factor == GS_BLOCKS_ROW) {
-        const uintptr_t bits =
-            (uintptr_t)p->a | (uintptr_t)(p->terms.a | p->lines.a | p->planes.a | p->places.a | p->rows.a);
-        offset == 0 && bits % 16 == 0 ? add_all(p, GS_BLOCKS_ROW, 2) : add_all(p, GS_BLOCKS_ROW, SUMS);
-    } else if (p->factor == GS_BLOCKS_NONZERO) {
-        offset == 0   ? add_all(p, GS_BLOCKS_NONZERO, 2)
-        : offset == 8 ? add_all(p, GS_BLOCKS_NONZERO, 3)
-                      : add_all(p, GS_BLOCKS_NONZERO, SUMS);
+    const bool is_regular = GS_LOOPS_LOAD_WIDE && (uint32_t)(p->terms.b | p->lines.b | p->planes.b) % 16 == 0;
+    const uint32_t offset = is_regular ? (uint32_t)((uintptr_t)p->b % 16) : 1;
+    if (p->factor == GS_BLOCKS_NONZERO) {
+        add_numbers(p, GS_BLOCKS_NONZERO, offset);
+    } else if (p->factor == GS_BLOCKS_NUMBER) {
+        add_numbers(p, GS_BLOCKS_NUMBER, offset);
     } else {
-        offset == 0   ? add_all(p, GS_BLOCKS_NUMBER, 2)
-        : offset == 8 ? add_all(p, GS_BLOCKS_NUMBER, 3)
-                      : add_all(p, GS_BLOCKS_NUMBER, SUMS);
+        const int32_t steps = p->terms.a | p->lines.a | p->planes.a | p->places.a | p->rows.a;
+        const bool is_aligned = offset == 0 && ((uintptr_t)p->a | (uintptr_t)steps) % 16 == 0;
+        is_aligned ? add_all(p, GS_BLOCKS_ROW, 2) : add_all(p, GS_BLOCKS_ROW, SUMS);
     }
 }
 

@@ -15,7 +15,7 @@ typedef enum {
 /* What becomes of a finished sum. */
 typedef enum {
     GS_BLOCKS_KEEP,
-    GS_BLOCKS_RELU,
+    GS_BLOCKS_RELU, /* only with one plane, and without `others` */
     GS_BLOCKS_GATE, /* +0 unless c held a positive number: the way back through a ReLU */
 } gs_blocks_finish_t;
 

@@ -16,7 +16,7 @@
 #define FORWARD_DENSITY_MOST 9u
 #define BACKWARD_DENSITY_MOST 8u
 /* Blocks (gs_blocks.h) win over lists above the first, and test their factors for zeros up to the second. */
-#define LISTS_DENSITY_MOST 3u
+#define LISTS_DENSITY_MOST 4u
 #define TESTS_DENSITY_MOST 12u
 #define LISTED_WEIGHTS_MOST 6144u
 

@@ -1,5 +1,6 @@
-/* Layers without the products that have a factor of +0 (gs_terms.h), for tuned builds. Each function returns false where
-   that would change a bit or would not be faster; the caller then computes all products. */
+/* The choice among the ways in which a tuned build computes a layer: lists of the factors that are not zero (gs_terms.h),
+   or blocks of channels (gs_conv_blocks.h). Each function returns false where these would change a bit or would not be
+   faster; the caller then takes the plain way. */
 #ifndef GS_SPARSE_H
 #define GS_SPARSE_H
 
@@ -12,7 +13,7 @@
 
 /* What the first sample of a batch showed about a layer. It starts as zeros and holds until the weights change. */
 typedef struct {
-    uint8_t forward;
+    uint8_t forward; /* the way of each of its three products */
     uint8_t gradient : 4;
     uint8_t down : 4;
     bool may_skip;

@@ -3,7 +3,7 @@
 
    Leaving out a product changes no bit if its other factor is finite, so that it is +0 or -0, and if the sum is not -0.
    A sum is -0 only if it starts as -0 and all its terms are -0. Gradients start as +0, which leaves the biases to check.
-   The callers check both conditions, and compute all products where one fails. */
+   The same holds for a factor of -0. The callers check both conditions, and compute all products where one fails. */
 #ifndef GS_TERMS_H
 #define GS_TERMS_H
 
@@ -60,7 +60,7 @@ void gs_terms_outer(float *matrix, uint32_t width, gs_terms_t rows, gs_terms_t c
 /* Whether a layer's weights are finite and none of its biases is -0. */
 bool gs_terms_may_skip(const gs_layer_t *layer, const float *w);
 
-/* How many sixteenths of `count` > 0 numbers are not +0, rounded up. */
+/* How many sixteenths of `count` > 0 numbers are not zero, rounded up. */
 uint32_t gs_terms_density(const float *x, uint32_t count);
 
 /* List the numbers x[first] to x[first + count - 1] that are not +0, by their places in x. */

@@ -1,5 +1,6 @@
-/* GS_TUNED selects the training code that is tuned for the ESP32-S3: products that skip zeros (gs_sparse.h), hardware
-   loops over vectors of floats (gs_loops.h) and shorter routines for division and square root (gs_short_math.h).
+/* GS_TUNED selects the training code that is tuned for the ESP32-S3: products that skip zeros (gs_sparse.h),
+   convolutions in blocks of channels (gs_conv_blocks.h), normalization (gs_channels.h), hardware loops over vectors of
+   floats (gs_loops.h) and shorter routines for division and square root (gs_short_math.h).
 
    It changes speed, never results. Builds for the chip have it. Emulated nodes do not, because the cost table describes
    their loops, which requires that the work does not depend on the data (docs/results/speed.md). A build may set it to

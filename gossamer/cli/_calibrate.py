@@ -21,6 +21,7 @@ from gossamer.timing import STANDARD, Costs, Table, board_table, memory_wait_s
 
 _HINT: Final = "pass the ratio in the last line to --cycles-per-instruction"
 _TOLERANCE: Final = 0.1  # The relative error of a whole round that a current table can have.
+_INTERNAL_BYTES: Final = 320 * 1024  # About what a bare-metal node has for its data.
 _SMALL: Final = 1000  # instructions: of less no ratio is told
 
 
@@ -87,6 +88,13 @@ def show_cycles(request: Request) -> None:
         f"modelled cycles of the tuned code, with everything in internal RAM; ms are the cycle model's at "
         f"{request.clock_mhz:g} MHz; only the table includes drawing the batches, and the work of rules"
     )
+    if found.memory_bytes > _INTERNAL_BYTES:
+        slower = time_training(job, in_psram=True)
+        train_ms, test_ms = (cycles / request.clock_mhz / 1000 for cycles in (slower.train, slower.test))
+        print(
+            f"training needs {found.memory_bytes // 1024:,} KiB, which is more than internal RAM holds; with that "
+            f"memory in octal PSRAM, the local steps take {train_ms:,.2f} ms and the test {test_ms:,.2f} ms"
+        )
 
 
 def _rows(predicted: Means, measured: Means | None) -> Iterator[tuple[str, float, float | None]]:
