@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import struct
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -63,7 +64,7 @@ def await_result(board: Board, call: str, result: int) -> None:
     until(lambda: board.send([call]) == [str(result)], PATIENCE_S)
 
 
-def test_an_untaught_board_learns_from_another_and_both_remember_after_an_upload(build: Build, plug: Plug) -> None:
+def test_an_untaught_board_learns_from_another_and_lessons_survive_an_upload(build: Build, plug: Plug) -> None:
     teacher, pupil = plug(build.example), plug(build.example, "f412fa000005")
     assert classes(pupil) == ["unknown"] * 3
     assert teacher.send(LESSONS) == [f"taught {line.split(',')[2]}" for line in LESSONS]
@@ -75,6 +76,14 @@ def test_an_untaught_board_learns_from_another_and_both_remember_after_an_upload
     for board in teacher, pupil:
         flash = board.flash.read_bytes()
         assert set(flash[: FILES.start] + flash[FILES.stop :]) == {0xFF}
+
+
+def test_the_stored_lessons_of_a_release_are_found(build: Build, plug: Plug) -> None:
+    board = plug(None)
+    board.put(FILES.start, gzip.decompress((HERE.parent / "stored/arduino-lessons-1.bin.gz").read_bytes()))
+    board.upload(build.example)
+    board.wait_for("with 18 stored samples")
+    until(lambda: classes(board) == ["dry", "fine", "wet"], PATIENCE_S)
 
 
 def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
