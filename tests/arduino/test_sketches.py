@@ -13,6 +13,8 @@ import pytest
 from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
 from tests.arduino.fleets import PLANTS, write_library, write_light_library
 from tests.link.test_mqtt import until
+from tests.pages import DOCS
+from tests.test_tutorials import BLOCK, follow
 
 pytestmark = [pytest.mark.long, needs_builder]
 
@@ -78,6 +80,24 @@ def test_an_untaught_board_learns_from_another_and_lessons_survive_an_upload(bui
         assert set(flash[: FILES.start] + flash[FILES.stop :]) == {0xFF}
 
 
+def test_the_tutorial(build: Build, plug: Plug, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ARDUINO_DIRECTORIES_USER", str(tmp_path))
+    follow("arduino.md", tmp_path)
+    blocks = BLOCK.findall((DOCS / "start/arduino.md").read_text("utf-8"))
+    lessons, (question, answer), sketch = (text.splitlines() for *_, kind, text in blocks if kind != "console")
+    library = tmp_path / "libraries/flowers_fleet"
+    example = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library)
+    teacher, pupil = plug(example), plug(example, "f412fa000005")
+    _, *table = (tmp_path / "flowers/data/board_0.csv").read_text("utf-8").splitlines()
+    assert set(lessons) <= set(table) and len(teacher.send(table)) == len(table)
+    until(lambda: pupil.send([question])[0].split()[0] == answer.split()[0], PATIENCE_S)
+
+    (tmp_path / "own.ino").write_text("\n".join(sketch))
+    teacher.upload(build.link(tmp_path / "own.ino", tmp_path / "own", library), {"STUB_LEVEL": "2000"})
+    until(lambda: len(teacher.said.splitlines()) > 2, PATIENCE_S)
+    assert "stored samples" in teacher.said and "no class" not in teacher.said
+
+
 def test_the_stored_lessons_of_a_release_are_found(build: Build, plug: Plug) -> None:
     board = plug(None)
     board.put(FILES.start, gzip.decompress((HERE.parent / "stored/arduino-lessons-1.bin.gz").read_bytes()))
@@ -89,7 +109,7 @@ def test_the_stored_lessons_of_a_release_are_found(build: Build, plug: Plug) -> 
 def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
     board = plug(build.example)
     wrong = ["moisture,celsius,class", "1", "1,,dry", "1,2,3,dry", "1 2", "1,2x,dry"]
-    assert board.send(["\n".join([*wrong, "", " 1e1 , 2 , dry "])]) == ["taught dry"]
+    assert board.send(["\n".join([*wrong, "", " 1e1 , 2 , dry "]), '9,2,"wet"']) == ["taught dry", "taught wet"]
     assert board.said.count("send 2 numbers") == len(wrong)
 
 

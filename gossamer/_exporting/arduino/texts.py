@@ -14,6 +14,7 @@ _COLUMNS: Final = 100
 _LESSON_MS: Final = 3000
 _ROWS: Final = """
 void setup() {
+  Serial.setRxBufferSize(4096);  // Pasted lines wait here.
   Serial.begin(115200);
   Gossamer.begin();
 }

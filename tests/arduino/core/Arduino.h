@@ -27,6 +27,10 @@ class String
     {
         return text_.size();
     }
+    String substring(size_t from, size_t to) const
+    {
+        return text_.substr(from, to - from).c_str();
+    }
     void trim();
 
   private:
@@ -36,10 +40,19 @@ class String
 class Stream
 {
   public:
-    void begin(unsigned long baud);
+    void begin(unsigned long)
+    {
+    }
+    void setRxBufferSize(size_t)
+    {
+    }
     int available();
     String readStringUntil(char end);
     size_t write(const uint8_t *bytes, size_t len);
+    size_t println(const char *text)
+    {
+        return printf("%s\r\n", text);
+    }
     size_t printf(const char *format, ...) __attribute__((format(printf, 2, 3)));
 };
 
@@ -48,6 +61,16 @@ extern Stream Serial;
 unsigned long millis();
 void delay(uint32_t ms);
 uint16_t analogRead(uint8_t pin);
+
+// Every button is held down.
+enum { LOW, INPUT_PULLUP };
+inline void pinMode(uint8_t, uint8_t)
+{
+}
+inline int digitalRead(uint8_t)
+{
+    return LOW;
+}
 
 void setup();
 void loop();

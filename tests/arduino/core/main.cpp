@@ -94,10 +94,6 @@ void String::trim()
     text_.erase(0, text_.find_first_not_of(" \t\r\n"));
 }
 
-void Stream::begin(unsigned long)
-{
-}
-
 int Stream::available()
 {
     pollfd input = {STDIN_FILENO, POLLIN, 0};

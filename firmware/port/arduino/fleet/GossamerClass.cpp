@@ -323,7 +323,8 @@ bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &na
             break;
         }
     }
-    if (found < count || strchr(rest, ',')) {
+    const bool is_quoted = strlen(rest) > 1 && rest[0] == '"' && rest[strlen(rest) - 1] == '"';
+    if (found < count || (strchr(rest, ',') && !is_quoted)) {
         if (line.length() > 0) {
             gs_sketch_say(
                 "this line is skipped; send %u numbers with commas between them, and then a class to teach it",
@@ -333,6 +334,9 @@ bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &na
     }
     name = rest;
     name.trim();
+    if (is_quoted) {
+        name = name.substring(1, name.length() - 1);
+    }
     return true;
 }
 
