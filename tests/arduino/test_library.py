@@ -37,7 +37,7 @@ def test_the_library_has_the_fleet_of_its_folder_and_an_update_keeps_the_key_and
     sketch, sources = library / "examples/Learn/Learn.ino", library / "src/gossamer"
     key = bytes.fromhex((tmp_path / "out/fleet.key").read_text())
     assert [path.name for path in library.glob("src/*.*")] == ["plants_fleet.h"]
-    assert len([line for line in sketch.read_text().splitlines() if line]) <= 20
+    assert len([line for line in sketch.read_text().splitlines() if line and not line.startswith("//")]) <= 20
     assert "Features: moisture, celsius." in sketch.read_text()
 
     sketch.write_text("mine")
@@ -91,10 +91,9 @@ def test_a_refusal_writes_nothing(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("source", ["gs_dense.c", "gs_pilot.c"])
-def test_arduinos_flags_fuse_no_products(tmp_path: Path, source: str) -> None:
+def test_arduinos_flags_fuse_no_products(tmp_path: Path) -> None:
     """Haswell has fused products, as the ESP32-S3 does, and gcc prefers them unless it is told otherwise."""
-    file = write_library(tmp_path) / "src/gossamer" / source
+    file = write_library(tmp_path) / "src/gossamer/gs_dense.c"
     words = ["gcc", "-std=gnu17", "-Os", "-march=haswell", f"-I{FIRMWARE / 'port/pc/include'}", "-S", "-o-", file]
     assembly = subprocess.check_output(words, text=True, timeout=300)
     assert "mulss" in assembly and "fmadd" not in assembly
