@@ -108,7 +108,13 @@ def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
 
 def test_a_sketch_has_the_flash_that_the_build_checks_a_fleet_against() -> None:
     sizes = re.findall(r"#define (\w+)_BYTES (0x\w+)u", (PORT / "gs_sketch_flash.c").read_text("utf-8"))
+    samples, checkpoints = (int(size, 16) for _, size in sizes)
     places = places_of(table_of(4))
-    assert {name.lower(): int(size, 16) for name, size in sizes} == {
-        name: places[name][1] for name in ("samples", "checkpoints")
-    }
+    assert samples == places["samples"][1]
+    assert checkpoints // 4096 // 3 == places["checkpoints"][1] // 4096 // 3  # A board needs three places.
+
+
+@pytest.mark.long
+def test_a_network_that_may_not_fit_is_warned_of(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write_library(tmp_path, PLANTS + "[model]\nlayers = [2, 96, 96, 3]\n")
+    assert "bytes of RAM" in capsys.readouterr().out

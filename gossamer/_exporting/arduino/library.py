@@ -16,7 +16,7 @@ from gossamer.codegen import Package, check_package_names, title_of, write_packa
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
-from gossamer.fleet import check_backbone, linked_folder
+from gossamer.fleet import check_backbone, check_fit, linked_folder
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
 from gossamer.keys import guarding
@@ -67,6 +67,7 @@ def write_fleet_library(
 
 
 def _warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
+    yield from (str(finding) for finding in check_fit(fleet, image).findings if finding.warns)
     if needs_numbers(fleet):
         yield "warning: the fleet file names boards by number, so each board's sketch must call Gossamer.setNumber()"
     if (constant_bytes := len(image) + check_backbone(fleet)[1]) > _SPARE_PROGRAM_BYTES:

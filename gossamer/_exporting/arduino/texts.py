@@ -156,7 +156,7 @@ The lessons take the partition for files if nothing else has used it. If your sk
 That table is the default scheme for 4 MB, with a partition `gossamer` in place of the one for wireless updates.
 
 If your files are in another scheme, copy that scheme's table instead. Leave the line of the files as it is, and make
-room for a partition `gossamer` of at least 0xC2000 bytes. Whatever that partition holds at first is erased.
+room for a partition `gossamer` of at least 0xC0000 bytes. Whatever that partition holds at first is erased.
 
 ## The key
 

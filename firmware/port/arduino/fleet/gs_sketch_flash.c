@@ -5,12 +5,13 @@
 #include "esp_partition.h"
 #include "gs_sketch.h"
 
-/* The regions have the sizes of partitions.fleet-4mb.csv, which `gossamer fleet build` checks a fleet against. */
+/* The regions hold what those of partitions.fleet-4mb.csv hold, which `gossamer fleet build` checks a fleet against. With
+   this library's partitions.csv, they end just before the files of the scheme No OTA begin. */
 #define MARKS 2u
 #define SAMPLES_AT (MARKS * GS_FLASH_SECTOR_BYTES)
 #define SAMPLES_BYTES 0x40000u
 #define CHECKPOINTS_AT (SAMPLES_AT + SAMPLES_BYTES)
-#define CHECKPOINTS_BYTES 0x80000u
+#define CHECKPOINTS_BYTES 0x7E000u
 #define USED_BYTES (CHECKPOINTS_AT + CHECKPOINTS_BYTES)
 #define PIECE_BYTES 256u
 
@@ -76,7 +77,7 @@ const char *gs_sketch_open_flash(void)
     const esp_partition_t *own =
         esp_partition_find_first(ESP_PARTITION_TYPE_ANY, ESP_PARTITION_SUBTYPE_ANY, "gossamer");
     if (own && own->size < USED_BYTES) {
-        return "the partition `gossamer` is too small; give it at least 0xC2000 bytes in partitions.csv";
+        return "the partition `gossamer` is too small; give it at least 0xC0000 bytes in partitions.csv";
     }
     partition = own ? own : find_file_partition();
     if (!partition) {
