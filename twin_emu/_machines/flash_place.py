@@ -44,7 +44,8 @@ class FlashPlace(RoutedPlace):
         """Write every node's flash: what is common, who it is, and its checkpoints saved last, if there are some."""
         blank = self.blank()
         for node in range(self._nodes):
-            flash = flash_of(self._program, blank, node, self._job.image_of(node), self._key)
+            image = self._job.image_of(node)
+            flash = flash_of(self._program, blank, pack_identity(node, len(image), self._key), image)
             saved = self._saved / flash_name(node)
             if saved.exists():
                 kept = saved.read_bytes()
@@ -88,10 +89,10 @@ def flash_name(node: int) -> str:
     return f"node-{node:05}.bin"
 
 
-def flash_of(program: Image, blank: bytes, node: int, image: bytes, key: bytes) -> bytearray:
-    """Return the whole flash of a node that has kept nothing yet."""
+def flash_of(program: Image, blank: bytes, identity: bytes, image: bytes = b"") -> bytearray:
+    """Return the whole flash of a node that has kept nothing yet. Its own `image` replaces the one in `blank`."""
     flash = bytearray(blank.ljust(_FLASH_BYTES, _ERASED))
-    for symbol, part in ("gs_experiment_offset", image), ("gs_identity_offset", pack_identity(node, len(image), key)):
+    for symbol, part in ("gs_experiment_offset", image), ("gs_identity_offset", identity):
         at = address(program, symbol)
         flash[at : at + len(part)] = part
     return flash
