@@ -41,15 +41,6 @@ if TYPE_CHECKING:
 
 def new(
     name: Annotated[Path, typer.Argument(metavar="NAME", help="The folder to create.", show_default=False)],
-    tables: Annotated[
-        list[Path] | None,
-        typer.Argument(
-            metavar="[TABLES]...",
-            help="For arduino: your CSV files, one per board or one for all, or their folder. A file with `test` in its"
-            " name is only tested on. [default: a small example]",
-            show_default=False,
-        ),
-    ] = None,
     kind: Annotated[
         str,
         typer.Option(
@@ -67,6 +58,15 @@ def new(
             metavar="NAME",
             help="A fleet's kind of board, such as esp32-s3-box-3. Can be repeated. [default: xiao-esp32s3-sense;"
             " esp32-s3-devkitc-1 for sensor]",
+            show_default=False,
+        ),
+    ] = None,
+    tables: Annotated[
+        list[Path] | None,
+        typer.Argument(
+            metavar="[TABLES]...",
+            help="For arduino: your CSV files, one per board or one for all, or their folder. A file with `test` in its"
+            " name is only tested on. [default: a small example]",
             show_default=False,
         ),
     ] = None,
