@@ -46,7 +46,7 @@ def study(*lines: str) -> gs.StudyResult:
 
 def test_the_pooled_node_has_each_sample_of_the_nodes_once_and_their_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     jobs: list[Job] = []
-    monkeypatch.setattr(training, "final_weights", lambda job, threads: jobs.append(job) or final_weights(job))
+    monkeypatch.setattr(training, "final_weights", lambda job, threads, engine: jobs.append(job) or final_weights(job))
     done = gs.run(BASE, set={"data.samples_per_node": 60}, references=True, show=False)
     held = [row.tobytes() for x, _ in models.prepare(done.experiment).shards for row in x]
     ((pooled, _),) = jobs[-1].shards
