@@ -262,7 +262,8 @@ static void transfer(char *text)
     if (!sensor) {
         const i2c_device_config_t config = {.device_address = (uint16_t)gs_device.address, .scl_speed_hz = 400000};
         i2c_master_bus_handle_t bus;
-        __real_i2c_new_master_bus(&(i2c_master_bus_config_t){.sda_io_num = 5, .scl_io_num = 6}, &bus);
+        const i2c_master_bus_config_t pins = {.sda_io_num = 5, .scl_io_num = 6, .flags.enable_internal_pullup = true};
+        __real_i2c_new_master_bus(&pins, &bus);
         __real_i2c_master_bus_add_device(bus, &config, &sensor);
     }
     while (*text) {

@@ -132,8 +132,11 @@ def try_fleet(file: Path, tmp_path: Path, *options: str) -> tuple[int, ElementTr
 
 
 @pytest.mark.parametrize("kind", FAULTS)
-def test_a_sound_driver_passes(kind: str, project: Projects, tmp_path: Path) -> None:
-    code, junit = try_fleet(project(kind), tmp_path)
+def test_a_sound_driver_passes(
+    kind: str, project: Projects, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    code, junit = try_fleet(project(kind), tmp_path, "--logs")
+    assert "W i2c.master" not in capsys.readouterr().out
     assert code == 0 and junit.find(".//testcase[@name='driver']") is not None and junit.find(".//skipped") is None
 
 

@@ -24,7 +24,8 @@ static bool open_sensor(void *ctx)
                                           .sda_io_num = GPIO_NUM_8,
                                           .scl_io_num = GPIO_NUM_9,
                                           .clk_source = I2C_CLK_SRC_DEFAULT,
-                                          .glitch_ignore_cnt = 7};
+                                          .glitch_ignore_cnt = 7,
+                                          .flags.enable_internal_pullup = true};
     const i2c_device_config_t device = {.device_address = 0x68, .scl_speed_hz = 400000};
     const uint8_t wake[] = {0x6b, 0};
     i2c_master_bus_handle_t bus;

@@ -15,6 +15,7 @@
 #include "../devices/gs_mpu6050_model.c"
 #include "../devices/gs_register_model.c"
 #include "../devices/gs_scene.c"
+#include "esp_log.h"
 #include "gs_tasks.h"
 
 uint64_t gs_port_now_us(void)
@@ -72,6 +73,9 @@ esp_err_t i2c_new_master_bus(const i2c_master_bus_config_t *config, i2c_master_b
     if (i2c_ports[port].is_taken) {
         gs_note_trouble("i2c_new_master_bus is called for the port {}, which already has a bus", port, 0);
         return config->i2c_port == -1 ? ESP_ERR_NOT_FOUND : ESP_ERR_INVALID_STATE;
+    }
+    if (!config->flags.enable_internal_pullup) { /* ESP-IDF warns too, whatever resistors the bus has. */
+        ESP_LOGW("i2c.master", "the bus needs pull-up resistors; set flags.enable_internal_pullup to use the chip's");
     }
     i2c_ports[port].is_taken = true;
     *handle = &i2c_ports[port];

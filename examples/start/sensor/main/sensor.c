@@ -30,7 +30,8 @@ static bool open_sensor(void *ctx)
                                           .sda_io_num = BOARD_SENSOR_SDA,
                                           .scl_io_num = BOARD_SENSOR_SCL,
                                           .clk_source = I2C_CLK_SRC_DEFAULT,
-                                          .glitch_ignore_cnt = 7};
+                                          .glitch_ignore_cnt = 7,
+                                          .flags.enable_internal_pullup = true};
     const i2c_device_config_t config = {.device_address = GS_MPU6050_ADDRESS, .scl_speed_hz = 400000};
     if (!bus && i2c_new_master_bus(&pins, &bus) != ESP_OK) {
         return false;
