@@ -167,6 +167,7 @@ static void bursts_open(gs_fleet_t *fleet)
     bursts_answer(fleet);
     bursts->reported = bursts->pooled;
     gs_bursts_open_topic(fleet);
+    gs_heirs_expect(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !fleet->port.aead);
     if (bursts_probation_ms(bursts) > 0) {
         gs_owner_log(
@@ -244,12 +245,15 @@ static void bursts_count_samples(gs_fleet_t *fleet)
     bursts->lessons = 0;
     memset(bursts->classes, 0, sizeof bursts->classes);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        gs_heirs_settle(fleet, label);
+        const bool is_settled = gs_heirs_settle(fleet, label);
         const gs_tally_t *before = gs_tallies_count(&bursts->tallies, label);
         bursts->samples += draft->count;
         bursts->lessons += draft->lessons;
         if (draft->count > 0) {
             gs_set_add(bursts->classes, label);
+        }
+        if (!is_settled) {
+            continue;
         }
         if (gs_tallies_has_room(&bursts->tallies)) {
             bursts_publish(fleet, before, is_overdue);
@@ -610,6 +614,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     }
     if (!(fleet->trouble & GS_TROUBLE_TWIN) &&
         gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
+        gs_heirs_watch(fleet);
         bursts_count_samples(fleet);
         gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);

@@ -177,6 +177,8 @@ typedef struct {
     uint32_t quiet_count; /* keep.count before that */
     uint32_t taught_ms;
     uint32_t withheld_ms;
+    uint32_t heritage_ms;
+    bool expects_heritage; /* See gs_heirs_expect. */
     bool must_count;
     bool is_withholding; /* small changes, until the lessons pause */
 
@@ -301,7 +303,13 @@ size_t gs_routes_hear_part(gs_fleet_t *fleet, const gs_frame_t *part);
 /* Withdraw all that a board and its predecessors were taught. */
 void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
 
-/* Before this board counts its samples of a class: deal with a tally under its number that another board has written. */
-void gs_heirs_settle(gs_fleet_t *fleet, uint32_t label);
+/* A predecessor's tally is added to that of the earlier ones, which may still be on its way. Call the first function at a
+   start and when a tally with this board's number has come. The second one ends the wait once the neighbours agree. */
+void gs_heirs_expect(gs_fleet_t *fleet);
+void gs_heirs_watch(gs_fleet_t *fleet);
+
+/* Before this board counts its samples of a class: deal with a tally under its number that another board has written.
+   Returns false if that has to wait, so that the tally must stay. */
+bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label);
 
 #endif

@@ -6,6 +6,8 @@
 
 /* A forgotten tally also beats the later ones that the forgetting board has not seen. */
 #define HEIRS_VERSIONS_AHEAD 65536u
+#define HEIRS_VERSIONS_SLOW 0x40000000u /* From here on it is only 1 ahead, so that the versions do not run out. */
+#define HEIRS_PATIENCE_MS 60000u        /* for neighbours that never agree */
 
 /* The tallies of a board's predecessors are kept under this number, as those of an absent teacher. */
 static uint16_t heirs_predecessors_of(uint16_t board)
@@ -62,7 +64,9 @@ static uint32_t heirs_forget_tally(gs_tallies_t *tallies, uint32_t label, uint16
     const uint32_t count = before->count;
     if (count > 0) {
         tallies->draft->mark = GS_TALLY_FORGOTTEN;
-        tallies->draft->version = gs_min_u32(before->version + HEIRS_VERSIONS_AHEAD, INT32_MAX);
+        if (before->version < HEIRS_VERSIONS_SLOW) {
+            tallies->draft->version = before->version + HEIRS_VERSIONS_AHEAD;
+        }
         ++tallies->draft->withdrawals;
         gs_tallies_publish(tallies);
     }
@@ -96,16 +100,38 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
 
 /* --- this board's tallies from elsewhere ------------------------------------------------------------------------ */
 
-void gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)
+void gs_heirs_expect(gs_fleet_t *fleet)
 {
-    const gs_tally_t *own = gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id);
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bursts->expects_heritage = true;
+    bursts->heritage_ms = gs_fleet_now(fleet);
+}
+
+void gs_heirs_watch(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts->expects_heritage && (gs_topic_is_settled(&bursts->radio.topic) ||
+                                     gs_fleet_since(fleet, bursts->heritage_ms) >= HEIRS_PATIENCE_MS)) {
+        bursts->expects_heritage = false;
+        bursts->must_count = true;
+    }
+}
+
+bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_tally_t *own = gs_tallies_of(&bursts->tallies, label, fleet->id);
     if (own->mark == GS_TALLY_FORGOTTEN) {
         gs_owner_log(fleet, "another board has forgotten this one, so any samples of the @ class are removed",
                      label + 1, 0);
         heirs_obey_forgetting(fleet, label);
     } else if (!own->is_local && own->count > 0 && fleet->keep.count > 0) {
+        if (bursts->expects_heritage) {
+            return false;
+        }
         heirs_inherit(fleet, label);
     }
+    return true;
 }
 
 #endif

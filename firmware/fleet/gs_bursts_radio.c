@@ -192,6 +192,9 @@ static bool radio_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
     if (gs_tallies_accept(&bursts->tallies, true)) {
         bursts->news_ms = gs_fleet_now(fleet);
         bursts->must_count |= tally->board == fleet->id || had_room != gs_tallies_has_room(&bursts->tallies);
+        if (tally->board == fleet->id) {
+            gs_heirs_expect(fleet);
+        }
         if (tally->lessons) {
             gs_signals_arrival(fleet, fleet->config->bursts.has_means);
         }

@@ -18,9 +18,18 @@ static uint64_t rank_of(const gs_command_t *command)
            command->effect;
 }
 
+/* Counters lie on a circle, as in RFC 1982, so every command can be followed by another. The counter 0 precedes all others. */
 bool gs_command_outranks(const gs_command_t *command, const gs_command_t *other)
 {
-    return rank_of(command) > rank_of(other);
+    const bool is_greater = rank_of(command) > rank_of(other);
+    const uint32_t apart = is_greater ? command->counter - other->counter : other->counter - command->counter;
+    const bool has_wrapped = apart > INT32_MAX && command->counter != 0 && other->counter != 0;
+    return is_greater != has_wrapped;
+}
+
+static uint32_t advance_counter(uint32_t counter, uint32_t steps)
+{
+    return counter + steps != 0 ? counter + steps : 1;
 }
 
 void gs_command_pack(const gs_command_t *command, uint8_t bytes[GS_COMMAND_BYTES])
@@ -139,7 +148,7 @@ static void switch_output(gs_fleet_t *fleet, const gs_output_t *output, uint8_t 
 static uint32_t next_counter(const gs_command_t *last, uint32_t now_ms)
 {
     const uint32_t age_s = (now_ms - last->at_ms + 500) / 1000;
-    return last->counter + (age_s > 0 ? age_s : 1);
+    return advance_counter(last->counter, age_s > 0 ? age_s : 1);
 }
 
 static void run_output(gs_fleet_t *fleet, gs_output_t *output, uint8_t label, bool is_news)
@@ -219,7 +228,7 @@ void gs_outputs_merge(gs_fleet_t *fleet, gs_output_t *output, const gs_command_t
     }
     /* A board that restarted out of reach has lost count, but its command must win if it is the later one. */
     if (is_clearly_later(&output->last, command, gs_fleet_now(fleet))) {
-        output->last.counter = command->counter + 1;
+        output->last.counter = advance_counter(command->counter, 1);
         return;
     }
     const bool is_done = command->effect == output->last.effect && is_same_utterance(fleet, output, command);

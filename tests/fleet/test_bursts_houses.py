@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import struct
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,7 +13,7 @@ import pytest
 from gossamer.spec.constants import MessageType, Trouble
 from tests.builds import both_builds
 from tests.fleet.sharing import House
-from tests.fleet.test_bursts import MINUTE_MS, ROUNDS, assert_all_know, known, teach
+from tests.fleet.test_bursts import MINUTE_MS, ROUNDS, TALLY_RECORD, assert_all_know, known, teach
 from tests.messages import mentions
 
 pytestmark = both_builds
@@ -142,6 +144,48 @@ def test_a_lesson_on_a_replaced_board_keeps_what_its_predecessors_taught(house: 
     house.run(MINUTE_MS)
     assert "board 0 is forgotten; samples withdrawn: 50" in house.logs[1]
     assert known(house, 1) == set()
+
+
+@with_means
+def test_a_second_replacement_waits_for_the_tally_of_the_first_predecessor(house: House) -> None:
+    house.on(0, 1)
+    for count in 12, 2:
+        teach(house, 0, [0, 1], count)
+        house.run(MINUTE_MS)
+        house.say("erase", 0)
+        house.on(0)
+        house.run(10_000)
+    house.say("erase", 0)
+    house.say("group", 0, 1)
+    house.on(0)
+    for record in house.records(1):
+        if record.kind == TALLY_RECORD and record.data[10:12] == bytes(2):  # Only those of board 0 itself arrive.
+            house.say("inject", 0, (b"\3\0" + record.data).hex())
+    teach(house, 0, [2], 1)
+    house.run(5000)
+    house.say("group", 0, 0)
+    house.run(MINUTE_MS)
+    house.say("forget", 1, 0)
+    house.run(1000)
+    assert f"board 0 is forgotten; samples withdrawn: {2 * 12 + 2 * 2 + 1}" in house.logs[1]
+
+
+@with_means
+def test_forgetting_does_not_use_up_the_versions(house: House) -> None:
+    house.on(0, 1)
+    teach(house, 0)
+    house.run(MINUTE_MS)
+    tally = next(record.data for record in house.records(1) if record.kind == TALLY_RECORD)
+    body = tally[10:12] + struct.pack("<I", 2**31 - 1000) + tally[16:]
+    (key,) = struct.unpack_from("<I", tally)
+    house.say("inject", 1, (struct.pack("<HIIH", 3, key, zlib.crc32(body, key), 0) + body).hex())
+    house.run(10_000)
+    house.say("forget", 1, 0)
+    house.run(10_000)
+    teach(house, 0)
+    house.run(MINUTE_MS)
+    assert_all_know(house, [0, 1])
+    assert not house.state(1).trouble
 
 
 @with_means

@@ -16,7 +16,9 @@ from gossamer.spec.constants import MessageType, Trouble
 from gossamer.spec.wire import pack_frame, parse_frame
 from tests.builds import both_builds
 from tests.fleet.sharing import Record
+from tests.fleet.test_bursts import MINUTE_MS, TALLY_RECORD, assert_all_know, teach
 from tests.fleet.test_outputs import BELL, BELL_PIN, LAMP, LAMP_PIN, LASTING_LAMP, OFF, ON, OUTPUT_RECORD, RING, Home
+from tests.messages import mentions
 
 pytestmark = both_builds
 
@@ -53,14 +55,13 @@ def assert_commands_work(home: Home) -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_commands_work_after_mangled_frames_of_outputs(home: Home, seed: int, tmp_path: Path) -> None:
-    """No later command outranks one with the last counter, so the boards restart between the attempts."""
     home.wire(LAMP, BELL)
     draw = random.Random(seed)
     key = data_key((tmp_path / "image").read_bytes(), b"\1".ljust(32, b"\0"))
     home.say("tap", int(MessageType.OUTPUTS))
     troubles = Trouble(0)
+    home.start(0, 1)
     for _ in range(30):
-        home.start(0, 1)
         home.hear(1, draw.choice((ON, OFF, RING)), 300)
         frame = parse_frame(bytes.fromhex(home.frames_for(0)[-1]), key)  # It is still fresh.
         for _ in range(40):
@@ -71,7 +72,6 @@ def test_commands_work_after_mangled_frames_of_outputs(home: Home, seed: int, tm
         home.run(100)
         troubles |= home.state(0).trouble
     assert Trouble.ACTIONS in troubles, "a mangled name shows that such frames pass as fresh"
-    home.start(0, 1)
     assert_commands_work(home)
 
 
@@ -106,10 +106,7 @@ def test_a_board_learns_and_obeys_after_mangled_records(home: Home, seed: int) -
     for _ in range(10):
         newest = {record.kind: record for record in home.records(0) if record.kind >= OUTPUT_RECORD}
         for record in draw.sample(list(newest.values()), 2):
-            data = bytearray(mutated(record.data, draw))
-            if record.kind == OUTPUT_RECORD:
-                data[11] &= 0x7F  # The counter counts seconds, and no later command would outrank the last one.
-            overwrite(home, 0, record, bytes(data))
+            overwrite(home, 0, record, mutated(record.data, draw))
         home.start(0, for_ms=draw.choice((500, 20_000)))
     for label in [2, 3] * 3:
         home.teach(0, label)
@@ -117,3 +114,40 @@ def test_a_board_learns_and_obeys_after_mangled_records(home: Home, seed: int) -
     assert [home.show(1, home.make(label)).label for label in (2, 3)] == [2, 3]
     home.run(10_000)
     assert_commands_work(home)
+
+
+def mangled_tally(tally: bytes, draw: random.Random) -> bytes:
+    """Return a tally with any mark, owner and count, whose own CRC is valid too (SPEC.md 16.2)."""
+    is_local, mark = draw.choice((0, 0, 1, 255)), draw.choice((0, 1, 1, 2, 2, 2, 3, 255))
+    board = draw.choice((0, 1, 0, 1, 2, 64, 0xFFFF, 0xFFFE))
+    version = draw.choice((0, 1, 100, 65_536, 2**30, 2**31))
+    rest = mutated(tally[16:], draw) if draw.random() < 0.5 else tally[16:]
+    body = struct.pack("<HI", board, version) + rest
+    (key,) = struct.unpack_from("<I", tally)
+    return struct.pack("<IIBB", key, zlib.crc32(body, key), is_local, mark) + body
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("home", ["means", "bursts"], indirect=True)
+def test_a_fleet_can_be_taught_anew_after_tallies_with_any_marks(home: Home, seed: int) -> None:
+    draw = random.Random(seed)
+    home.say("tick", 100)
+    home.start(0, 1)
+    teach(home, 0)
+    teach(home, 1)
+    home.run(MINUTE_MS)
+    for _ in range(12):
+        board = draw.randrange(2)
+        for record in draw.sample([one for one in home.records(board) if one.kind == TALLY_RECORD], 3):
+            overwrite(home, board, record, mangled_tally(record.data, draw))
+        home.start(board, for_ms=draw.choice((500, 40_000)))
+        home.teach(board, draw.randrange(4))
+    home.run(10 * MINUTE_MS)
+    assert mentions(home.logs[0] + home.logs[1], "has forgotten this one"), "such tallies pass as valid"
+    for board in 0, 1, 2, 64:
+        home.say("forget", 0, board)
+        home.run(10_000)
+    teach(home, 0, count=8)
+    home.run(5 * MINUTE_MS)
+    assert_all_know(home, [0, 1])
+    assert home.traffic(MINUTE_MS)[0] == 0

@@ -209,6 +209,24 @@ def test_a_frame_has_the_specified_bytes_and_a_damaged_one_is_ignored(home: Home
     assert home.levels(0) == "01"
 
 
+@pytest.mark.parametrize("counter", [2**31 - 1, 2**32 - 3, 2**32 - 1])
+def test_commands_go_on_after_any_counter(home: Home, counter: int, tmp_path: Path) -> None:
+    home.wire(LAMP)
+    home.start(0, 1, 2)
+    home.say("group", 0, 1)
+    home.hear(1, ON, 50)
+    body = bytearray.fromhex(home.frames_for(0)[-1])[:-TAG_BYTES]
+    struct.pack_into("<I", body, len(body) - 13, counter)
+    key = data_key((tmp_path / "image").read_bytes(), b"\1".ljust(32, b"\0"))
+    home.deliver(0, [(body + hmac.digest(key, body, "sha256")[:TAG_BYTES]).hex()])
+    assert home.levels(0) == "01"
+    home.say("group", 0, 0)
+    home.run(3000)
+    for board, label in (0, OFF), (2, ON), (1, OFF):
+        home.hear(board, label)
+    assert [home.levels(board) for board in range(3)] == ["01010"] * 3
+
+
 def test_mangled_frames_leave_the_boards_able_to_switch(home: Home) -> None:
     home.start(0, 1)
     for label in [ON, RING, OFF] * 5:
