@@ -292,6 +292,23 @@ static bool bursts_is_left_out(const gs_fleet_t *fleet)
             !(result->roster & gs_roster_of(fleet->id)));
 }
 
+/* Without means, a member needs the others' tallies only to weigh its own share, and a teacher whose lessons are newer than
+   the burst calls another one itself. So tallies that merely arrive late, as in a crowd, count as part of this burst. */
+static void bursts_include_late_tallies(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    const uint32_t maturity = gs_spacing_mature(bursts->stored.result.maturity, census->samples);
+    const bool has_same_lessons = bursts->training - bursts->making.digest == bursts_news(fleet) - census->digest;
+    if (bursts->phase == GS_BURST_TRAINING && !fleet->config->bursts.has_means && has_same_lessons &&
+        2 * bursts->step <= fleet->config->bursts.rounds && census->basis == bursts->making.basis &&
+        maturity >= bursts->making.maturity) {
+        bursts->making.maturity = maturity;
+        bursts->making.digest = census->digest;
+        bursts->training = bursts_news(fleet);
+    }
+}
+
 static bool bursts_has_given_up(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -332,11 +349,20 @@ static uint16_t bursts_period_ms(const gs_fleet_t *fleet)
     return (uint16_t)(air_ms > BURSTS_PERIOD_MS ? air_ms : BURSTS_PERIOD_MS);
 }
 
+/* In a crowd, news takes longer to come, so only neighbours that agree show that none is under way. */
+static bool bursts_is_calm(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_settled = gs_topic_is_settled(&bursts->radio.topic);
+    return gs_fleet_since(fleet, bursts->news_ms) >=
+           (is_settled ? BURSTS_CALM_MS : gs_gossip_stretch(fleet->gossip, BURSTS_CALM_MS));
+}
+
 static void bursts_consider_calling(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_call_t *call = &bursts->call;
-    const bool is_calm = gs_fleet_since(fleet, bursts->news_ms) >= BURSTS_CALM_MS;
+    const bool is_calm = bursts_is_calm(fleet);
     if (!bursts_is_wanted(fleet)) {
         bursts->content_ms = gs_fleet_now(fleet);
         if (is_calm && !gs_bursts_is_member(bursts) && bursts->stored.unfinished > 0) {
@@ -616,6 +642,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
         gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
         gs_heirs_watch(fleet);
         bursts_count_samples(fleet);
+        bursts_include_late_tallies(fleet);
         gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);
         bursts_show_failure(fleet);

@@ -113,9 +113,10 @@ typedef struct {
     uint32_t refused_crc;
     uint32_t first;    /* missing piece */
     uint32_t arrived;  /* a bit for each piece from that one on */
+    uint32_t last; /* piece that was asked for */
     uint32_t asked_ms; /* or when the last piece came */
     uint16_t from;
-    uint8_t awaited; /* pieces */
+    bool is_awaiting; /* the piece `last` */
     uint8_t tries;   /* since the last piece came */
 } gs_handover_t;
 

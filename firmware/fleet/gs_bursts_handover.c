@@ -68,12 +68,23 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
     bursts->phase = GS_BURST_FETCHING;
 }
 
+/* Return the weights of the stored result, or NULL. Without means, the board answers with them even while it trains. */
+static const float *handover_find_weights(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (gs_bursts_holds_result(bursts)) {
+        return fleet->node.w;
+    }
+    return !fleet->config->bursts.has_means && bursts->stored.result.maturity > 0 ? fleet->copy : NULL;
+}
+
 static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t piece_bytes = gs_load_u16(want + 2);
     const uint32_t crc = gs_load_u32(want + 4);
-    if (!gs_bursts_holds_result(bursts) || crc != bursts->stored.result.crc ||
+    const float *weights = handover_find_weights(fleet);
+    if (!weights || crc != bursts->stored.result.crc ||
         piece_bytes > handover_piece_bytes(fleet)) {
         return;
     }
@@ -82,7 +93,7 @@ static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
         const uint32_t length = handover_length(fleet, piece, piece_bytes);
         if (length > 0 && gs_set_has(want + HANDOVER_HEAD_BYTES, bit)) {
             memcpy(handover_begin_message(fleet, GS_BURST_PIECE, piece_bytes, crc, piece),
-                   (const uint8_t *)fleet->node.w + piece * piece_bytes, length);
+                   (const uint8_t *)weights + piece * piece_bytes, length);
             gs_bursts_send(fleet, to, HANDOVER_HEAD_BYTES + length);
             ++sent;
         }
@@ -100,9 +111,7 @@ static void handover_take(gs_fleet_t *fleet, uint32_t piece, const uint8_t *data
     for (handover->arrived |= 1u << bit; handover->arrived & 1; handover->arrived >>= 1) {
         ++handover->first;
     }
-    if (handover->awaited > 0) {
-        --handover->awaited;
-    }
+    handover->is_awaiting &= piece != handover->last; /* Pieces come in order, so those that are missing were lost. */
     handover->tries = 0;
     handover->asked_ms = gs_fleet_now(fleet);
 }
@@ -130,13 +139,14 @@ static void handover_ask(gs_fleet_t *fleet, gs_handover_t *handover)
 {
     const uint32_t piece_bytes = handover_piece_bytes(fleet);
     uint32_t wanted = 0;
-    handover->awaited = 0;
-    for (uint32_t bit = 0; bit < 32 && handover->awaited < HANDOVER_WINDOW; ++bit) {
+    for (uint32_t bit = 0, count = 0; bit < 32 && count < HANDOVER_WINDOW; ++bit) {
         if (!(handover->arrived >> bit & 1) && handover_length(fleet, handover->first + bit, piece_bytes) > 0) {
             wanted |= 1u << bit;
-            ++handover->awaited;
+            handover->last = handover->first + bit;
+            ++count;
         }
     }
+    handover->is_awaiting = true;
     handover->asked_ms = gs_fleet_now(fleet);
     ++handover->tries;
     gs_store_u32(handover_begin_message(fleet, GS_BURST_WANT, piece_bytes, handover->result.crc, handover->first),
@@ -169,7 +179,7 @@ const float *gs_handover_work(gs_fleet_t *fleet)
                      "the weights of board # are ignored, as they are not finite or exceed policy.max_norm; "
                      "lower train.lr, or erase that board",
                      handover->from, 0);
-    } else if (handover->awaited == 0 ||
+    } else if (!handover->is_awaiting ||
                gs_fleet_since(fleet, handover->asked_ms) >=
                    gs_gossip_stretch(fleet->gossip, HANDOVER_WAIT_MS * (1u + handover->tries / 2u))) {
         if (handover->tries < HANDOVER_TRIES) {

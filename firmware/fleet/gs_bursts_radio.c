@@ -7,9 +7,9 @@
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
 #define RADIO_TRIP_MS 750u  /* within which an answer usually comes */
-#define RADIO_LISTS 3u      /* in answer to one notice */
+#define RADIO_LISTS 3u      /* messages in answer to one notice */
 #define RADIO_TALLIES 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
-#define RADIO_TAKES_MANY 1u /* The round of a frame tells that its sender takes several tallies in one message. */
+#define RADIO_TAKES_MANY 1u /* The round of a frame tells that its sender takes several classes or tallies at once. */
 #define RADIO_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
 #define RADIO_HEAD_BYTES 2u
 #define RADIO_ITEM_BYTES 10u  /* of a list: u16 board, u32 version, u32 CRC */
@@ -112,31 +112,58 @@ void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
 
 /* --- tallies ---------------------------------------------------------------------------------------------------- */
 
-static void radio_send_list(gs_fleet_t *fleet, uint16_t to, uint32_t label)
+static void radio_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    uint8_t *message = bursts->radio.message;
-    size_t len = RADIO_HEAD_BYTES;
-    message[0] = GS_BURST_LIST;
-    message[1] = (uint8_t)label;
-    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, slot);
-        if (tally->version > 0) {
-            gs_store_u16(message + len, tally->board);
-            gs_store_u32(message + len + 2, tally->version);
-            gs_store_u32(message + len + 6, tally->crc);
-            len += RADIO_ITEM_BYTES;
-        }
-    }
     gs_bursts_send(fleet, to, len);
     gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
 }
 
+/* The bytes that a message may have for a board that has sent this frame. Older firmware takes one class or tally at a time. */
+static size_t radio_room_for(const gs_fleet_t *fleet, const gs_frame_t *frame, size_t least)
+{
+    return frame->round >= RADIO_TAKES_MANY ? gs_bursts_room(fleet->config) : least;
+}
+
+static size_t radio_write_item(uint8_t *out, uint16_t board, uint32_t version, uint32_t crc)
+{
+    gs_store_u16(out, board);
+    gs_store_u32(out + 2, version);
+    gs_store_u32(out + 6, crc);
+    return RADIO_ITEM_BYTES;
+}
+
+/* Add a class to the LIST in `message`, which has `len` bytes so far, and return its new length. */
+static size_t radio_add_list(gs_fleet_t *fleet, uint32_t label, size_t len)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint8_t *message = bursts->radio.message;
+    if (len == 0) {
+        message[len++] = GS_BURST_LIST;
+        message[len++] = (uint8_t)label;
+    } else {
+        len += radio_write_item(message + len, (uint16_t)label, 0, 0); /* No tally has the version 0. */
+    }
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, slot);
+        if (tally->version > 0) {
+            len += radio_write_item(message + len, tally->board, tally->version, tally->crc);
+        }
+    }
+    return len;
+}
+
+/* One class of a LIST. */
+typedef struct {
+    uint32_t label;
+    const uint8_t *items;
+    const uint8_t *end;
+} radio_list_t;
+
 /* Whether the sender of a list would accept a tally. */
-static bool radio_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, const uint8_t *list, size_t len)
+static bool radio_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, const radio_list_t *list)
 {
     uint32_t lower = 0;
-    for (const uint8_t *item = list + RADIO_HEAD_BYTES; item < list + len; item += RADIO_ITEM_BYTES) {
+    for (const uint8_t *item = list->items; item < list->end; item += RADIO_ITEM_BYTES) {
         if (gs_load_u16(item) == tally->board) {
             return gs_tally_is_newer(tally, gs_load_u32(item + 2), gs_load_u32(item + 6));
         }
@@ -145,40 +172,64 @@ static bool radio_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, co
     return tally->version > 0 && lower < fleet->config->bursts.teachers;
 }
 
-/* Send one message of the tallies that a list lacks, from a slot on. Returns the next slot. */
-static uint32_t radio_send_tallies(gs_fleet_t *fleet, const gs_frame_t *list, uint32_t slot)
+/* The TALLY that is being filled in `message`. */
+typedef struct {
+    uint16_t to;
+    size_t room;
+    size_t len;
+    uint32_t messages_left;
+} radio_answer_t;
+
+static void radio_flush_answer(gs_fleet_t *fleet, radio_answer_t *answer)
+{
+    if (answer->len > RADIO_HEAD_BYTES) {
+        gs_store_u16(gs_bursts_of(fleet)->radio.message, GS_BURST_TALLY);
+        radio_send_paid(fleet, answer->to, answer->len);
+        answer->len = RADIO_HEAD_BYTES;
+        --answer->messages_left;
+    }
+}
+
+static void radio_answer_list(gs_fleet_t *fleet, radio_answer_t *answer, const radio_list_t *list)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const size_t tally_bytes = bursts->tallies.tally_bytes;
-    const size_t room =
-        list->round >= RADIO_TAKES_MANY ? gs_bursts_room(fleet->config) : RADIO_HEAD_BYTES + tally_bytes;
-    uint8_t *message = bursts->radio.message;
-    size_t len = RADIO_HEAD_BYTES;
-    for (; slot < fleet->config->bursts.teachers && len + tally_bytes <= room; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list->payload[1], slot);
-        if (radio_is_missed(fleet, tally, list->payload, list->len)) {
-            memcpy(message + len, tally, tally_bytes);
-            message[len + offsetof(gs_tally_t, is_local)] = 0;
-            len += tally_bytes;
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers && answer->messages_left > 0; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list->label, slot);
+        if (radio_is_missed(fleet, tally, list)) {
+            uint8_t *out = memcpy(bursts->radio.message + answer->len, tally, tally_bytes);
+            out[offsetof(gs_tally_t, is_local)] = 0;
+            answer->len += tally_bytes;
+        }
+        if (answer->len + tally_bytes > answer->room) {
+            radio_flush_answer(fleet, answer);
         }
     }
-    if (len > RADIO_HEAD_BYTES) {
-        gs_store_u16(message, GS_BURST_TALLY);
-        gs_bursts_send(fleet, list->src, len);
-        gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
-    }
-    return slot;
 }
 
-static bool radio_hear_list(gs_fleet_t *fleet, const gs_frame_t *list)
+static bool radio_hear_list(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
-    if (list->payload[1] >= fleet->config->model.classes || (list->len - RADIO_HEAD_BYTES) % RADIO_ITEM_BYTES) {
+    const uint8_t *end = frame->payload + frame->len;
+    const size_t single = RADIO_HEAD_BYTES + gs_bursts_of(fleet)->tallies.tally_bytes;
+    radio_answer_t answer = {.to = frame->src, .room = radio_room_for(fleet, frame, single), .len = RADIO_HEAD_BYTES};
+    radio_list_t list = {.label = frame->payload[1], .items = frame->payload + RADIO_HEAD_BYTES};
+    if ((frame->len - RADIO_HEAD_BYTES) % RADIO_ITEM_BYTES) {
         return false;
     }
-    for (uint32_t slot = 0, sent = 0; sent < RADIO_TALLIES; ++sent) {
-        slot = radio_send_tallies(fleet, list, slot);
+    for (uint32_t count = 0; list.label < fleet->config->model.classes; ++count) {
+        list.end = list.items;
+        while (list.end < end && gs_load_u32(list.end + 2) > 0) {
+            list.end += RADIO_ITEM_BYTES;
+        }
+        answer.messages_left += count < RADIO_LISTS ? RADIO_TALLIES : 0;
+        radio_answer_list(fleet, &answer, &list);
+        if (list.end == end) {
+            radio_flush_answer(fleet, &answer);
+            return true;
+        }
+        list = (radio_list_t){.label = gs_load_u16(list.end), .items = list.end + RADIO_ITEM_BYTES};
     }
-    return true;
+    return false;
 }
 
 static bool radio_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
@@ -334,29 +385,43 @@ static bool radio_is_first_with(gs_fleet_t *fleet, uint32_t digest)
     return true;
 }
 
-static void radio_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_t *digests)
+/* Without means, tallies are so short that an answer has room for those of many classes. */
+static void radio_compare_digests(gs_fleet_t *fleet, const gs_frame_t *notice)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint32_t classes = fleet->config->model.classes;
+    const gs_config_t *config = fleet->config;
     const bool has_other_teachers = bursts->tallies.census.boards & ~gs_roster_of(fleet->id);
-    for (uint32_t i = 0, sent = 0; i < classes && sent < RADIO_LISTS; ++i) {
-        const uint32_t label = bursts->radio.next_label++ % classes;
-        const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
+    const uint32_t lists_max = config->bursts.has_means ? RADIO_LISTS : config->model.classes;
+    const size_t list_bytes = RADIO_ITEM_BYTES * (1 + config->bursts.teachers);
+    size_t len = 0;
+    for (uint32_t i = 0, lists = 0, sent = 0; i < config->model.classes && lists < lists_max && sent < RADIO_LISTS; ++i) {
+        const uint32_t label = bursts->radio.next_label++ % config->model.classes;
+        const uint32_t digest = gs_load_u32(notice->payload + sizeof(radio_notice_t) + sizeof(uint32_t) * label);
         if (has_other_teachers && digest != bursts->tallies.digests[label]) {
-            bursts->news_ms =
-                gs_fleet_now(fleet); /* A burst before the tallies have spread would have to be repeated. */
+            /* A burst before the tallies have spread would have to be repeated. */
+            bursts->news_ms = gs_fleet_now(fleet);
         }
         if (digest != 0 && digest != bursts->tallies.digests[label] && radio_is_first_with(fleet, digest)) {
-            radio_send_list(fleet, from, label);
+            len = radio_add_list(fleet, label, len);
+            ++lists;
+        }
+        if (len > 0 && len + list_bytes > radio_room_for(fleet, notice, 0)) {
+            radio_send_paid(fleet, notice->src, len);
+            len = 0;
             ++sent;
         }
     }
+    if (len > 0) {
+        radio_send_paid(fleet, notice->src, len);
+    }
 }
 
-static bool radio_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
+static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
+    const uint16_t from = frame->src;
+    const uint8_t *message = frame->payload;
     radio_notice_t notice;
-    if (len != radio_notice_bytes(fleet->config)) {
+    if (frame->len != radio_notice_bytes(fleet->config)) {
         return false;
     }
     memcpy(&notice, message, sizeof notice);
@@ -364,7 +429,7 @@ static bool radio_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *m
         return false;
     }
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
-    radio_compare_digests(fleet, from, message + sizeof notice);
+    radio_compare_digests(fleet, frame);
     gs_handover_offer(fleet, from, &notice.result);
     gs_topic_t *topic = &gs_bursts_of(fleet)->radio.topic;
     gs_bursts_report(fleet);
@@ -424,7 +489,7 @@ static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
     const size_t len = frame->len;
     switch (len < RADIO_HEAD_BYTES ? 0 : message[0]) {
     case GS_BURST_NOTICE:
-        return radio_hear_notice(fleet, from, message, len);
+        return radio_hear_notice(fleet, frame);
     case GS_BURST_LIST:
         return radio_hear_list(fleet, frame);
     case GS_BURST_TALLY:

@@ -136,7 +136,7 @@ def test_a_fleet_can_be_taught_anew_after_tallies_with_any_marks(home: Home, see
     teach(home, 0)
     teach(home, 1)
     home.run(MINUTE_MS)
-    for _ in range(12):
+    for _ in range(20):
         board = draw.randrange(2)
         for record in draw.sample([one for one in home.records(board) if one.kind == TALLY_RECORD], 3):
             overwrite(home, board, record, mangled_tally(record.data, draw))
