@@ -154,19 +154,24 @@ def random_house(number: int, boards: int = 12) -> list[tuple[int, int]]:
 
 def houses(setting: Setting) -> Iterator[str]:
     """In each random connected house, every board has learned two minutes after the last lesson."""
-    failed = []
-    for number in range(setting.houses):
-        made = Situation(setting.task, number, boards=12)
-        made.teach(0, made.classes, 1)
-        made.tested = made.tested[:: len(made.tested) // 40]
-        made.test(made.last_s + 120, range(made.boards))
-        with open_house(made, "means", setting.overrides) as house:
-            house.hear_only(random_house(number))
-            house.run_until(made.steps[-1].at_s + 10)
-        percent = [house.percent()[board][0] for board in range(made.boards)]
-        if min(percent) < max(percent[0] - 5, 1):
-            failed.append(number)
-    yield f"{setting.houses - len(failed)} of {setting.houses} houses; those that failed: {failed or 'none'}"
+    for learner in setting.learners:
+        percent = np.array([_teach_house(setting, learner, number) for number in range(setting.houses)])
+        lags = percent[:, 0] - percent.min(1)
+        untaught = np.flatnonzero(percent.min(1) == 0).tolist()
+        yield f"{learner}: of {setting.houses} houses, these have a board without an answer: {untaught or 'none'}"
+        yield f"  in {np.sum(lags > 5)}, a board is over 5 points behind the teacher, and at most {lags.max():.0f}"
+
+
+def _teach_house(setting: Setting, learner: str, number: int) -> list[float]:
+    """Return the accuracy of each board, of which the first is taught."""
+    made = Situation(setting.task, number, boards=12)
+    made.teach(0, made.classes, 1)
+    made.tested = made.tested[:: len(made.tested) // 40]
+    made.test(made.last_s + 120, range(made.boards))
+    with open_house(made, learner, setting.overrides) as house:
+        house.hear_only(random_house(number))
+        house.run_until(made.steps[-1].at_s + 10)
+    return [house.percent()[board][0] for board in range(made.boards)]
 
 
 def _two_teachers(setting: Setting, obstruct: Callable[[House, int], None]) -> float:
@@ -239,17 +244,18 @@ def power_cut(setting: Setting) -> Iterator[str]:
 
 def teachers(setting: Setting) -> Iterator[str]:
     """Twelve teachers among 32 boards settle within two minutes of the last lesson."""
-    made = Situation(setting.task, 0, boards=32)
-    for board in range(12):
-        made.teach(board, made.classes, 1)
-    made.test(made.last_s + 300, range(made.boards))
-    with open_house(made, "means", setting.overrides) as house:
-        house.run_until(made.steps[-1].at_s + 10)
-        ends_s = house.burst_times_s(BurstEvent.FINISHED, BurstEvent.ADOPTED)
-    percent = [scores[0] for scores in house.percent().values()]
-    last_s = max(max(times_s, default=0) for times_s in ends_s) - made.last_s
-    outcome = f"{sum(map(bool, ends_s))} boards have a result, and {min(percent):.1f} to {max(percent):.1f} %"
-    yield f"the last new result came after {last_s:.0f} of 300 s; {outcome}; channel {house.load:.0%}"
+    for learner, draw in itertools.product(setting.learners, range(setting.draws)):
+        made = Situation(setting.task, draw, boards=32)
+        for board in range(12):
+            made.teach(board, made.classes, 1)
+        made.test(made.last_s + 200, range(made.boards))
+        with open_house(made, learner, setting.overrides) as house:
+            house.run_until(made.steps[-1].at_s + 10)
+            journals = [read_journal(board.folder / JOURNAL).entries for board in house.air.boards]
+        ends_s = [max((one.ms / 1000 for one in own if one.kind is Note.REPORT), default=np.inf) for own in journals]
+        percent = [scores[0] for scores in house.percent().values()]
+        outcome = f"{min(percent):.1f} to {max(percent):.1f} %; channel {house.load:.0%}"
+        yield f"{learner}: the last new weights came after {max(ends_s) - made.last_s:.0f} of 200 s; {outcome}"
 
 
 def knocks(setting: Setting) -> Iterator[str]:
@@ -362,7 +368,7 @@ def main() -> None:
     parser.add_argument("--draws", type=int, default=3)
     parser.add_argument("--hours", type=int, default=8, help="of flash-life")
     parser.add_argument("--labels", type=int, default=330, help="per teacher in wrong-labels, each worth a burst")
-    parser.add_argument("--learners", nargs="+", choices=LEARNERS, default=["means", "hidden"], help="of the last two")
+    parser.add_argument("--learners", nargs="+", choices=LEARNERS, default=["means", "hidden"], help="of some cases")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
     parser.add_argument("--features", type=Path, help="a folder that keeps the features between runs")
     arguments = parser.parse_args()

@@ -13,7 +13,7 @@ static gs_other_t *find(const gs_around_t *around, uint16_t id)
     return NULL;
 }
 
-static uint32_t hash_of(uint16_t id)
+uint32_t gs_around_place_of(uint16_t id)
 {
     uint8_t bytes[2];
     gs_store_u16(bytes, id);
@@ -26,10 +26,10 @@ static uint32_t find_farthest(const gs_around_t *around, uint16_t id)
 {
     uint32_t ahead[GS_AROUND_MAX + 1]; /* how far each is along the ring; 0: it stays in any case */
     uint32_t candidates = 0;
-    const uint32_t origin = hash_of(around->own);
+    const uint32_t origin = gs_around_place_of(around->own);
     for (uint32_t i = 0; i <= around->count; ++i) {
         const uint16_t other = i < around->count ? around->others[i].id : id;
-        ahead[i] = other < around->pinned ? 0 : hash_of(other) - origin;
+        ahead[i] = other < around->pinned ? 0 : gs_around_place_of(other) - origin;
         candidates += ahead[i] != 0;
     }
     for (uint32_t place = around->count;; --place) { /* the new one first: at rest, it is the one */
@@ -150,7 +150,7 @@ static uint32_t list_ring(const uint16_t *others, uint32_t others_count, uint16_
     for (uint32_t i = 1; i < count; ++i) {
         const uint16_t id = ring[i];
         uint32_t place = i;
-        for (; place > 0 && hash_of(ring[place - 1]) > hash_of(id); --place) {
+        for (; place > 0 && gs_around_place_of(ring[place - 1]) > gs_around_place_of(id); --place) {
             ring[place] = ring[place - 1];
         }
         ring[place] = id;

@@ -49,6 +49,9 @@ uint32_t gs_around_choose(const gs_around_t *around, uint16_t own, uint32_t most
 uint32_t gs_around_choose_among(const uint16_t *others, uint32_t others_count, uint16_t own, uint32_t most,
                                 uint16_t *ids);
 
+/* Return the hash that gives a board its place on the ring. */
+uint32_t gs_around_place_of(uint16_t id);
+
 /* Whether a board is present. */
 bool gs_around_has(const gs_around_t *around, uint16_t id);
 

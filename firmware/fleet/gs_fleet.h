@@ -8,6 +8,7 @@
 #include "gossamer.h"
 #include "gossip/gs_gossip.h"
 #include "gs_around.h"
+#include "gs_bridges.h"
 #include "gs_fleet_config.h"
 #include "gs_keep.h"
 #include "gs_learner.h"
@@ -172,6 +173,7 @@ struct gs_fleet {
 
     gs_gossip_t *gossip;
     gs_row_state_t *rows; /* NULL unless the front end is `rows` */
+    gs_bridges_t *bridges; /* NULL if the neighbours are simply the links or those of the ring */
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */

@@ -54,10 +54,10 @@ static size_t send_here(void *ctx)
     gs_store_u32(payload + 4 * ASK_SEQ, fleet->ask_seq);
     memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
     size_t len = write_digests(fleet, payload);
-    if (len == HERE_DIGESTS_END && fleet->learner->greet) {
+    const size_t bytes = fleet->learner->greet ? fleet->learner->greet(fleet, payload + HERE_DIGESTS_END) : 0;
+    if (bytes > 0) { /* With small frames, the last of a long list of routes are left out. */
         const size_t room = (gs_wire_room(fleet->config->mtu, true) - HERE_DIGESTS_END - CUE_BYTES) / 4 * 4;
-        const size_t bytes = fleet->learner->greet(fleet, payload + len);
-        len += bytes < room ? bytes : room; /* With small frames, the last of a long list of routes are left out. */
+        len = HERE_DIGESTS_END + (bytes < room ? bytes : room);
     }
     if (cue_ms) {
         gs_store_u16(payload + len, cue_ms);
@@ -235,6 +235,9 @@ void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id)
 uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX])
 {
     gs_around_lose_silent(&fleet->around, gs_fleet_now(fleet), GS_GONE_MS);
+    if (fleet->bridges) {
+        return gs_bridges_choose(fleet->bridges, &fleet->around, fleet->fleet.peers, ids);
+    }
     return fleet->fleet.links ? gs_fleet_config_linked(&fleet->fleet, fleet->id, ids)
                               : gs_around_choose(&fleet->around, fleet->id, fleet->fleet.peers, ids);
 }
@@ -262,6 +265,7 @@ void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count)
 #define GS_PARTS
 #include "gossip/gs_gossip.c"
 #include "gs_asking.c"
+#include "gs_bridges.c"
 #include "gs_seal.c"
 #include "gs_sync.c"
 #include "gs_voters.c"

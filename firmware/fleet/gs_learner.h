@@ -61,7 +61,7 @@ typedef struct gs_learner {
     uint32_t (*check_view)(const gs_fleet_t *fleet, const uint8_t *features);
     /* The table that replaces this one for an image with the block BURSTS. NULL refuses such an image. */
     const struct gs_learner *in_bursts;
-    /* In the learning task: write what the learner adds to a greeting with digests, and return its bytes, which are whole words
+    /* In the learning task: write what the learner adds to a greeting, and return its bytes, which are whole words
        and at most GS_GREETING_BYTES. Take the same from another board, which may be none. Both may be NULL. */
     size_t (*greet)(gs_fleet_t *fleet, uint8_t *out);
     void (*hear_greeting)(gs_fleet_t *fleet, uint16_t board, const uint8_t *data, size_t len);

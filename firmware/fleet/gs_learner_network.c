@@ -6,6 +6,7 @@
 #include "gs_nn.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
+#include "gs_periodic.h"
 #include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
@@ -572,6 +573,8 @@ static const gs_learner_t learner_network = {.bytes = network_bytes,
                                              .save = network_save,
                                              .hear = network_hear,
                                              .meet = network_meet,
+                                             .greet = gs_periodic_greet,
+                                             .hear_greeting = gs_periodic_hear_greeting,
                                              .undo = gs_fleet_wish_undo,
                                              .in_bursts = &network_in_bursts,
                                              .trains = true};

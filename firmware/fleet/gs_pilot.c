@@ -13,6 +13,7 @@
 #include "gs_bursts_routes.c"
 #include "gs_coach.c"
 #include "gs_periodic.c"
+#include "gs_periodic_radio.c"
 #include "gs_row.c"
 #include "gs_spacing.c"
 #include "gs_tallies.c"

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.builds import both_builds
-from tests.fleet.sharing import House
+from tests.fleet.sharing import House, random_reach
+from tests.fleet.test_gossip import FLOORS
+from tests.messages import mentions
 
 pytestmark = both_builds
 
@@ -195,3 +198,61 @@ def test_a_board_that_keeps_losing_its_flash_gets_eight_extra_rounds_in_ten_minu
         house.on(1)
         house.run(10_000)
     assert house.show(0, house.make(0)).round == before + 8
+
+
+def start_house(house: House, reach: list[set[int]]) -> None:
+    house.say("air", 10, 0, 0, 1)
+    house.confine(reach)
+    house.on(*range(len(reach)))
+    house.run(10_000)
+
+
+def test_weights_cross_the_only_link_between_two_floors(house: House) -> None:
+    start_house(house, FLOORS)
+    teach(house, 0, CLASSES)
+    house.run(MINUTE_MS)
+    all_know_everything(house, range(12))
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 11))])
+def test_one_teacher_reaches_all_of_a_random_house(house: House, seed: int) -> None:
+    start_house(house, random_reach(random.Random(seed), 12))
+    teach(house, 0, CLASSES)
+    house.run(2 * MINUTE_MS)
+    all_know_everything(house, range(12))
+
+
+def test_another_link_takes_over_when_the_board_on_the_stairs_has_gone(house: House) -> None:
+    reach = [others | {5: {9}, 9: {5}}.get(board, set()) for board, others in enumerate(FLOORS)]
+    for gone in 1, 5:
+        for board in range(12):
+            house.say("erase", board)
+        start_house(house, reach)
+        house.say("off", gone)
+        house.run(6 * MINUTE_MS)
+        teach(house, 0, CLASSES)
+        house.run(MINUTE_MS)
+        all_know_everything(house, set(range(12)) - {gone})
+
+
+@pytest.mark.parametrize("peers", [4, 5])
+def test_a_board_between_five_rooms_needs_five_peers_and_says_so(house: House, peers: int) -> None:
+    house.build(DEFAULT_PERIOD, f"fleet.peers={peers}")
+    start_house(house, [{1, 2, 3, 4, 5}, *[{0}] * 5])
+    teach(house, 0, CLASSES)
+    house.run(2 * MINUTE_MS)
+    assert sum(known(house, board) == set(CLASSES) for board in range(1, 6)) == peers
+    assert mentions(house.logs[0], "raise fleet.peers to 5") == (peers == 4)
+
+
+def test_a_board_with_too_many_bridges_leaves_one_to_others(house: House) -> None:
+    """Board 0 hears five rooms, and board 6 hears two of them."""
+    for first in range(1, 6):
+        second = first % 5 + 1
+        reach = [{1, 2, 3, 4, 5}, *({0, 6} if board in (first, second) else {0} for board in range(1, 6))]
+        for board in range(7):
+            house.say("erase", board)
+        start_house(house, [*reach, {first, second}])
+        teach(house, 0, CLASSES)
+        house.run(MINUTE_MS)
+        all_know_everything(house, range(7))
