@@ -20,7 +20,8 @@ typedef struct {
     uint64_t told;                      /* the boards whose offers are known */
     uint64_t present;                   /* when the bridges were last found */
     uint64_t bridges;
-    uint64_t declined; /* These would be bridges too, but there is no room for them, and they can be reached in another way. */
+    uint64_t
+        declined; /* These would be bridges too, but there is no room for them, and they can be reached in another way. */
     bool is_stale;
 } gs_bridges_t;
 

@@ -5,15 +5,12 @@
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define BURSTS_PAUSE_MS 6000u     /* without a lesson, before small changes are published */
-#define BURSTS_CALM_MS 8000u      /* without news, before a burst is called */
-#define BURSTS_PATIENCE_MS 60000u /* Neither waits longer than this while lessons keep coming. */
-#define BURSTS_LEAD_MS 2000u      /* from the call to the first round */
-#define BURSTS_PERIOD_MS 1000u    /* of a round, at least */
-#define BURSTS_SOLO_MS 250u       /* likewise, if a single teacher has nobody to wait for */
+#define BURSTS_CALM_MS 8000u    /* without news, before a burst is called */
+#define BURSTS_LEAD_MS 2000u    /* from the call to the first round */
+#define BURSTS_PERIOD_MS 1000u  /* of a round, at least */
+#define BURSTS_SOLO_MS 250u     /* likewise, if a single teacher has nobody to wait for */
 #define BURSTS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
 #define BURSTS_REPEATS 3u       /* at most, for the same news */
-#define BURSTS_SILENCE_MIN 3u   /* rounds without a peer's weights, before it can count as missed */
 #define BURSTS_UNFINISHED 3u    /* starts, after which a board takes itself to be in a restart loop */
 #define BURSTS_PROBATION_MS 15000u
 #define BURSTS_PROBATION_DOUBLINGS 8u
@@ -178,96 +175,6 @@ static void bursts_open(gs_fleet_t *fleet)
     }
 }
 
-/* --- news ------------------------------------------------------------------------------------------------------- */
-
-static bool bursts_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (!wish->quiet) {
-        bursts->taught_ms = gs_fleet_now(fleet);
-        bursts->news_ms = bursts->taught_ms;
-    } else if (fleet->keep.count != bursts->quiet_count ||
-               gs_fleet_since(fleet, bursts->quiet_ms) >= 1000 * fleet->fleet.round_every_s) {
-        bursts->quiet_count = fleet->keep.count;
-        bursts->quiet_ms = gs_fleet_now(fleet);
-    } else {
-        return false; /* Once the background has all its places, it is renewed slowly, which spares the flash. */
-    }
-    bursts->must_count = true;
-    return true;
-}
-
-/* Record that this start makes work for the fleet, before it does. */
-static void bursts_disturb(gs_fleet_t *fleet)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (!bursts->has_disturbed) {
-        gs_bursts_record_t record = bursts->stored;
-        ++record.unfinished;
-        gs_bursts_store(fleet, &record);
-        bursts->has_disturbed = true;
-    }
-}
-
-/* Publish the draft if it is news. Unlabelled windows are news only when their number has doubled. A board without samples
-   leaves the tally of its predecessor alone, so that erasing a board does not make the fleet forget. */
-static void bursts_publish(gs_fleet_t *fleet, const gs_tally_t *before, bool is_overdue)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_tally_t *draft = bursts->tallies.draft;
-    const bool has_doubled = draft->count > 0 && draft->count >= 2u * before->count;
-    if (!has_doubled && (draft->lessons == before->lessons || (draft->count == 0 && !before->is_local))) {
-        return;
-    }
-    if (is_overdue || draft->withdrawals != before->withdrawals || 2u * draft->count >= 3u * before->count) {
-        bursts_disturb(fleet);
-        gs_tallies_publish(&bursts->tallies);
-        bursts->news_ms = is_overdue ? bursts->news_ms : gs_fleet_now(fleet);
-    } else if (!bursts->is_withholding) {
-        bursts->is_withholding = true;
-        bursts->withheld_ms = gs_fleet_now(fleet);
-    }
-}
-
-static void bursts_count_samples(gs_fleet_t *fleet)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_tally_t *draft = bursts->tallies.draft;
-    const bool is_overdue =
-        bursts->is_withholding && (gs_fleet_since(fleet, bursts->taught_ms) >= BURSTS_PAUSE_MS ||
-                                   gs_fleet_since(fleet, bursts->withheld_ms) >= BURSTS_PATIENCE_MS);
-    if (!bursts->must_count && !is_overdue) {
-        return;
-    }
-    bursts->must_count = false;
-    bursts->is_withholding &= !is_overdue;
-    bursts->samples = 0;
-    bursts->lessons = 0;
-    memset(bursts->classes, 0, sizeof bursts->classes);
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const bool is_settled = gs_heirs_settle(fleet, label);
-        const gs_tally_t *before = gs_tallies_count(&bursts->tallies, label);
-        bursts->samples += draft->count;
-        bursts->lessons += draft->lessons;
-        if (draft->count > 0) {
-            gs_set_add(bursts->classes, label);
-        }
-        if (!is_settled) {
-            continue;
-        }
-        if (gs_tallies_has_room(&bursts->tallies)) {
-            bursts_publish(fleet, before, is_overdue);
-        } else if (draft->lessons && fleet->config->bursts.has_means && !bursts->has_warned_of_room) {
-            bursts->has_warned_of_room = true;
-            gs_owner_log(
-                fleet,
-                "the @ class already has # teachers, so this board's lessons are trained on, but are not in its "
-                "mean; raise model.teachers",
-                label + 1, fleet->config->bursts.teachers);
-        }
-    }
-}
-
 /* --- calling and joining ---------------------------------------------------------------------------------------- */
 
 static uint32_t bursts_news(const gs_fleet_t *fleet)
@@ -376,11 +283,11 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
     const bool is_time = call->is_on || gs_bursts_is_member(bursts)
                              ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
-                                              gs_gossip_stretch(fleet->gossip, BURSTS_PATIENCE_MS);
+                                              gs_gossip_stretch(fleet->gossip, GS_BURST_PATIENCE_MS);
     const bool is_waiting =
         bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
     if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING && gs_spacing_allows(fleet)) {
-        bursts_disturb(fleet);
+        gs_news_disturb(fleet);
         *call = (gs_call_t){.number = call->number + 1,
                             .called_ms = gs_fleet_now(fleet),
                             .period_ms = bursts_period_ms(fleet),
@@ -502,83 +409,14 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     return plan;
 }
 
-/* Tell the node its peers. Returns the boards with which this one can exchange weights, directly or through those peers. */
-static uint64_t bursts_choose_peers(gs_fleet_t *fleet)
-{
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    if (gs_routes_are_links(fleet)) {
-        gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
-        return UINT64_MAX;
-    }
-    uint16_t teachers[GS_AROUND_MAX];
-    const uint32_t count = gs_routes_list_teachers(fleet, teachers);
-    gs_fleet_set_peers(fleet, ids, gs_around_choose_among(teachers, count, fleet->id, fleet->fleet.peers, ids));
-    uint64_t reached = gs_roster_of(fleet->id);
-    for (uint32_t i = 0; i < count; ++i) {
-        reached |= gs_roster_of(teachers[i]);
-    }
-    return reached;
-}
-
-/* Whether the last round sent weights to some of its peers, but not to all. */
-static bool bursts_has_skipped_peer(const gs_fleet_t *fleet)
-{
-    const uint64_t served = gs_bursts_of(fleet)->attendance.served;
-    for (uint32_t place = 0; served && place < fleet->peers_count; ++place) {
-        if (!(served & gs_roster_of(fleet->peers[1 + place]))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A member is missed if this board goes without its weights for a third of a burst. Only the rounds count in which it was
-   sent some or was out of all reach, since a policy need not serve each peer in each round. */
-static void bursts_take_attendance(gs_fleet_t *fleet, uint64_t reached)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_attendance_t *attendance = &bursts->attendance;
-    const uint32_t third = gs_min_u32((fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2) / 3, UINT8_MAX);
-    const uint64_t awaited = attendance->served | (bursts->call.roster & ~reached);
-    for (uint16_t board = 0; board < 64; ++board) {
-        if (awaited & gs_roster_of(board) && ++attendance->silences[board] >= third &&
-            attendance->silences[board] >= BURSTS_SILENCE_MIN) {
-            attendance->missed |= gs_roster_of(board);
-        }
-    }
-    attendance->served = 0;
-}
-
-/* Under a sparse policy, a peer can be silent for long by chance. Once it has been heard, any other one speaks for it. */
-void gs_bursts_count_present(gs_attendance_t *attendance, uint16_t from)
-{
-    attendance->heard |= gs_roster_of(from);
-    const uint64_t present = attendance->is_sparse ? attendance->heard : gs_roster_of(from);
-    for (uint16_t board = 0; board < 64; ++board) {
-        if (present & gs_roster_of(board)) {
-            attendance->silences[board] = 0;
-        }
-    }
-}
-
-/* Return the members whose weights this board lacks. Older firmware passes no frames on, but merges for its neighbours, so
-   beside it one member that is heard well has to speak for the others. */
-static uint64_t bursts_missed(const gs_fleet_t *fleet)
-{
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
-    return has_heard_well && gs_routes_has_older(fleet) ? 0 : bursts->attendance.missed & bursts->call.roster;
-}
-
 static void bursts_begin_round(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    bursts->attendance.is_sparse |= bursts_has_skipped_peer(fleet);
-    bursts_take_attendance(fleet, bursts_choose_peers(fleet));
+    gs_attendance_begin_round(fleet);
     fleet->is_new = false; /* A member has caught up. */
     const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
     bursts->making.roster =
-        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~bursts_missed(fleet)) | gs_roster_of(fleet->id);
+        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
     ++bursts->step;
     bursts_note_means(fleet);
     (void)gs_network_begin_round(fleet, &plan);
@@ -595,7 +433,7 @@ static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
     record.result = bursts->making;
     record.result.crc = gs_answers_crc(fleet);
     if (has_finished) {
-        bursts->routes.shunned = bursts_missed(fleet);
+        bursts->routes.shunned = gs_attendance_missed(fleet);
         const bool has_missed = bursts->routes.shunned != 0;
         record.trained =
             has_missed ? ~bursts->training : bursts->training; /* Any other value asks for another burst. */
@@ -641,7 +479,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     if (!(fleet->trouble & GS_TROUBLE_TWIN) &&
         gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
         gs_heirs_watch(fleet);
-        bursts_count_samples(fleet);
+        gs_news_count_samples(fleet);
         bursts_include_late_tallies(fleet);
         gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);
@@ -710,7 +548,7 @@ const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
                                     .open = bursts_open,
                                     .hear = gs_bursts_hear,
                                     .send = gs_bursts_send_frame,
-                                    .see_wish = bursts_see_wish,
+                                    .see_wish = gs_news_see_wish,
                                     .tend = bursts_tend,
                                     .between_rounds = bursts_between_rounds,
                                     .merge = bursts_merge,

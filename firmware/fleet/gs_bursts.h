@@ -1,7 +1,10 @@
-/* The pacer of a network that learns in bursts (SPEC.md 16). It has five files:
+/* The pacer of a network that learns in bursts (SPEC.md 16). It has these files:
 
-   - gs_bursts.c publishes this board's tallies, calls a burst when the weights are older than the tallies, and runs its rounds.
-   - gs_bursts_radio.c encrypts all messages, and exchanges notices and tallies with the boards that gossip names.
+   - gs_bursts_news.c publishes this board's tallies.
+   - gs_bursts.c calls a burst when the weights are older than the tallies, and runs its rounds.
+   - gs_bursts_attendance.c chooses the peers of those rounds, and notices whose weights do not come.
+   - gs_bursts_radio.c encrypts all messages, and exchanges notices with the boards that gossip names.
+   - gs_bursts_lists.c fetches the tallies in which a notice differs.
    - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
    - gs_bursts_routes.c carries the frames of a round to teachers that are out of reach.
    - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
@@ -16,6 +19,14 @@
 
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
+#define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
+
+#define GS_BURST_TRIP_MS 750u /* within which an answer usually comes */
+#define GS_BURST_TAKES_MANY \
+    1u /* The round of a frame tells that its sender takes several classes or tallies at once. */
+#define GS_BURST_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
+#define GS_BURST_HEAD_BYTES 2u
+#define GS_BURST_ITEM_BYTES 10u /* of a list: u16 board, u32 version, u32 CRC */
 
 /* The first byte of a message of the type BURST. */
 enum { GS_BURST_NOTICE = 1, GS_BURST_LIST, GS_BURST_TALLY, GS_BURST_WANT, GS_BURST_PIECE };
@@ -113,11 +124,11 @@ typedef struct {
     uint32_t refused_crc;
     uint32_t first;    /* missing piece */
     uint32_t arrived;  /* a bit for each piece from that one on */
-    uint32_t last; /* piece that was asked for */
+    uint32_t last;     /* piece that was asked for */
     uint32_t asked_ms; /* or when the last piece came */
     uint16_t from;
     bool is_awaiting; /* the piece `last` */
-    uint8_t tries;   /* since the last piece came */
+    uint8_t tries;    /* since the last piece came */
 } gs_handover_t;
 
 #define GS_ROUTES_MAX 31u
@@ -230,11 +241,30 @@ static inline uint32_t gs_bursts_room(const gs_config_t *config)
 /* Whether a result is of the last burst, whose leader's better one can still be expected. */
 bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
 
-/* A message of weights has come from a board. */
-void gs_bursts_count_present(gs_attendance_t *attendance, uint16_t from);
-
 void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
+
+/* --- gs_bursts_news.c ------------------------------------------------------------------------------------------- */
+
+/* This is as in gs_pacer_t. */
+bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish);
+
+/* Count this board's samples if they have changed, and publish the tallies that are due. */
+void gs_news_count_samples(gs_fleet_t *fleet);
+
+/* Record that this start makes work for the fleet, before it does. */
+void gs_news_disturb(gs_fleet_t *fleet);
+
+/* --- gs_bursts_attendance.c ------------------------------------------------------------------------------------- */
+
+/* Tell the node its peers, and count who was silent in the round before. */
+void gs_attendance_begin_round(gs_fleet_t *fleet);
+
+/* A message of weights has come from a board. */
+void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
+
+/* Return the members whose weights this board lacks. */
+uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
 
 /* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
 
@@ -258,6 +288,15 @@ void gs_bursts_report(gs_fleet_t *fleet);
 /* These are as in gs_learner_t. A greeting has the newest call, so that all boards in reach can join at once, and the routes. */
 size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out);
 void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* --- gs_bursts_lists.c ------------------------------------------------------------------------------------------ */
+
+/* Send LIST for the classes whose `digests` in a notice differ from this board's. */
+void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t *digests);
+
+/* Take LIST, or the tallies of TALLY. Both return whether the message is well formed. */
+bool gs_lists_answer(gs_fleet_t *fleet, const gs_frame_t *frame);
+bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len);
 
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 

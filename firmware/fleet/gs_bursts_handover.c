@@ -84,8 +84,7 @@ static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
     const uint32_t piece_bytes = gs_load_u16(want + 2);
     const uint32_t crc = gs_load_u32(want + 4);
     const float *weights = handover_find_weights(fleet);
-    if (!weights || crc != bursts->stored.result.crc ||
-        piece_bytes > handover_piece_bytes(fleet)) {
+    if (!weights || crc != bursts->stored.result.crc || piece_bytes > handover_piece_bytes(fleet)) {
         return;
     }
     for (uint32_t bit = 0, sent = 0; bit < 32 && sent < HANDOVER_WINDOW; ++bit) {

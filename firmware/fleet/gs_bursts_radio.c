@@ -1,18 +1,11 @@
 /* The messages of a fleet that learns in bursts (SPEC.md 16.4). A notice sums up a board's state, and gossip decides who
-   gets it. Its receiver asks for the tallies of the classes that differ. */
+   gets it. */
 #include "gs_bursts.h"
 #include "gs_crc.h"
 #include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define RADIO_TRIP_MS 750u  /* within which an answer usually comes */
-#define RADIO_LISTS 3u      /* messages in answer to one notice */
-#define RADIO_TALLIES 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
-#define RADIO_TAKES_MANY 1u /* The round of a frame tells that its sender takes several classes or tallies at once. */
-#define RADIO_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
-#define RADIO_HEAD_BYTES 2u
-#define RADIO_ITEM_BYTES 10u  /* of a list: u16 board, u32 version, u32 CRC */
 #define RADIO_COUNTERS 65536u /* reserved at once */
 
 /* Each class's digest follows, and then the set of the burst's classes. All from `number` on is the board's state. */
@@ -42,9 +35,9 @@ static size_t radio_notice_bytes(const gs_config_t *config)
 
 size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
-    const size_t list = RADIO_ITEM_BYTES * config->bursts.teachers;
+    const size_t list = GS_BURST_ITEM_BYTES * config->bursts.teachers;
     const size_t tally = gs_tally_bytes(config, learning);
-    const size_t longer = RADIO_HEAD_BYTES + (list > tally ? list : tally);
+    const size_t longer = GS_BURST_HEAD_BYTES + (list > tally ? list : tally);
     return longer > radio_notice_bytes(config) ? longer : radio_notice_bytes(config);
 }
 
@@ -103,164 +96,11 @@ void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
     radio_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
                                           .src = fleet->id,
                                           .dst = to,
-                                          .round = RADIO_TAKES_MANY,
+                                          .round = GS_BURST_TAKES_MANY,
                                           .seq = ++fleet->published | 1u << 31,
                                           .fragments = 1,
                                           .len = (uint32_t)len,
                                           .payload = gs_bursts_of(fleet)->radio.message});
-}
-
-/* --- tallies ---------------------------------------------------------------------------------------------------- */
-
-static void radio_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len)
-{
-    gs_bursts_send(fleet, to, len);
-    gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
-}
-
-/* The bytes that a message may have for a board that has sent this frame. Older firmware takes one class or tally at a time. */
-static size_t radio_room_for(const gs_fleet_t *fleet, const gs_frame_t *frame, size_t least)
-{
-    return frame->round >= RADIO_TAKES_MANY ? gs_bursts_room(fleet->config) : least;
-}
-
-static size_t radio_write_item(uint8_t *out, uint16_t board, uint32_t version, uint32_t crc)
-{
-    gs_store_u16(out, board);
-    gs_store_u32(out + 2, version);
-    gs_store_u32(out + 6, crc);
-    return RADIO_ITEM_BYTES;
-}
-
-/* Add a class to the LIST in `message`, which has `len` bytes so far, and return its new length. */
-static size_t radio_add_list(gs_fleet_t *fleet, uint32_t label, size_t len)
-{
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    uint8_t *message = bursts->radio.message;
-    if (len == 0) {
-        message[len++] = GS_BURST_LIST;
-        message[len++] = (uint8_t)label;
-    } else {
-        len += radio_write_item(message + len, (uint16_t)label, 0, 0); /* No tally has the version 0. */
-    }
-    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, slot);
-        if (tally->version > 0) {
-            len += radio_write_item(message + len, tally->board, tally->version, tally->crc);
-        }
-    }
-    return len;
-}
-
-/* One class of a LIST. */
-typedef struct {
-    uint32_t label;
-    const uint8_t *items;
-    const uint8_t *end;
-} radio_list_t;
-
-/* Whether the sender of a list would accept a tally. */
-static bool radio_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, const radio_list_t *list)
-{
-    uint32_t lower = 0;
-    for (const uint8_t *item = list->items; item < list->end; item += RADIO_ITEM_BYTES) {
-        if (gs_load_u16(item) == tally->board) {
-            return gs_tally_is_newer(tally, gs_load_u32(item + 2), gs_load_u32(item + 6));
-        }
-        lower += gs_load_u16(item) < tally->board;
-    }
-    return tally->version > 0 && lower < fleet->config->bursts.teachers;
-}
-
-/* The TALLY that is being filled in `message`. */
-typedef struct {
-    uint16_t to;
-    size_t room;
-    size_t len;
-    uint32_t messages_left;
-} radio_answer_t;
-
-static void radio_flush_answer(gs_fleet_t *fleet, radio_answer_t *answer)
-{
-    if (answer->len > RADIO_HEAD_BYTES) {
-        gs_store_u16(gs_bursts_of(fleet)->radio.message, GS_BURST_TALLY);
-        radio_send_paid(fleet, answer->to, answer->len);
-        answer->len = RADIO_HEAD_BYTES;
-        --answer->messages_left;
-    }
-}
-
-static void radio_answer_list(gs_fleet_t *fleet, radio_answer_t *answer, const radio_list_t *list)
-{
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const size_t tally_bytes = bursts->tallies.tally_bytes;
-    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers && answer->messages_left > 0; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list->label, slot);
-        if (radio_is_missed(fleet, tally, list)) {
-            uint8_t *out = memcpy(bursts->radio.message + answer->len, tally, tally_bytes);
-            out[offsetof(gs_tally_t, is_local)] = 0;
-            answer->len += tally_bytes;
-        }
-        if (answer->len + tally_bytes > answer->room) {
-            radio_flush_answer(fleet, answer);
-        }
-    }
-}
-
-static bool radio_hear_list(gs_fleet_t *fleet, const gs_frame_t *frame)
-{
-    const uint8_t *end = frame->payload + frame->len;
-    const size_t single = RADIO_HEAD_BYTES + gs_bursts_of(fleet)->tallies.tally_bytes;
-    radio_answer_t answer = {.to = frame->src, .room = radio_room_for(fleet, frame, single), .len = RADIO_HEAD_BYTES};
-    radio_list_t list = {.label = frame->payload[1], .items = frame->payload + RADIO_HEAD_BYTES};
-    if ((frame->len - RADIO_HEAD_BYTES) % RADIO_ITEM_BYTES) {
-        return false;
-    }
-    for (uint32_t count = 0; list.label < fleet->config->model.classes; ++count) {
-        list.end = list.items;
-        while (list.end < end && gs_load_u32(list.end + 2) > 0) {
-            list.end += RADIO_ITEM_BYTES;
-        }
-        answer.messages_left += count < RADIO_LISTS ? RADIO_TALLIES : 0;
-        radio_answer_list(fleet, &answer, &list);
-        if (list.end == end) {
-            radio_flush_answer(fleet, &answer);
-            return true;
-        }
-        list = (radio_list_t){.label = gs_load_u16(list.end), .items = list.end + RADIO_ITEM_BYTES};
-    }
-    return false;
-}
-
-static bool radio_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_tally_t *tally = bursts->tallies.draft;
-    if (!gs_tallies_read(&bursts->tallies, data, len) || tally->is_local) {
-        return false;
-    }
-    const bool had_room = gs_tallies_has_room(&bursts->tallies);
-    if (gs_tallies_accept(&bursts->tallies, true)) {
-        bursts->news_ms = gs_fleet_now(fleet);
-        bursts->must_count |= tally->board == fleet->id || had_room != gs_tallies_has_room(&bursts->tallies);
-        if (tally->board == fleet->id) {
-            gs_heirs_expect(fleet);
-        }
-        if (tally->lessons) {
-            gs_signals_arrival(fleet, fleet->config->bursts.has_means);
-        }
-    }
-    return true;
-}
-
-static bool radio_hear_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len)
-{
-    const size_t tally_bytes = gs_bursts_of(fleet)->tallies.tally_bytes;
-    bool is_valid = len > 0 && len % tally_bytes == 0;
-    for (size_t at = 0; is_valid && at < len; at += tally_bytes) {
-        is_valid = radio_hear_tally(fleet, data + at, tally_bytes);
-    }
-    return is_valid;
 }
 
 /* --- notices ---------------------------------------------------------------------------------------------------- */
@@ -307,13 +147,13 @@ static size_t radio_ask_for_notice(void *owner, uint16_t to)
 {
     gs_fleet_t *fleet = owner;
     radio_send_notice(fleet, to, true);
-    return RADIO_FRAME_BYTES + radio_notice_bytes(fleet->config);
+    return GS_BURST_FRAME_BYTES + radio_notice_bytes(fleet->config);
 }
 
 static const gs_topic_kind_t notices_topic = {
     .tell = radio_ask_for_notice,
     .lead_ms = 100,
-    .pace = {.first_ms = RADIO_TRIP_MS, .longest_ms = GS_HERE_MS, .repeats = 3},
+    .pace = {.first_ms = GS_BURST_TRIP_MS, .longest_ms = GS_HERE_MS, .repeats = 3},
     .check_ms = 600000,
     .greeting_ms = GS_HERE_MS};
 
@@ -367,55 +207,6 @@ static void radio_merge_call(gs_fleet_t *fleet, const radio_notice_t *notice, co
     }
 }
 
-/* Several neighbours usually bring the same news at once, and only the first is asked for it. */
-static bool radio_is_first_with(gs_fleet_t *fleet, uint32_t digest)
-{
-    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    if (gs_fleet_since(fleet, radio->listed_ms) >= gs_gossip_stretch(fleet->gossip, RADIO_TRIP_MS)) {
-        memset(radio->listed, 0, sizeof radio->listed);
-        radio->listed_ms = gs_fleet_now(fleet);
-    }
-    for (size_t i = 0; i < sizeof radio->listed / sizeof *radio->listed; ++i) {
-        if (radio->listed[i] == digest) {
-            return false;
-        }
-    }
-    memmove(radio->listed + 1, radio->listed, sizeof radio->listed - sizeof *radio->listed);
-    radio->listed[0] = digest;
-    return true;
-}
-
-/* Without means, tallies are so short that an answer has room for those of many classes. */
-static void radio_compare_digests(gs_fleet_t *fleet, const gs_frame_t *notice)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_config_t *config = fleet->config;
-    const bool has_other_teachers = bursts->tallies.census.boards & ~gs_roster_of(fleet->id);
-    const uint32_t lists_max = config->bursts.has_means ? RADIO_LISTS : config->model.classes;
-    const size_t list_bytes = RADIO_ITEM_BYTES * (1 + config->bursts.teachers);
-    size_t len = 0;
-    for (uint32_t i = 0, lists = 0, sent = 0; i < config->model.classes && lists < lists_max && sent < RADIO_LISTS; ++i) {
-        const uint32_t label = bursts->radio.next_label++ % config->model.classes;
-        const uint32_t digest = gs_load_u32(notice->payload + sizeof(radio_notice_t) + sizeof(uint32_t) * label);
-        if (has_other_teachers && digest != bursts->tallies.digests[label]) {
-            /* A burst before the tallies have spread would have to be repeated. */
-            bursts->news_ms = gs_fleet_now(fleet);
-        }
-        if (digest != 0 && digest != bursts->tallies.digests[label] && radio_is_first_with(fleet, digest)) {
-            len = radio_add_list(fleet, label, len);
-            ++lists;
-        }
-        if (len > 0 && len + list_bytes > radio_room_for(fleet, notice, 0)) {
-            radio_send_paid(fleet, notice->src, len);
-            len = 0;
-            ++sent;
-        }
-    }
-    if (len > 0) {
-        radio_send_paid(fleet, notice->src, len);
-    }
-}
-
 static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     const uint16_t from = frame->src;
@@ -429,7 +220,7 @@ static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
         return false;
     }
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
-    radio_compare_digests(fleet, frame);
+    gs_lists_compare(fleet, frame, message + sizeof notice);
     gs_handover_offer(fleet, from, &notice.result);
     gs_topic_t *topic = &gs_bursts_of(fleet)->radio.topic;
     gs_bursts_report(fleet);
@@ -487,13 +278,13 @@ static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
     const uint16_t from = frame->src;
     const uint8_t *message = frame->payload;
     const size_t len = frame->len;
-    switch (len < RADIO_HEAD_BYTES ? 0 : message[0]) {
+    switch (len < GS_BURST_HEAD_BYTES ? 0 : message[0]) {
     case GS_BURST_NOTICE:
         return radio_hear_notice(fleet, frame);
     case GS_BURST_LIST:
-        return radio_hear_list(fleet, frame);
+        return gs_lists_answer(fleet, frame);
     case GS_BURST_TALLY:
-        return radio_hear_tallies(fleet, message + RADIO_HEAD_BYTES, len - RADIO_HEAD_BYTES);
+        return gs_lists_take_tallies(fleet, message + GS_BURST_HEAD_BYTES, len - GS_BURST_HEAD_BYTES);
     case GS_BURST_WANT:
     case GS_BURST_PIECE:
         return gs_handover_hear(fleet, from, message, len);
@@ -512,7 +303,7 @@ static bool radio_hear_weights(gs_fleet_t *fleet, const gs_frame_t *frame)
         return false;
     }
     if (frame->fragment + 1 == frame->fragments) {
-        gs_bursts_count_present(&bursts->attendance, frame->src);
+        gs_attendance_count_present(&bursts->attendance, frame->src);
     }
     return true;
 }

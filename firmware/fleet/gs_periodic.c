@@ -100,7 +100,8 @@ static uint8_t periodic_hops_by_neighbours(const gs_fleet_t *fleet, uint32_t lab
     for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
         const gs_periodic_neighbour_t *neighbour = &pacer->neighbours[i];
         if (neighbour->is_used && neighbour->hops[label] < least && gs_around_has(&fleet->around, neighbour->id)) {
-            least = neighbour->hops[label] < GS_PERIODIC_GONE ? (uint8_t)(neighbour->hops[label] + 1) : GS_PERIODIC_GONE;
+            least =
+                neighbour->hops[label] < GS_PERIODIC_GONE ? (uint8_t)(neighbour->hops[label] + 1) : GS_PERIODIC_GONE;
         }
     }
     return least;

@@ -14,7 +14,7 @@
 #define GS_PERIODIC_SAVE_MS 600000u
 #define GS_PERIODIC_EXTRA_MS 2000u   /* between extra rounds */
 #define GS_PERIODIC_EXTRA_ROUNDS 16u /* for a new class or an undo, and to pass on a model in parts */
-#define GS_PERIODIC_GONE 32u   /* hops: the class was taught, but no teacher of it is left */
+#define GS_PERIODIC_GONE 32u         /* hops: the class was taught, but no teacher of it is left */
 #define GS_PERIODIC_NEVER 255u
 
 typedef struct {
@@ -41,7 +41,7 @@ typedef struct {
     gs_bridges_t bridges;
     uint32_t links;     /* the CRC of what this board's greeting says about them, */
     uint32_t linked_ms; /* which last changed at this time */
-    uint8_t *hops;    /* [classes]: this board's own */
+    uint8_t *hops;      /* [classes]: this board's own */
     uint32_t opened_ms;
     uint32_t checked_ms;
     uint32_t asked_ms;
@@ -54,7 +54,7 @@ typedef struct {
     bool contests;
     bool tells_undo;
     bool has_unsaved_news;
-    bool has_warned; /* of too many bridges */
+    bool has_warned;                      /* of too many bridges */
     gs_periodic_neighbour_t neighbours[]; /* [peers_max]; all hops follow */
 } gs_periodic_t;
 

@@ -7,10 +7,11 @@
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
 #define PERIODIC_ASK_MS 3000u /* before a board without weights first asks for them */
-#define PERIODIC_FAVOURS 8u /* requests that are granted per GS_PERIODIC_SAVE_MS, lest a restart loop keep a board busy */
-#define PERIODIC_SLICE 24u /* classes in one message, which then fits the smallest frame */
+#define PERIODIC_FAVOURS \
+    8u /* requests that are granted per GS_PERIODIC_SAVE_MS, lest a restart loop keep a board busy */
+#define PERIODIC_SLICE 24u          /* classes in one message, which then fits the smallest frame */
 #define PERIODIC_GREETING_BYTES 16u /* u64 offers, and u64 neighbours */
-#define PERIODIC_BRIDGES_MTU 128u /* In smaller frames, a greeting has no room for these. */
+#define PERIODIC_BRIDGES_MTU 128u   /* In smaller frames, a greeting has no room for these. */
 
 /* The flags of TEACHERS. */
 enum {
@@ -138,7 +139,8 @@ static void periodic_hear_flags(gs_fleet_t *fleet, gs_periodic_neighbour_t *neig
     }
 }
 
-static void periodic_hear_teachers(gs_fleet_t *fleet, gs_periodic_neighbour_t *neighbour, const uint8_t *bytes, size_t len)
+static void periodic_hear_teachers(gs_fleet_t *fleet, gs_periodic_neighbour_t *neighbour, const uint8_t *bytes,
+                                   size_t len)
 {
     gs_frame_t frame;
     if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id || frame.len < 2 ||

@@ -7,8 +7,11 @@
 
 #define GS_PARTS
 #include "gs_bursts.c"
+#include "gs_bursts_attendance.c"
 #include "gs_bursts_handover.c"
 #include "gs_bursts_heirs.c"
+#include "gs_bursts_lists.c"
+#include "gs_bursts_news.c"
 #include "gs_bursts_radio.c"
 #include "gs_bursts_routes.c"
 #include "gs_coach.c"
