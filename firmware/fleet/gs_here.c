@@ -74,6 +74,7 @@ bool gs_fleet_say_here(gs_fleet_t *fleet)
     }
     fleet->here_ms = gs_fleet_now(fleet);
     (void)send_here(fleet);
+    gs_gossip_count_greeting(fleet->gossip);
     return true;
 }
 

@@ -79,6 +79,12 @@ def test_greetings_have_the_digest_and_come_quickly_only_after_a_change(home: Ho
     assert (release, outputs) == (0xFFFFFFFF, 0) and old != new and old & new & 1
 
 
+def test_with_shared_outputs_an_idle_board_greets_twice_a_minute(home: Home) -> None:
+    home.wire(LAMP)
+    home.start(0, 1, for_ms=200_000)
+    assert home.traffic(600_000)[1] == 2 * 20
+
+
 def test_boards_that_start_together_stay_within_their_budget_and_a_command_goes_first(home: Home) -> None:
     """A frame of these takes 5.7 ms of ESP-NOW's airtime. Boards that all met at once would send 1,500 in a second."""
     boards = range(32)

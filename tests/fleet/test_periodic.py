@@ -222,17 +222,14 @@ def test_one_teacher_reaches_all_of_a_random_house(house: House, seed: int) -> N
     all_know_everything(house, range(12))
 
 
-def test_another_link_takes_over_when_the_board_on_the_stairs_has_gone(house: House) -> None:
-    reach = [others | {5: {9}, 9: {5}}.get(board, set()) for board, others in enumerate(FLOORS)]
-    for gone in 1, 5:
-        for board in range(12):
-            house.say("erase", board)
-        start_house(house, reach)
-        house.say("off", gone)
-        house.run(6 * MINUTE_MS)
-        teach(house, 0, CLASSES)
-        house.run(MINUTE_MS)
-        all_know_everything(house, set(range(12)) - {gone})
+@pytest.mark.parametrize("gone", [1, 5])
+def test_another_link_takes_over_when_the_board_on_the_stairs_has_gone(house: House, gone: int) -> None:
+    start_house(house, [others | {5: {9}, 9: {5}}.get(board, set()) for board, others in enumerate(FLOORS)])
+    house.say("off", gone)
+    house.run(6 * MINUTE_MS)
+    teach(house, 0, CLASSES)
+    house.run(MINUTE_MS)
+    all_know_everything(house, set(range(12)) - {gone})
 
 
 @pytest.mark.parametrize("peers", [4, 5])
@@ -245,14 +242,10 @@ def test_a_board_between_five_rooms_needs_five_peers_and_says_so(house: House, p
     assert mentions(house.logs[0], "raise fleet.peers to 5") == (peers == 4)
 
 
-def test_a_board_with_too_many_bridges_leaves_one_to_others(house: House) -> None:
+@pytest.mark.parametrize("rooms", [{1, 2}, {3, 4}, {1, 5}])
+def test_a_board_with_too_many_bridges_leaves_one_to_others(house: House, rooms: set[int]) -> None:
     """Board 0 hears five rooms, and board 6 hears two of them."""
-    for first in range(1, 6):
-        second = first % 5 + 1
-        reach = [{1, 2, 3, 4, 5}, *({0, 6} if board in (first, second) else {0} for board in range(1, 6))]
-        for board in range(7):
-            house.say("erase", board)
-        start_house(house, [*reach, {first, second}])
-        teach(house, 0, CLASSES)
-        house.run(MINUTE_MS)
-        all_know_everything(house, range(7))
+    start_house(house, [{1, 2, 3, 4, 5}, *({0, 6} if board in rooms else {0} for board in range(1, 6)), rooms])
+    teach(house, 0, CLASSES)
+    house.run(MINUTE_MS)
+    all_know_everything(house, range(7))

@@ -3,6 +3,7 @@
 #ifdef GS_PARTS /* a part of gs_here.c */
 
 #define GOSSIP_GREETING_MS 500u /* the first interval between greetings */
+#define GOSSIP_LATE_MS 1000u    /* by which a greeting at rest is put off */
 #define GOSSIP_LOOK_MS 1000u    /* between two looks at who is still there */
 #define GOSSIP_CROWD 8u         /* Each further so many boards in reach add the first intervals once more, */
 #define GOSSIP_CROWD_MS 250u    /* and this time to the wait before a first message. */
@@ -244,6 +245,15 @@ void gs_gossip_restart_greetings(gs_gossip_t *gossip)
 {
     gossip->greeting.ticks = 0;
     gossip_greet_by(gossip, gossip_draw_time(gossip, gossip_greeting_pace(gossip).first_ms));
+}
+
+/* The next greeting comes a little late, so that the one after it gives way to the board's own again. */
+void gs_gossip_count_greeting(gs_gossip_t *gossip)
+{
+    const gs_trickle_pace_t pace = gossip_greeting_pace(gossip);
+    if (pace.longest_ms < GS_GOSSIP_REST_MS && gs_trickle_interval_ms(&gossip->greeting, pace) == pace.longest_ms) {
+        gossip->greeting.due_ms = gossip_now(gossip) + pace.longest_ms + GOSSIP_LATE_MS;
+    }
 }
 
 static void gossip_send_greeting(gs_gossip_t *gossip)

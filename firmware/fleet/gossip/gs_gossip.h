@@ -114,6 +114,9 @@ void gs_gossip_hear_digest(gs_gossip_t *gossip, gs_topic_number_t number, uint16
 /* Greet as soon as the budget allows it. */
 void gs_gossip_greet(gs_gossip_t *gossip);
 
+/* The board has greeted by itself, which saves a greeting once their intervals have stopped growing. */
+void gs_gossip_count_greeting(gs_gossip_t *gossip);
+
 /* Greet quickly again, because something else in the greeting has changed. */
 void gs_gossip_restart_greetings(gs_gossip_t *gossip);
 
