@@ -342,6 +342,8 @@ def _learn_noisily(setting: Setting, learner: str, draw: int, every_s: int) -> t
     made.test(made.last_s + 120, [3])
     end_s = made.steps[-1].at_s + 10
     with open_house(made, learner, setting.overrides) as house:
+        house.air.radio = None  # Only the number of bursts matters here, so frames and erases take no time.
+        house.air.is_timed = False
         for at_s in range(RESTART_S, made.last_s, RESTART_S):
             house.run_until(at_s)
             for board in house.air.boards:
@@ -367,7 +369,7 @@ def main() -> None:
     parser.add_argument("--houses", type=int, default=200)
     parser.add_argument("--draws", type=int, default=3)
     parser.add_argument("--hours", type=int, default=8, help="of flash-life")
-    parser.add_argument("--labels", type=int, default=330, help="per teacher in wrong-labels, each worth a burst")
+    parser.add_argument("--labels", type=int, default=430, help="per teacher in wrong-labels, for about 300 bursts")
     parser.add_argument("--learners", nargs="+", choices=LEARNERS, default=["means", "hidden"], help="of some cases")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
     parser.add_argument("--features", type=Path, help="a folder that keeps the features between runs")
