@@ -172,7 +172,7 @@ struct gs_fleet {
     uint32_t other_actions_ms;   /* when a board with other shared outputs was last heard */
 
     gs_gossip_t *gossip;
-    gs_row_state_t *rows; /* NULL unless the front end is `rows` */
+    gs_row_state_t *rows;  /* NULL unless the front end is `rows` */
     gs_bridges_t *bridges; /* NULL if the neighbours are simply the links or those of the ring */
 };
 
