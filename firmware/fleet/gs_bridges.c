@@ -1,5 +1,7 @@
 #include "gs_bridges.h"
 
+#include <string.h>
+
 #ifdef GS_PARTS /* a part of gs_here.c */
 
 uint64_t gs_bridges_offers(const gs_bridges_t *bridges)

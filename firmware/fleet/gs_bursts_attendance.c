@@ -1,5 +1,6 @@
 /* With whom a member of a burst exchanges weights, and whose weights it has gone without (SPEC.md 16.5). */
 #include "gs_bursts.h"
+#include "gs_node_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
