@@ -207,6 +207,17 @@ static void radio_merge_call(gs_fleet_t *fleet, const radio_notice_t *notice, co
     }
 }
 
+/* A member can do nothing about another result until its burst ends, and it then tells its new one anyway. */
+static bool radio_agrees(gs_fleet_t *fleet, const uint8_t *notice)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint8_t *compared = memcpy(bursts->radio.message, notice, radio_notice_bytes(fleet->config));
+    if (gs_bursts_is_member(bursts)) {
+        memcpy(compared + offsetof(radio_notice_t, result), &bursts->stored.result, sizeof(gs_result_t));
+    }
+    return radio_state_of(fleet, compared) == bursts->radio.topic.digest;
+}
+
 static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     const uint16_t from = frame->src;
@@ -222,9 +233,8 @@ static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
     gs_lists_compare(fleet, frame, message + sizeof notice);
     gs_handover_offer(fleet, from, &notice.result);
-    gs_topic_t *topic = &gs_bursts_of(fleet)->radio.topic;
     gs_bursts_report(fleet);
-    gs_topic_hear(topic, from, radio_state_of(fleet, message) == topic->digest);
+    gs_topic_hear(&gs_bursts_of(fleet)->radio.topic, from, radio_agrees(fleet, message));
     if (notice.asks) {
         radio_send_notice(fleet, from, false);
     }

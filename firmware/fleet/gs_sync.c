@@ -291,10 +291,11 @@ static void report_changes(gs_sync_t *sync)
     gs_topic_update(&sync->topic, digest);
 }
 
-/* A board pulls from one neighbour at a time, for as long as that brings something. */
+/* A board pulls from one neighbour at a time, for as long as that brings something. In a crowd, the answer takes longer, and
+   asking another one too early would fetch the same entries twice. */
 static bool may_pull(const gs_sync_t *sync, uint16_t from)
 {
-    return gs_fleet_now(sync->fleet) - sync->pulled_ms >= RETRY_MS ||
+    return gs_fleet_now(sync->fleet) - sync->pulled_ms >= gs_gossip_stretch(sync->fleet->gossip, RETRY_MS) ||
            (from == sync->pulled_from && sync->ledger->changes != sync->pulled_at);
 }
 
@@ -515,7 +516,7 @@ void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void 
     sync->counter = ledger->stamp.reserved;
     sync->changes = ledger->changes - 1;
     sync->looked_ms = now_ms - LOOK_MS;
-    sync->pulled_ms = now_ms - RETRY_MS;
+    sync->pulled_ms = now_ms - GS_HERE_MS;
     sync->message_bytes = message_bytes(fleet->config);
     sync->heard = at[HEARD];
     sync->said = at[SAID];
