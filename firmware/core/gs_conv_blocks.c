@@ -68,12 +68,12 @@ GS_INLINE run_t inputs_from(const gs_axis_t *axis, uint32_t in, uint32_t end)
     return run;
 }
 
-/* How many rows of a picture are taken through all blocks of channels at a time. Activations that are too large for
-   internal RAM lie in PSRAM, and should be read from the cache after the first block. */
+/* How many rows of a picture are taken through all blocks of channels at a time. Large activations usually lie
+   in PSRAM, and should be read from the cache after the first block. */
 static uint32_t band_rows(const gs_layer_t *layer, uint32_t height, uint32_t width)
 {
     const uint32_t floats = gs_layer_inputs(layer) + gs_layer_outputs(layer);
-    if (floats <= 4 * CACHED_FLOATS) {
+    if (floats <= 2 * CACHED_FLOATS) {
         return height;
     }
     const uint32_t fitting = CACHED_FLOATS / (floats / height + 1);

@@ -28,10 +28,13 @@ typedef enum { GS_CONV_SKIPS_NOTHING, GS_CONV_SKIPS_X, GS_CONV_SKIPS_DZ } gs_con
 /* Add to the gradient by W and b. GS_CONV_SKIPS_DZ also requires gs_conv_blocks_fit_inputs. */
 void gs_conv_blocks_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, gs_conv_skips_t skips);
 
-/* Whether its inputs make blocks. */
+/* Whether its inputs make blocks. A block reads a little of every filter, in place. If a large W lies in PSRAM and its
+   filters are a multiple of 256 bytes apart, these parts push each other out of the cache, and gs_conv.c is faster. */
 static inline bool gs_conv_blocks_fit_inputs(const gs_layer_t *layer)
 {
-    return gs_conv_blocks_are_depthwise(layer) || (layer->option == 1 && layer->channels % GS_LOOP_SUMS == 0);
+    const bool stays_cached = layer->weights <= 8192 || layer->weights / layer->outputs % 64 != 0;
+    return gs_conv_blocks_are_depthwise(layer) ||
+           (layer->option == 1 && layer->channels % GS_LOOP_SUMS == 0 && stays_cached);
 }
 
 /* With `skips`, zeros of dz are left out. */

@@ -12,6 +12,7 @@ from gossamer import toolchain
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.native import core_sources
+from gossamer.spec.constants import LAYERS_MAX
 from gossamer.spec.nn import Model
 from gossamer.twin_emu._cycles.board import DEFAULT, IN_RAM
 from gossamer.twin_emu._cycles.chip import Counts, link, run
@@ -47,6 +48,8 @@ def time_training(
     if len(job.test_y) <= job.config["batch"]:
         what = f"it trains on the test samples, and the {len(job.test_y)} of them are no more than one batch"
         raise GossamerError(what, "the cycle model", "lower train.batch, or use --predict")
+    if (room := job.experiment.network.layers_room) > LAYERS_MAX:
+        flags = (*flags, f"-DGS_LAYERS_ROOM={room}u")
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         numbers = {"PARAMETERS": Model.from_words(job.config).parameters, "ROUNDS": rounds, "IN_PSRAM": int(in_psram)}
