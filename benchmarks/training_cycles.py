@@ -1,6 +1,6 @@
 """Model the cycles of a node's local steps and test on the ESP32-S3, with and without GS_TUNED (docs/results/speed.md).
 
-Run: python benchmarks/training_cycles.py [EXPERIMENT.toml ...] [--functions] [--calibration-set] [--fit]
+Run: python benchmarks/training_cycles.py [EXPERIMENT.toml ...] [--functions] [--calibration-set]
 """
 
 from __future__ import annotations
@@ -13,14 +13,13 @@ from gossamer import toolchain
 from gossamer.cli._check import prepare
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Costs, Sample, Work, predict
-from gossamer.timing._tuned import OTHER_CYCLES, TUNED, board_table, fit_tuned
+from gossamer.timing import predict
+from gossamer.timing._tuned import OTHER_CYCLES
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
 from gossamer.twin_emu._cycles.training import TrainingCycles, time_training
 
 EXAMPLES = [Path(__file__).parents[1] / "examples" / f"{name}.toml" for name in ("digits_gist", "digits_cnn")]
 UNTUNED = (*toolchain.WIDE_LOADS, "-DGS_TUNED=0")
-UNMEASURED = ("check", "batch.draw")  # parts of a round's training that the cycle model's program leaves out
 FUNCTIONS_SHOWN = 10
 
 
@@ -44,35 +43,14 @@ def held_out() -> Iterator[tuple[str, Job]]:
     return ((name, prepare(BASE, options, quiet=True)) for name, options in HELD_OUT.items())
 
 
-def samples_of(job: Job) -> tuple[Sample, Sample]:
-    """Return the work and the cycles of the tuned local steps and of the test."""
-    costs, cycles = Costs.of(job), time_training(job)
-    train = Work({term: count for term, count in costs.train.items() if term not in UNMEASURED})
-    return Sample(train, cycles.train), Sample(costs.evaluation(len(job.test_y)), cycles.test)
-
-
-def fit(examples: Iterator[tuple[str, Job]]) -> None:
-    """Write the table of tuned cycles, and print its errors on other experiments."""
-    samples = [sample for _, job in calibration_set() for sample in samples_of(job)]
-    TUNED.write_text(fit_tuned(samples, {"unit": "cycles of the cycle model"}).dumps(), "utf-8")
-    print("| table / cycle model | local steps | test |\n|---|---|---|")
-    for name, job in (*held_out(), *examples):
-        ratios = (board_table().of(sample.work) / sample.instructions for sample in samples_of(job))
-        print(f"| `{name}` | {' | '.join(f'{ratio:.2f}' for ratio in ratios)} |", flush=True)
-
-
 def main() -> None:
     """Print millions of cycles, and fail if the two builds end with different bits."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("experiments", nargs="*", type=Path, default=EXAMPLES)
     parser.add_argument("--functions", action="store_true", help="also list where the tuned local steps spend cycles")
     parser.add_argument("--calibration-set", action="store_true", help="measure many small models instead")
-    parser.add_argument("--fit", action="store_true", help="fit gossamer/timing/tuned.json instead")
     arguments = parser.parse_args()
     jobs = ((path.stem, prepare(path, [], quiet=True)) for path in arguments.experiments)
-    if arguments.fit:
-        fit(jobs)
-        return
     print("| experiment | local steps, untuned | tuned | test, untuned | tuned | `cycles_per_instruction` |")
     print("|---" * 6 + "|")
     for name, job in (*calibration_set(), *held_out()) if arguments.calibration_set else jobs:

@@ -17,7 +17,7 @@ from gossamer.runs import Means
 from gossamer.runs import calibrating as _calibrating
 from gossamer.runs.bench import BenchRequest
 from gossamer.spec.constants import PHASES
-from gossamer.timing import STANDARD, Costs, Table, board_table, memory_wait_s
+from gossamer.timing import STANDARD, Table, board_costs, board_table, cycle_table_of, memory_wait_s
 
 _HINT: Final = "pass the ratio in the last line to --cycles-per-instruction"
 _TOLERANCE: Final = 0.1  # The relative error of a whole round that a current table can have.
@@ -78,15 +78,16 @@ def show_cycles(request: Request) -> None:
     from gossamer.twin_emu import time_training
 
     job = prepare(request.experiment, request.overrides)
-    costs, found = Costs.of(job), time_training(job)
+    number = cycle_table_of(job.experiment)
+    costs, found = board_costs(job, number), time_training(job)
     print(f"{'':<12}{'table':>15}{'cycle model':>15}{'ratio':>8}{'ms':>10}")
     parts = ("local steps", costs.train, found.train), ("test", costs.evaluation(len(job.test_y)), found.test)
     for name, work, cycles in parts:
-        expected, time_ms = board_table().of(work), cycles / request.clock_mhz / 1000
+        expected, time_ms = board_table(number).of(work), cycles / request.clock_mhz / 1000
         print(f"{name:<12}{expected:>15,.0f}{cycles:>15,}{_ratio(expected, cycles):>8}{time_ms:>10.2f}")
     print(
         f"modelled cycles of the tuned code, with everything in internal RAM; ms are the cycle model's at "
-        f"{request.clock_mhz:g} MHz; only the table includes drawing the batches, and the work of rules"
+        f"{request.clock_mhz:g} MHz; only the table includes drawing the batches"
     )
     if found.memory_bytes > _INTERNAL_BYTES:
         slower = time_training(job, in_psram=True)

@@ -45,6 +45,7 @@ COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of th
 VIRTUAL_CHECKED: Final = 4  # from this reading on, virtual boards refuse what does not fit real ones
 STATISTICS_APART: Final = 5  # from this reading on, running statistics stay out of scales and norms (SPEC.md 6.17)
 HEADERS_CORRECTED: Final = 5  # from this reading on, a first row with a date or with fractions is a sample
+CYCLES_REFITTED: Final = 5  # from this reading on, the clock uses the second table of cycles
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling", "hold_out"})

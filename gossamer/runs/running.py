@@ -34,7 +34,7 @@ from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, open_place
 from gossamer.runs.watching import Watcher, in_words
 from gossamer.spec.nn import F32
-from gossamer.timing import Workload
+from gossamer.timing import Workload, table_warnings
 from gossamer.track import reach
 from gossamer.words import counted
 
@@ -106,7 +106,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     weights = None
     with Stop(watcher.say) as stop:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
-            recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings])
+            for warning in (of_table := table_warnings(job)):
+                watcher.warn(warning)
+            recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *of_table])
             if (constant := constant_score(job, job.test_x, job.test_y)) is not None:
                 recorder.note_references({"constant": constant})
             workload = Workload.of(job)

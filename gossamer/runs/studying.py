@@ -36,7 +36,7 @@ from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.places import check_place, open_place
 from gossamer.runs.running import build_core
 from gossamer.runs.watching import Watcher
-from gossamer.timing import Workload
+from gossamer.timing import Workload, cycle_table_of
 from gossamer.track import Tracker, reach
 from gossamer.trials import (
     Cache,
@@ -128,6 +128,16 @@ def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]
         watcher.say(
             f"note: the modelled seconds and joules leave out {counted(unpriced, 'cached run')} without the counts for "
             "them, such as free-running ones of versions before 0.5; to run the study anew, choose another --out"
+        )
+    tables = {
+        cycle_table_of(trial.experiment, outcome.reading if outcome else READING)
+        for trial, outcome in zip(study.trials, outcomes, strict=True)
+        if trial.experiment.time.cycle_table is None
+    }
+    if len(tables) > 1:
+        watcher.say(
+            "note: cached runs of versions before 0.11, and runs with batteries, are priced for that older firmware, "
+            "which trains more slowly; for comparable seconds and joules, set time.cycle_table = 2"
         )
     return outcomes
 

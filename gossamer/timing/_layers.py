@@ -37,7 +37,7 @@ def forward(model: Model, samples: int, features: FeatureType) -> Work:
         return _perceptron_forward(model, samples, features)
     one = Work({f"input.{features.name.lower()}": model.input.numbers, "layer": len(model.layers)})
     for number, layer in enumerate(model.layers):
-        one.add(_Place(model, number).forward())
+        one.add(LayerWork(model, number).forward())
         if layer.relu:
             one["relu"] += model.shapes[number + 1].numbers
     work = Work()
@@ -56,15 +56,15 @@ def gradient(model: Model, samples: int, features: FeatureType, cuts: int = 0) -
     work.add(loss(model, samples))
     work["loss.gradient"] += samples * model.classes
     if model.is_perceptron:
-        work.add(_perceptron_backward(model, samples, features))
+        work.add(perceptron_backward(model, samples, features))
         return work
     work["gradient.clear"] += model.parameters
     lowest = min(block.layer for block in model.trainable)
     one = Work({"below": model.classes})
     for number in range(lowest, len(model.layers)):
-        one.add(_Place(model, number).backward(below=number > lowest))
+        one.add(LayerWork(model, number).backward(below=number > lowest))
     for number in recomputed_layers(cuts, lowest):
-        one.add(_Place(model, number).forward())
+        one.add(LayerWork(model, number).forward())
         one["relu"] += model.layers[number].relu * model.shapes[number + 1].numbers
     if model.dropout_sizes:
         sizes = model.dropout_sizes.items()
@@ -130,7 +130,7 @@ def _perceptron_forward(model: Model, samples: int, features: FeatureType) -> Wo
     return work
 
 
-def _perceptron_backward(model: Model, samples: int, features: FeatureType) -> Work:
+def perceptron_backward(model: Model, samples: int, features: FeatureType) -> Work:
     work = Work({f"input.row_{features.name.lower()}": samples * model.input.numbers})
     for number, layer in enumerate(model.layers):
         fan_in = model.shapes[number].numbers
@@ -154,7 +154,7 @@ _LIKE_ADD = (
 
 
 @dataclass(frozen=True)
-class _Place:
+class LayerWork:
     """Count the work of layer `number` on one sample."""
 
     model: Model

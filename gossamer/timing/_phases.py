@@ -29,11 +29,13 @@ from gossamer.spec.local import validation_count
 from gossamer.spec.nn import Model
 from gossamer.spec.settings import Settings
 from gossamer.spec.units import Units
+from gossamer.timing import _tuned_layers
 from gossamer.timing._layers import Work, forward, gradient, loss
 from gossamer.timing._rules import Effort, Habits, Rehearsal
 
 _STATE_BYTES: Final = 120  # of a checkpoint besides its arrays, about
 _PEER_BYTES: Final = 24
+_SAMPLES_LOOKED_AT: Final = 256
 _RANKED: Final = (PolicyKind.TOPK, PolicyKind.CHOCO)
 _INDEXED: Final = (PolicyKind.GIST, *_RANKED)
 
@@ -66,6 +68,7 @@ class Costs:
     settings: Settings = field(repr=False)
     rules: Rehearsal | None = field(default=None, repr=False, compare=False)
     method: Method = field(default_factory=Method)  # of the nodes that are counted; `phases` finds each node's own
+    is_tuned: bool = False  # The layers are counted for the second table of cycles, and not as emulated nodes run them.
 
     @classmethod
     def of(cls, job: Job) -> Self:
@@ -81,6 +84,21 @@ class Costs:
     @property
     def _parameters(self) -> int:
         return self.settings.model.parameters
+
+    @cached_property
+    def _density(self) -> float | None:
+        """The share of the features that are not zero, or None if the count does not depend on it."""
+        if not self.is_tuned:
+            return None
+        config, samples = self.job.config, self.job.test_x[:_SAMPLES_LOOKED_AT]
+        if self._features is FeatureType.U8:
+            samples = samples * np.float32(config["feature_scale"]) + np.float32(config["feature_offset"])
+        return int(np.count_nonzero(samples)) / samples.size if samples.size else 1.0
+
+    def _gradient(self, model: Model, cuts: int = 0) -> Work:
+        if self._density is None:
+            return gradient(model, self.settings.batch, self._features, cuts)
+        return _tuned_layers.gradient(model, self.settings.batch, self._features, cuts, self._density)
 
     @cached_property
     def _trained(self) -> Model:
@@ -146,16 +164,16 @@ class Costs:
         """Count forward and loss over samples, in batches."""
         work = Work()
         whole, rest = divmod(samples, self.settings.batch)
-        work.add(_evaluated(self._trained, self.settings.batch, self._features), whole)
+        work.add(_evaluated(self._trained, self.settings.batch, self._features, self._density), whole)
         if rest:
-            work.add(_evaluated(self._trained, rest, self._features))
+            work.add(_evaluated(self._trained, rest, self._features, self._density))
         return work
 
     @cached_property
     def train(self) -> Work:
         """Count the steps of a round, of the nodes that take the most."""
         settings = self.settings
-        step = gradient(self._trained, settings.batch, self._features, self.method.cuts)
+        step = self._gradient(self._trained, self.method.cuts)
         step["batch"] += 1
         step["batch.draw"] += settings.batch
         step["adam" if settings.optimizer is Optimizer.ADAM else "sgd"] += self._trained.parameters
@@ -196,7 +214,7 @@ class Costs:
         """Count what an author's rules do; a step of their loops costs what one of the core's does."""
         work = Work({"score": effort.steps, f"decode.{self._coding}": effort.read * self.values})
         work.add(self._walk(), effort.read)
-        work.add(gradient(self.settings.model, self.settings.batch, self._features), effort.compute)
+        work.add(self._gradient(self.settings.model), effort.compute)
         work.add(self.evaluation(n_val), effort.validate)
         return work
 
@@ -421,10 +439,13 @@ class Costs:
 
 
 @lru_cache(256)
-def _evaluated(model: Model, samples: int, features: FeatureType) -> Work:
-    """Count one batch; for reading only."""
-    work = forward(model, samples, features)
-    work.add(loss(model, samples))
+def _evaluated(model: Model, samples: int, features: FeatureType, density: float | None) -> Work:
+    """Count one batch, with a `density` as the tuned code computes it. The result must not be changed."""
+    if density is None:
+        work = forward(model, samples, features)
+        work.add(loss(model, samples))
+    else:
+        work = _tuned_layers.evaluation(model, samples, features, density)
     work["batch"] += 1
     return work
 

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from gossamer._flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
 from gossamer.job import Job
-from gossamer.spec.settings import Settings
 from gossamer.timing._memory import memory_wait_s
-from gossamer.timing._phases import Costs
-from gossamer.timing._tuned import board_table
+from gossamer.timing._tuned import board_costs, board_table
 from gossamer.timing._workload import Workload
 
 _FLASH_S_PER_BYTE = (SECTOR_ERASE_US / SECTOR_BYTES + PAGE_PROGRAM_US / PAGE_BYTES) / 1e6
@@ -21,7 +19,7 @@ def longest_work_s(job: Job, clock_mhz: float) -> float:
     work = Workload.of(job)
     if work is None:
         return 0.0
-    test = Costs(job, Settings.from_words(job.config)).evaluation(len(job.test_y))
+    test = board_costs(job).evaluation(len(job.test_y))
     cycles = work.steps * work.step + work.before + job.config["fifo"] * work.message_merged + work.after
     cycles += work.checkpoint + board_table().of(test)
     waits_s = memory_wait_s(job, tested=True).sum(axis=1) + work.checkpoint_bytes * _FLASH_S_PER_BYTE

@@ -1,38 +1,57 @@
-"""Price the cost table's terms in cycles of the tuned code that boards run.
+"""Price a node's work in cycles of the tuned code that boards run.
 
-`tuned.json` holds the terms of training and evaluation, fitted on the cycle model by
-`python benchmarks/training_cycles.py --fit`. All other terms keep their instruction counts.
+A table of cycles holds the terms of training and evaluation, fitted on the cycle model. All other terms keep their
+instruction counts. Batteries make results depend on a table, so one that has been released never changes:
+
+1. `tuned.json` describes the firmware before 0.11, in the terms of `_layers.py`.
+2. `cycles.json` has the terms of `_tuned_layers.py`, and is written by `python benchmarks/cycle_table.py --fit`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
-import numpy as np
+from gossamer.experiment import CYCLES_REFITTED, READING, Experiment, drains
+from gossamer.job import Job
+from gossamer.spec.settings import Settings
+from gossamer.timing._phases import Costs
+from gossamer.timing._rules import Rehearsal
+from gossamer.timing._table import Table
 
-from gossamer.timing._table import Sample, Table, nonnegative_least_squares
-
-TUNED: Final = Path(__file__).with_name("tuned.json")
+CYCLE_TABLES: Final = {1: Path(__file__).with_name("tuned.json"), 2: Path(__file__).with_name("cycles.json")}
+NEWEST_TABLE: Final = max(CYCLE_TABLES)
 OTHER_CYCLES: Final = 1.25  # per instruction of code that is not tuned, as the cycle model finds for untuned training
-_PULL: Final = 0.03  # towards a term's instruction count; it decides between terms that the samples cannot tell apart
+_TOLERANCE: Final = 0.25
+
+
+def cycle_table_of(experiment: Experiment, reading: int = READING) -> int:
+    """Return the number of the table that prices an experiment, in a run with this `reading`."""
+    keeps_first = drains(experiment) or reading < CYCLES_REFITTED
+    return experiment.time.cycle_table or (1 if keeps_first else NEWEST_TABLE)
 
 
 @cache
-def board_table() -> Table:
+def board_table(number: int = NEWEST_TABLE) -> Table:
     """Return the cycles of every term on a board."""
     others = {term: OTHER_CYCLES * count for term, count in Table.load().instructions.items()}
-    return Table({**others, **Table.load(TUNED).instructions})
+    return Table({**others, **Table.load(CYCLE_TABLES[number]).instructions})
 
 
-def fit_tuned(samples: Sequence[Sample], made_with: Mapping[str, Any]) -> Table:
-    """Find the cycles of the terms in samples of the cycle model, by least squares of the relative errors."""
-    untuned = Table.load().instructions
-    terms = sorted({term for sample in samples for term, count in sample.work.items() if count})
-    counts = np.array([untuned[term] for term in terms])
-    shares = np.array([[sample.work[term] / sample.instructions for term in terms] for sample in samples]) * counts
-    wanted = np.concatenate([np.ones(len(samples)), np.full(len(terms), _PULL)])
-    factors = nonnegative_least_squares(np.vstack([shares, _PULL * np.eye(len(terms))]), wanted)
-    return Table(dict(zip(terms, (factors * counts).tolist(), strict=True)), made_with)
+def board_costs(job: Job, number: int = NEWEST_TABLE, rules: Rehearsal | None = None) -> Costs:
+    """Return what counts a job's work in the terms of a table."""
+    return Costs(job, Settings.from_words(job.config), rules, is_tuned=number > 1)
+
+
+def table_warnings(job: Job) -> list[str]:
+    """Say so if batteries have kept an experiment on a table that misjudges its training."""
+    if job.experiment.time.cycle_table or job.reading < CYCLES_REFITTED or not drains(job.experiment):
+        return []
+    first, newest = (board_table(number).of(board_costs(job, number).train) for number in (1, NEWEST_TABLE))
+    if abs(first / newest - 1) <= _TOLERANCE:
+        return []
+    return [
+        f"with batteries, training is priced as before version 0.11, at {first / newest:.2g} times the cycles of the "
+        f"present firmware; set time.cycle_table = {NEWEST_TABLE}, or 1 to keep earlier results without this warning"
+    ]

@@ -13,13 +13,13 @@ from gossamer.experiment import chooses_steps
 from gossamer.job import Job
 from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import PHASES, PolicyKind
-from gossamer.spec.settings import Settings
 from gossamer.timing._memory import memory_wait_s
 from gossamer.timing._oversize import oversize_bytes
 from gossamer.timing._phases import Costs, Traffic, distinct_segments, held_out
 from gossamer.timing._predicting import predict
 from gossamer.timing._rules import BriefRehearsal
-from gossamer.timing._tuned import board_table
+from gossamer.timing._table import Table
+from gossamer.timing._tuned import board_costs, board_table, cycle_table_of
 
 F64 = NDArray[np.float64]
 
@@ -29,7 +29,10 @@ _VIRTUAL: Final = [PHASES.index(name) for name in ("train", "validate", "share",
 
 @dataclass(frozen=True)
 class Workload:
-    """Hold arrays [N]. They do not depend on [time], [radio] or [energy]. Costs are in cycles unless named."""
+    """Hold arrays [N]. They do not depend on [radio], and on [time] and [energy] only through the table of cycles.
+
+    Costs are in cycles unless named.
+    """
 
     steps: F64  # planned local steps per round
     chooses_steps: F64  # 1 if rules choose them, and the run records them
@@ -80,14 +83,14 @@ class Workload:
 
 
 def _board_columns(job: Job) -> dict[str, F64]:
-    rules = BriefRehearsal.of(job)
-    costs = Costs(job, Settings.from_words(job.config), rules)
+    number = cycle_table_of(job.experiment, job.reading)
+    costs, table = board_costs(job, number, BriefRehearsal.of(job)), board_table(number)
     nodes = len(job.shards)
     methods = [job.roles.of(node) for node in range(nodes)]
     traffic, to_each, to_some = _typical_traffic(costs)
     validated = [held_out(costs.settings, len(labels)) for _, labels in job.shards]
     by_method = {method: replace(costs, method=method) for method in set(methods)}
-    prices = {method: _prices(own, traffic, round(sum(validated) / nodes)) for method, own in by_method.items()}
+    prices = {method: _prices(own, table, traffic, round(sum(validated) / nodes)) for method, own in by_method.items()}
     columns = {name: np.array([prices[method][name] for method in methods]) for name in prices[methods[0]]}
     columns["before"] += columns.pop("sample_validated") * validated
     waits_s, steps = memory_wait_s(job, tested=False), job.local_steps.astype(np.float64)
@@ -102,9 +105,9 @@ def _board_columns(job: Job) -> dict[str, F64]:
     }
 
 
-def _prices(costs: Costs, traffic: Traffic, validated: int) -> Mapping[str, float]:
+def _prices(costs: Costs, table: Table, traffic: Traffic, validated: int) -> Mapping[str, float]:
     """Return the cycles of one node's units of work. The experimenter's test and its report are left out."""
-    cycles, settings = board_table().of, costs.settings
+    cycles, settings = table.of, costs.settings
     message, batch = costs.send_message(), settings.batch
     sending, wire_bytes = cycles(message), message["byte.sent"]
     idle = cycles(costs.merge(Traffic(), validated))

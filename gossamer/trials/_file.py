@@ -30,7 +30,7 @@ from gossamer.experiment import (
     locate,
 )
 from gossamer.spec import ACCURACY, Metric
-from gossamer.timing import STANDARD, TUNED
+from gossamer.timing import CYCLE_TABLES, STANDARD, cycle_table_of
 from gossamer.trials._text import in_line
 
 Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
@@ -143,7 +143,7 @@ class Trial:
             text.update(STANDARD.read_bytes())
             text.update(f"reading {FREE_CORRECTED}".encode())  # earlier results are wrong, and must not be reused
         if drains(self.experiment):  # the modelled energy decides when nodes leave
-            text.update(STANDARD.read_bytes() + TUNED.read_bytes())
+            text.update(STANDARD.read_bytes() + CYCLE_TABLES[cycle_table_of(self.experiment)].read_bytes())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())
         return text.hexdigest()[:24]

@@ -29,8 +29,11 @@ def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...])
 
 
 @pytest.mark.usefixtures("chain")
-def test_the_clock_prices_training_as_the_cycle_model_counts_it(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["board", "calibrate", str(Path(__file__).parents[2] / "examples/digits_gist.toml"), "--cycles"]) == 0
+@pytest.mark.parametrize(("file", "least"), [("examples/digits_gist.toml", 1e6), ("tests/later_layers.toml", 2e5)])
+def test_the_clock_prices_training_as_the_cycle_model_counts_it(
+    file: str, least: float, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(["board", "calibrate", str(Path(__file__).parents[2] / file), "--cycles"]) == 0
     for line in capsys.readouterr().out.splitlines()[1:3]:
         table, counted = (int(word.replace(",", "")) for word in line.split()[-4:-2])
-        assert counted > 1_000_000 and table == pytest.approx(counted, rel=0.15)
+        assert counted > least and table == pytest.approx(counted, rel=0.15)

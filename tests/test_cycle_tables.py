@@ -1,0 +1,76 @@
+"""The clock's tables of cycles: the newest prices every layer, and results that depend on an older one stay."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+import gossamer as gs
+from gossamer import models
+from gossamer.experiment import load_experiment
+from gossamer.spec.constants import FeatureType, LayerKind
+from gossamer.timing import CYCLE_TABLES, Table, Workload, _tuned_layers, board_table
+from tests.messages import mentions
+
+FILE = Path(__file__).with_name("later_layers.toml")
+BATTERY = {"energy.battery_mah": 0.0012, "time.checkpoint_every": 0}
+EVERY_KIND = """model.layers=[
+    {kind="conv", filters=8, kernel=3, padding="same", name="first"}, {kind="group_norm"}, {kind="batch_norm"},
+    {kind="relu"}, {kind="relu6"}, {kind="hard_swish"}, {kind="sigmoid"}, {kind="tanh"}, {kind="hard_sigmoid"},
+    {kind="multiply", from="first", name="product"}, {kind="branch", from="first"}, {kind="depthwise", kernel=1},
+    {kind="add", from="product", activation="relu"}, {kind="max_pool", size=3, stride=1},
+    {kind="average_pool", size=2}, {kind="channel_dropout", rate=0.1}, {kind="average_pool", size=2, stride=1},
+    {kind="max_pool", size=2}, {kind="flatten"}, {kind="dropout", rate=0.1}, {kind="dense", width=10}]"""
+
+
+def step_cycles(*options, reading=None):
+    job = models.prepare(load_experiment(FILE, options))
+    return Workload.of(replace(job, reading=reading or job.reading)).step[0]
+
+
+@pytest.mark.parametrize("density", [0.1, 0.5, 1.0])
+def test_every_kind_of_layer_has_fitted_terms(density):
+    model = load_experiment(FILE, [EVERY_KIND]).network
+    assert {layer.kind for layer in model.layers} == set(LayerKind)
+    fitted = Table.load(CYCLE_TABLES[2]).instructions
+    frozen = replace(model, layers=(model.layers[0], *(replace(layer, frozen=True) for layer in model.layers[1:])))
+    for features in FeatureType:
+        for work in (
+            _tuned_layers.evaluation(model, 4, features, density),
+            *(_tuned_layers.gradient(own, 4, features, 0, density) for own in (model, frozen)),
+        ):
+            assert {term for term, count in work.items() if count} <= fitted.keys()
+
+
+def test_zeros_among_the_features_make_a_perceptron_faster():
+    model = load_experiment(FILE, ["model.layers=[64, 32, 10]", "model.input=[1, 1, 64]"]).network
+    sparse, dense = (board_table().of(_tuned_layers.gradient(model, 16, FeatureType.U8, 0, own)) for own in (0.2, 1))
+    assert sparse < 0.6 * dense
+
+
+def test_a_run_with_batteries_keeps_its_results_and_names_the_newer_table(tmp_path):
+    """Version 0.10.2 gave these results."""
+    run = gs.run(FILE, set=BATTERY, engine="numpy", out=tmp_path / "first", show=False)
+    assert run.columns["weights_crc"][-1].tolist() == [2995971180, 1904867613]
+    assert run.cost.seconds == pytest.approx(0.09938048157062501)
+    assert mentions("\n".join(run.warnings), "time.cycle_table = 2")
+    newer = gs.run(FILE, set=BATTERY | {"time.cycle_table": 2}, engine="numpy", out=tmp_path / "newer", show=False)
+    assert newer.columns["present"].sum() > run.columns["present"].sum() == 6
+    assert not any("cycle_table" in warning for warning in newer.warnings)
+
+
+def test_free_running_nodes_keep_their_times_and_weights(tmp_path):
+    """Version 0.10.2 gave these results."""
+    options = {"experiment.pace": "free", "policy.name": "dpsgd", "time.slowest": 2}
+    run = gs.run(FILE, set=options, out=tmp_path / "run", show=False)
+    assert run.at_s[-1].tolist() == [0.895479, 1.136045]
+    assert run.columns["weights_crc"][-1].tolist() == [4240103151, 1429586401]
+
+
+def test_a_run_of_an_earlier_version_goes_on_with_the_first_table():
+    assert step_cycles(reading=4) == step_cycles("time.cycle_table=1") > 1.3 * step_cycles()
+
+
+def test_a_study_does_not_take_a_trial_of_another_table_from_its_cache():
+    identities = [load_experiment(FILE, options).identity() for options in ([], ["time.cycle_table=1"])]
+    assert identities[0] != identities[1]
