@@ -9,6 +9,7 @@ import gossamer as gs
 from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.spec.constants import FeatureType, LayerKind
+from gossamer.spec.nn import Model
 from gossamer.timing import CYCLE_TABLES, Table, Workload, _tuned_layers, board_table
 from tests.messages import mentions
 
@@ -20,7 +21,9 @@ EVERY_KIND = """model.layers=[
     {kind="multiply", from="first", name="product"}, {kind="branch", from="first"}, {kind="depthwise", kernel=1},
     {kind="add", from="product", activation="relu"}, {kind="max_pool", size=3, stride=1},
     {kind="average_pool", size=2}, {kind="channel_dropout", rate=0.1}, {kind="average_pool", size=2, stride=1},
-    {kind="max_pool", size=2}, {kind="flatten"}, {kind="dropout", rate=0.1}, {kind="dense", width=10}]"""
+    {kind="max_pool", size=2}, {kind="flatten"}, {kind="dropout", rate=0.1}, {kind="dense", width=10}]""".replace(
+    "\n", ""
+)
 
 
 def step_cycles(*options, reading=None):
@@ -43,7 +46,7 @@ def test_every_kind_of_layer_has_fitted_terms(density):
 
 
 def test_zeros_among_the_features_make_a_perceptron_faster():
-    model = load_experiment(FILE, ["model.layers=[64, 32, 10]", "model.input=[1, 1, 64]"]).network
+    model = Model.dense((64, 32, 10))
     sparse, dense = (board_table().of(_tuned_layers.gradient(model, 16, FeatureType.U8, 0, own)) for own in (0.2, 1))
     assert sparse < 0.6 * dense
 
