@@ -45,9 +45,9 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossamer-")))
         images = {node: folder / f"{'all' if job.starts is None else node}.image" for node in nodes}
-        for node, image in images.items():
+        for number, image in images.items():
             if not image.exists():
-                image.write_bytes(job.image_of(node))
+                image.write_bytes(job.image_of(number))
         kept = folder if keep is None else keep
         kept.mkdir(parents=True, exist_ok=True)
         mtu = int(job.config["mtu"])
