@@ -99,6 +99,12 @@ def test_arduinos_flags_fuse_no_products(tmp_path: Path) -> None:
     assert "mulss" in assembly and "fmadd" not in assembly
 
 
+def test_a_lost_key_is_not_replaced_silently(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write_library(project)
+    (project / "out/fleet.key").unlink()
+    assert main(BUILD) == 2 and "add --new-key and upload" in capsys.readouterr().err
+
+
 def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
     replaced = re.findall(r'^    \{"([^"]+)",', (PORT / "gs_sketch.c").read_text("utf-8"), re.MULTILINE)
     sources = [FIRMWARE / "fleet/gs_owner.c", *FIRMWARE.glob("port/esp_idf/components/*/src/*.c")]

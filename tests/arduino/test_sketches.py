@@ -111,6 +111,8 @@ def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
     wrong = ["moisture,celsius,class", "1", "1,,dry", "1,2,3,dry", "1 2", "1,2x,dry"]
     assert board.send(["\n".join([*wrong, "", " 1e1 , 2 , dry "]), '9,2,"wet"']) == ["taught dry", "taught wet"]
     assert board.said.count("send 2 numbers") == len(wrong)
+    board.type(["1,2,damp", '1,2,"5"", dry"'])
+    board.wait_for('no class "5", dry"')
 
 
 @pytest.mark.parametrize(

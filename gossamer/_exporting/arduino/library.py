@@ -17,7 +17,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
 from gossamer.fleet import check_backbone, check_fit, linked_folder
-from gossamer.fleet.folder import FleetFolder, read_fleet_key
+from gossamer.fleet.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
 from gossamer.keys import guarding
 
@@ -47,6 +47,9 @@ def write_fleet_library(
     built = linked_folder(fleet.path.parent, fleet.path.name)
     if folder.resolve() == built.resolve():
         raise RunError("is the fleet's own folder", str(folder), f"name another for the library, such as lib/{name}")
+    if is_fleet_folder(built) and not new_key:
+        fix = "restore it and owner.key, which git ignores, or add --new-key and upload to every board again"
+        read_fleet_key(built, fix)
     yield from build_folder(fleet, built, None, None, replace=replace, rescale=rescale, new_key=new_key, quiet=True)
     image = FleetFolder.read(built).image
     files = {path: text.encode() for path, text in library_texts(fleet, name).items()}

@@ -64,7 +64,7 @@ class Changes:
         lines = [f"changed: {', '.join(self.options)}"] if self.options else []
         remedy = "flash all of them"
         if not any(cost.harm in (Harm.PROGRAM, Harm.OLD_FIRMWARE) for cost in self.costs):
-            remedy += ", or send them the new image with `gossamer fleet update`"
+            remedy += ", or send them the new image with `gossamer fleet update` (not for Arduino)"
         for cost in self.costs:
             lines.append(f"{cost.sentence}: {remedy}" if by_cable and cost.needs_all_boards else cost.sentence)
         if self.keeps_weights:

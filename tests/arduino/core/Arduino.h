@@ -31,6 +31,12 @@ class String
     {
         return text_.substr(from, to - from).c_str();
     }
+    void replace(const String &old, const String &with)
+    {
+        for (size_t at = 0; (at = text_.find(old.text_, at)) != std::string::npos; at += with.length()) {
+            text_.replace(at, old.length(), with.text_);
+        }
+    }
     void trim();
 
   private:

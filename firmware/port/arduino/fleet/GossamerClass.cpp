@@ -88,10 +88,15 @@ uint8_t position_of(const GossamerLabel &label)
             return at;
         }
     }
+    static String refused; // Another unknown name is reported at once.
     const uint8_t last = static_cast<uint8_t>(fleet.classes_count - 1);
     if (label.name) {
-        COMPLAIN("there is no class \"%.40s\"; use a name from the fleet file's classes, such as \"%s\"", label.name,
-                 fleet.classes[last]);
+        static Pace pace;
+        if (pace.is_due() || strcmp(label.name, refused.c_str()) != 0) {
+            gs_sketch_say("there is no class \"%.40s\"; use a name from the fleet file's classes, such as \"%s\"",
+                          label.name, fleet.classes[last]);
+        }
+        refused = label.name;
     } else {
         COMPLAIN("there is no class %d; use a number from %d to %d, or add a class to the fleet file", label.number,
                  number_of(0), number_of(last));
@@ -336,6 +341,7 @@ bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &na
     name.trim();
     if (is_quoted) {
         name = name.substring(1, name.length() - 1);
+        name.replace("\"\"", "\"");
     }
     return true;
 }
@@ -367,15 +373,7 @@ bool GossamerClass::nextAnswer(GossamerAnswer &answer)
 
 bool GossamerClass::undo()
 {
-    if (!runs()) {
-        return false;
-    }
-    const gossamer_err_t err = gossamer_undo();
-    if (err == GOSSAMER_NO_SAMPLE) {
-        COMPLAIN("this board has no lesson to take back");
-        return false;
-    }
-    return succeeded(err);
+    return runs() && succeeded(gossamer_undo());
 }
 
 int GossamerClass::peers()

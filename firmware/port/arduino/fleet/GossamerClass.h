@@ -71,7 +71,8 @@ class GossamerClass
     // none yet. Only the newest answer is kept.
     bool nextAnswer(GossamerAnswer &answer);
 
-    // Take back this board's last lesson. Call it again for the one before.
+    // Take back this board's last lesson. Call it again for the one before. This happens in the background, so it returns
+    // true even if there is none; Serial then says what was removed.
     bool undo();
 
     // Count the other boards that this one hears, and the samples that it keeps.
