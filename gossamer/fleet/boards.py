@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, BinaryIO, Final, Generic, Self, TypeVar, cast, overload
+from typing import Any, Final, Generic, Self, TypeVar, cast, overload
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
@@ -27,7 +27,7 @@ from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air
 from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
 from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.journal import write_pieces
+from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.keys import keep_out_of_git
 from gossamer.link.lines import NodeLog
@@ -181,7 +181,6 @@ class Board:
     device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
     has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
     gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
-    journal: BinaryIO | None = None  # It is open from the first note until the power is cut.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
@@ -225,13 +224,6 @@ class Board:
     def _where(self) -> str:
         return f"board {self.number} ({self.trace.name})"
 
-    def keep_notes(self, pieces: Iterable[tuple[int, bytes]]) -> None:
-        """Add pieces to its journal, each with its time. Raises OSError."""
-        if self.journal is None:
-            self.folder.mkdir(parents=True, exist_ok=True)  # A double's is not there yet.
-            self.journal = (self.folder / JOURNAL).open("ab")
-        write_pieces(self.journal, pieces)
-
     def await_callbacks(self, ms: int) -> None:
         """Run on alone from a time, unrecorded, until the waiting callbacks return. Raises RunError if one does not."""
         awaited = set(self.waiting_since_ms)
@@ -250,11 +242,7 @@ class Board:
                 if stream is not None:
                     with suppress(OSError):  # of what an ended program never read
                         stream.close()
-        if self.journal is not None:
-            with suppress(OSError):  # `keep_notes` has raised this error already.
-                self.journal.close()
         self.process = None
-        self.journal = None
         self.coming.clear()
 
 
@@ -450,7 +438,7 @@ class Air:
                 else:
                     events.append(event_of(board.number, kind.decode(), data))
             if pieces:
-                board.keep_notes(pieces)
+                append_pieces(board.folder / JOURNAL, pieces)
             if has_reset:
                 self.stop(board)
                 self.start(board)

@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import BinaryIO, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from gossamer._flash_chip import SECTOR_BYTES
 from gossamer.errors import RunError
@@ -74,17 +74,12 @@ class Joiner:
 
 def append_pieces(path: Path, pieces: Iterable[tuple[int, bytes]]) -> None:
     """Add pieces to a file, each with its time in ms by a clock that all boards' files share. Raises OSError."""
-    path.parent.mkdir(parents=True, exist_ok=True)
+    if not path.exists():
+        path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("ab") as file:
-        write_pieces(file, pieces)
-
-
-def write_pieces(file: BinaryIO, pieces: Iterable[tuple[int, bytes]]) -> None:
-    """Do what `append_pieces` does with an open file, and flush it. Raises OSError."""
-    for ms, piece in pieces:
-        covered = struct.pack("<QH", ms, len(piece)) + piece
-        file.write(_MAGIC + struct.pack("<I", zlib.crc32(covered)) + covered)
-    file.flush()
+        for ms, piece in pieces:
+            covered = struct.pack("<QH", ms, len(piece)) + piece
+            file.write(_MAGIC + struct.pack("<I", zlib.crc32(covered)) + covered)
 
 
 @dataclass(frozen=True)

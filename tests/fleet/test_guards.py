@@ -83,7 +83,7 @@ def test_try_fails_if_no_board_starts(
 
 
 @pytest.mark.parametrize(
-    ("owner", "name", "place"), [(record, "write_whole", "out/experiment.toml"), (boards, "write_pieces", "out")]
+    ("owner", "name", "place"), [(record, "write_whole", "out/experiment.toml"), (boards, "append_pieces", "out")]
 )
 def test_a_full_disk_is_named_and_leaves_a_usable_folder(
     owner: object, name: str, place: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]
