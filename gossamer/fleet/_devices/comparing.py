@@ -34,10 +34,10 @@ def compare_readings(delivered: Counts, trace: Counts, step: float) -> str | Non
     tolerance = 1 + step + _READING_TOLERANCE * np.abs(wanted)
 
     def matches(readings: _Reals) -> NDArray[np.bool_]:
-        at, rows = np.nonzero(np.abs(readings[:, :1] - wanted[:, 0]) <= tolerance[:, 0])  # Few pairs pass this.
-        is_right = np.zeros(len(readings), np.bool_)
-        is_right[at[(np.abs(readings[at] - wanted[rows]) <= tolerance[rows]).all(axis=1)]] = True
-        return is_right
+        is_close = np.ones((len(readings), len(wanted)), np.bool_)
+        for channel in range(wanted.shape[1]):  # NumPy is slow to reduce over an axis as short as this one.
+            is_close &= np.abs(readings[:, channel, None] - wanted[:, channel]) <= tolerance[:, channel]
+        return np.asarray(is_close.any(axis=1))
 
     if (is_right := matches(found)).mean() >= _MATCHING_SHARE:
         return None
