@@ -1,6 +1,6 @@
 """Train ResNet-8, DS-CNN and MobileNetV2, with batch normalization, on one node and in eager PyTorch.
 
-The first table has the processor time of one SGD step on 16 samples, on one thread, and is the fastest of five. For
+The first table has the processor time of one SGD step on 16 samples, on one thread, and is the fastest of 15. For
 PyTorch, the faster of its two memory formats counts. The node's time includes the round around the step.
 
 With --accuracy, the second table has the test accuracy on MNIST's first 5,000 images at 14 x 14, after 200 steps of
@@ -130,7 +130,7 @@ def step_times_ms(module: nn.Module, shape: tuple[int, ...]) -> tuple[float, flo
                 own: Any = copy.deepcopy(module)
                 optimizer = torch.optim.SGD(own.to(memory_format=layout).parameters(), 0.01)
                 steps.append(partial(torch_step, own, optimizer, x.contiguous(memory_format=layout), y))
-            turns = [[timeit.timeit(step, timer=time.process_time, number=1) for step in steps] for _ in range(5)]
+            turns = [[timeit.timeit(step, timer=time.process_time, number=1) for step in steps] for _ in range(15)]
     ours, *theirs = 1000 * np.min(turns, axis=0)
     return ours, min(theirs)
 

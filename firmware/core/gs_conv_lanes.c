@@ -222,20 +222,22 @@ static void add_taps(const gs_layer_t *layer, gs_spacing_t samples, const output
 /* The same for a pointwise layer, in place: the product's rows are the rows of W. */
 static void add_matrix(const gs_layer_t *layer, gs_spacing_t samples, const float *dz, const float *x, float *g)
 {
+    const uint32_t positions = layer->y.out * layer->x.out;
+    const bool is_dense = positions == 1; /* then the samples make one line of terms, which saves starting many */
     for (uint32_t c = 0; c < layer->channels; c += GS_PANEL_COLUMNS) {
         gs_conv_multiply(&(gs_conv_product_t){
             .a = dz,
             .b = x + c,
             .c = g + c,
             .a_r = {0, 1, 0},
-            .a_k = {0, layer->outputs, samples.stride},
-            .b_k = {0, layer->channels, samples.stride},
+            .a_k = {0, is_dense ? samples.stride : layer->outputs, samples.stride},
+            .b_k = {0, is_dense ? samples.stride : layer->channels, samples.stride},
             .c_r = {0, layer->channels, 0},
-            .more_term_samples = samples.count - 1,
+            .more_term_samples = is_dense ? 0 : samples.count - 1,
             .row_lines = 1,
             .rows = layer->outputs,
             .term_lines = 1,
-            .terms = layer->y.out * layer->x.out,
+            .terms = is_dense ? samples.count : positions,
             .columns = gs_panel_columns(layer->channels, c),
         });
     }
@@ -444,6 +446,7 @@ static void gather_matrix(const gs_layer_t *layer, gs_spacing_t samples, const f
     for (uint32_t c = 0; c < layer->channels; c += GS_PANEL_COLUMNS) {
         const uint32_t columns = gs_panel_columns(layer->channels, c);
         for (size_t o = 0; o < layer->outputs; ++o) {
+            gs_lanes_expect_next(w + o * layer->channels + c);
             gs_lanes_copy(panel + o * columns, w + o * layer->channels + c, columns);
         }
         gs_conv_multiply(&(gs_conv_product_t){

@@ -57,17 +57,22 @@ GS_INLINE void block(const gs_conv_product_t *p, const size_t *a_at, float *cons
             sum[r * vectors + v] = gs_lanes_load((p->start ? p->start : c[r]) + v * LANES);
         }
     }
-    for (uint32_t line = 0, sample = 0; line < p->term_lines;) {
-        const float *a = p->a + sample * p->a_k.sample + line * p->a_k.line;
-        const float *b = p->b + sample * p->b_k.sample + line * p->b_k.line;
-        if (++line == p->term_lines && sample++ < p->more_term_samples) {
-            line = 0;
-        }
+    const size_t a_turn = p->a_k.sample - (p->term_lines - 1) * p->a_k.line;
+    const size_t b_turn = p->b_k.sample - (p->term_lines - 1) * p->b_k.line;
+    size_t a_line = 0;
+    size_t b_line = 0;
+    for (uint32_t lines = p->term_lines, left = lines * (p->more_term_samples + 1); left > 0; --left) {
+        const float *a = p->a + a_line;
+        const float *b = p->b + b_line;
+        const bool is_last = --lines == 0; /* of its sample */
+        a_line += is_last ? a_turn : p->a_k.line;
+        b_line += is_last ? b_turn : p->b_k.line;
+        lines = is_last ? p->term_lines : lines;
         for (uint32_t k = p->terms; k > 0; --k) {
             gs_lanes_t right[2];
             GS_UNROLL for (uint32_t v = 0; v < vectors; ++v)
             {
-                right[v] = gs_lanes_load(b + v * LANES);
+                right[v] = gs_lanes_load_once(b + v * LANES);
             }
             GS_UNROLL for (uint32_t r = 0; r < rows; ++r)
             {
@@ -124,6 +129,7 @@ GS_INLINE void blocks(const gs_conv_product_t *p, const uint32_t vectors, const 
         for (uint32_t r = 0; r < rows; ++r, next_row(p, &row)) {
             a_at[r] = row.a_at;
             c[r] = row.c;
+            gs_lanes_expect_next(row.c);
         }
         switch (rows) {
         case 1:

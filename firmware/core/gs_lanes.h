@@ -23,6 +23,22 @@ GS_INLINE gs_lanes_t gs_lanes_load(const float *from)
     return lanes;
 }
 
+/* Load a vector that several products use. Left to itself, gcc loads it again for each, and x86 cannot load that fast. */
+GS_INLINE gs_lanes_t gs_lanes_load_once(const float *from)
+{
+    gs_lanes_t lanes = gs_lanes_load(from);
+#if (GS_LANES == 8 && defined(__AVX__)) || (GS_LANES == 16 && defined(__AVX512F__))
+    __asm__("" : "+v"(lanes));
+#endif
+    return lanes;
+}
+
+/* Ask the cache for the panel that follows the one at `panel` in its row. No processor foresees a walk down the columns. */
+GS_INLINE void gs_lanes_expect_next(const float *panel)
+{
+    __builtin_prefetch((const void *)((uintptr_t)panel + 2 * GS_PANEL_COLUMNS * sizeof *panel - 1), 0, 2);
+}
+
 /* The lanes of `yes` where the mask is set, else those of `no`; both are bits. */
 #define GS_LANES_CHOOSE(mask, yes, no) (((mask) & (yes)) | (~(mask) & (no)))
 

@@ -191,6 +191,20 @@ static void drop(const gs_layer_t *layer, drops_t *drops, const float *from, flo
         }
         gs_loop_drop(to + e, from + e, scale, mask, part);
     }
+#elif GS_LANES > 1
+    (void)has_masks;
+    const uint32_t count = gs_layer_outputs(layer);
+    const uint32_t rate24 = layer->option;
+    for (uint32_t e = 0, part; e < count; e += part) {
+        uint32_t draws[GS_RNG_MANY];
+        const uint32_t skipped = (first + e) % GS_RNG_MANY;
+        part = count - e < GS_RNG_MANY - skipped ? count - e : GS_RNG_MANY - skipped;
+        gs_rng_many(drops->rng, first + e - skipped, draws);
+        for (size_t i = 0; i < part; ++i) {
+            const float kept = from[e + i] * scale;
+            to[e + i] = gs_rng_chance(draws[skipped + i], rate24) ? 0.0f : kept;
+        }
+    }
 #else
     (void)has_masks;
     for (uint32_t e = 0; e < gs_layer_outputs(layer); ++e) {

@@ -2,40 +2,16 @@
 
 #include <string.h>
 
-#include "gs_inline.h"
+#include "gs_lanes.h"
 
 #if GS_LANES > 1
 
 #define LANES ((uint32_t)GS_LANES)
 
-typedef float lanes_t __attribute__((vector_size(4 * GS_LANES)));
-
-GS_INLINE lanes_t load(const float *from)
-{
-    lanes_t lanes;
-    memcpy(&lanes, from, sizeof lanes);
-    return lanes;
-}
-
-GS_INLINE void store(float *to, lanes_t lanes)
-{
-    memcpy(to, &lanes, sizeof lanes);
-}
-
-/* Load a vector that several products use. Left to itself, gcc loads it again for each, and x86 cannot load that fast. */
-GS_INLINE lanes_t load_once(const float *from)
-{
-    lanes_t lanes = load(from);
-#if (GS_LANES == 8 && defined(__AVX__)) || (GS_LANES == 16 && defined(__AVX512F__))
-    __asm__("" : "+v"(lanes));
-#endif
-    return lanes;
-}
-
 /* Compute `rows` rows of `vectors` * LANES outputs, held in registers over all terms. `listed`: b_rows is given. */
 GS_INLINE void block(const gs_product_t *p, uint32_t r, const uint32_t rows, const uint32_t vectors, const bool listed)
 {
-    lanes_t sum[GS_LANES >= 16 ? 16 : 12]; /* such vectors come with 32 registers */
+    gs_lanes_t sum[GS_LANES >= 16 ? 16 : 12]; /* such vectors come with 32 registers */
     const float *a[8];
     const size_t c_r = p->c_r;
     float *c = p->c + r * c_r;
@@ -44,15 +20,15 @@ GS_INLINE void block(const gs_product_t *p, uint32_t r, const uint32_t rows, con
         a[y] = p->a + (p->a_rows ? p->a_rows[r + y] : (r + y) * p->a_r);
         GS_UNROLL for (uint32_t x = 0; x < vectors; ++x)
         {
-            sum[y * vectors + x] = p->fresh ? (lanes_t){0} : load(c + y * c_r + x * LANES);
+            sum[y * vectors + x] = p->fresh ? (gs_lanes_t){0} : gs_lanes_load(c + y * c_r + x * LANES);
         }
     }
     for (size_t k = 0; k < p->terms; ++k) {
         const float *b = p->b + (listed ? p->b_rows[k] : k * p->b_k);
-        lanes_t right[2];
+        gs_lanes_t right[2];
         GS_UNROLL for (uint32_t x = 0; x < vectors; ++x)
         {
-            right[x] = load_once(b + x * LANES);
+            right[x] = gs_lanes_load_once(b + x * LANES);
         }
         GS_UNROLL for (uint32_t y = 0; y < rows; ++y)
         {
@@ -66,7 +42,7 @@ GS_INLINE void block(const gs_product_t *p, uint32_t r, const uint32_t rows, con
     {
         GS_UNROLL for (uint32_t x = 0; x < vectors; ++x)
         {
-            store(c + y * c_r + x * LANES, sum[y * vectors + x]);
+            gs_lanes_put(c + y * c_r + x * LANES, &sum[y * vectors + x], LANES);
         }
     }
 }
