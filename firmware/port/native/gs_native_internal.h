@@ -91,4 +91,7 @@ static inline void gs_native_work_off(gs_node_t *node)
     }
 }
 
+/* Release the memory that gs_native_serve keeps between its calls. Any thread may call this at any time. */
+void gs_native_free_spare_benches(void);
+
 #endif

@@ -1,4 +1,5 @@
 /* Rounds of many nodes, shared by threads. */
+#include <string.h>
 #include <time.h>
 
 #include "gs_lend.h"
@@ -132,6 +133,50 @@ static bool serve(gs_native_work_t *work, size_t most, uint8_t *bench)
     return true;
 }
 
+/* Benches that no thread is using. An allocator would give a large one back to the operating system, and mapping its pages
+   again in every round takes as long as training in them. Each has its size in a line ahead of it. */
+#define SPARE_BENCHES 64u
+static uint8_t *spare_benches[SPARE_BENCHES];
+
+static uint8_t *take_spare(size_t i)
+{
+    const bool is_there = __atomic_load_n(&spare_benches[i], __ATOMIC_RELAXED) != NULL;
+    return is_there ? __atomic_exchange_n(&spare_benches[i], NULL, __ATOMIC_ACQUIRE) : NULL;
+}
+
+static uint8_t *take_bench(size_t bytes)
+{
+    for (size_t i = 0; i < SPARE_BENCHES; ++i) {
+        uint8_t *spare = take_spare(i);
+        if (spare && memcmp(spare, &bytes, sizeof bytes) == 0) {
+            return spare + GS_ALIGNED_BYTES;
+        }
+        gs_aligned_free(spare);
+    }
+    uint8_t *made = gs_aligned_new(GS_ALIGNED_BYTES + bytes);
+    if (!made) {
+        abort(); /* as where there is no room for what is sent */
+    }
+    memcpy(made, &bytes, sizeof bytes);
+    return made + GS_ALIGNED_BYTES;
+}
+
+static void keep_bench(uint8_t *bench)
+{
+    uint8_t *left = bench - GS_ALIGNED_BYTES;
+    for (size_t i = 0; left && i < SPARE_BENCHES; ++i) {
+        left = __atomic_exchange_n(&spare_benches[i], left, __ATOMIC_ACQ_REL);
+    }
+    gs_aligned_free(left);
+}
+
+void gs_native_free_spare_benches(void)
+{
+    for (size_t i = 0; i < SPARE_BENCHES; ++i) {
+        gs_aligned_free(take_spare(i));
+    }
+}
+
 bool gs_native_serve(gs_native_work_t *work, size_t most)
 {
     if (work->count == 0) {
@@ -141,12 +186,9 @@ bool gs_native_serve(gs_native_work_t *work, size_t most)
     if (bytes == 0) {
         return serve(work, most, NULL);
     }
-    uint8_t *bench = gs_aligned_new(bytes);
-    if (!bench) {
-        abort(); /* as where there is no room for what is sent */
-    }
+    uint8_t *bench = take_bench(bytes);
     const bool more = serve(work, most, bench);
-    gs_aligned_free(bench);
+    keep_bench(bench);
     return more;
 }
 
