@@ -119,7 +119,7 @@ GS_INLINE void block(const gs_conv_product_t *p, const size_t *a_at, float *cons
 /* The last two blocks share their rows evenly, since one of few rows waits for each of its sums. */
 GS_INLINE void blocks(const gs_conv_product_t *p, const uint32_t vectors, const bool each)
 {
-    const uint32_t most = vectors == 1 || LANES == 16 ? 8 : 4; /* as many as there are registers for */
+    const uint32_t most = vectors == 1 || LANES == 16 ? 8 : LANES == 8 ? 6 : 4; /* as many as there are registers for */
     row_t row = {.c = p->c};
     uint32_t rows;
     for (uint32_t left = (p->more_row_samples + 1) * p->row_lines * p->rows; left > 0; left -= rows) {

@@ -49,30 +49,46 @@ uint32_t gs_rng_at(gs_rng_t *rng, uint32_t index)
 }
 
 #if GS_LANES > 1
+/* One word of four blocks. Each lies in the low half of a lane, whose high half counts for nothing. */
+typedef uint64_t words_t __attribute__((vector_size(32)));
+
+/* The whole products of such words. gcc does not find this instruction by itself. */
+#ifdef __AVX2__
+typedef int halves_t __attribute__((vector_size(32)));
+#define TIMES(words, factor) \
+    ((words_t)__builtin_ia32_pmuludq256((halves_t)(words), (halves_t)((words_t){0} + (factor))))
+#else
+#define TIMES(words, factor) (((words)&0xffffffffu) * (factor))
+#endif
+
 void gs_rng_many(const gs_rng_t *rng, uint32_t first, uint32_t out[GS_RNG_MANY])
 {
-    enum { BLOCKS = GS_RNG_MANY / 4 };
-    uint32_t x[4][BLOCKS];
+    enum { SETS = GS_RNG_MANY / 16 };
+    const words_t zeros = {0};
+    words_t x[SETS][4];
     uint32_t k0 = rng->seed[0], k1 = rng->seed[1];
-    for (uint32_t b = 0; b < BLOCKS; ++b) {
-        x[0][b] = first / 4 + b;
-        x[1][b] = rng->stream;
-        x[2][b] = rng->round;
-        x[3][b] = rng->node;
+    for (uint32_t s = 0; s < SETS; ++s) {
+        x[s][0] = (words_t){0, 1, 2, 3} + (first / 4 + 4 * s);
+        x[s][1] = zeros + rng->stream;
+        x[s][2] = zeros + rng->round;
+        x[s][3] = zeros + rng->node;
     }
     for (int round = 0; round < 10; ++round, k0 += 0x9e3779b9u, k1 += 0xbb67ae85u) {
-        GS_SIDE_BY_SIDE for (uint32_t i = 0; i < BLOCKS; ++i)
+        GS_UNROLL for (uint32_t s = 0; s < SETS; ++s)
         {
-            const uint64_t a = (uint64_t)0xd2511f53u * x[0][i];
-            const uint64_t b = (uint64_t)0xcd9e8d57u * x[2][i];
-            x[0][i] = (uint32_t)(b >> 32) ^ x[1][i] ^ k0;
-            x[1][i] = (uint32_t)b;
-            x[2][i] = (uint32_t)(a >> 32) ^ x[3][i] ^ k1;
-            x[3][i] = (uint32_t)a;
+            const words_t a = TIMES(x[s][0], 0xd2511f53u);
+            const words_t b = TIMES(x[s][2], 0xcd9e8d57u);
+            x[s][0] = b >> 32 ^ x[s][1] ^ k0;
+            x[s][1] = b;
+            x[s][2] = a >> 32 ^ x[s][3] ^ k1;
+            x[s][3] = a;
         }
     }
-    for (uint32_t i = 0; i < GS_RNG_MANY; ++i) {
-        out[i] = x[i % 4][i / 4];
+    for (uint32_t block = 0; block < GS_RNG_MANY / 4; ++block) {
+        GS_UNROLL for (uint32_t word = 0; word < 4; ++word)
+        {
+            out[4 * block + word] = (uint32_t)x[block / 4][word][block % 4];
+        }
     }
 }
 #endif

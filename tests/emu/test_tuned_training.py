@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,8 @@ from gossamer.twin_emu._cycles.chip import link
 from tests.core.tuned import SOURCES, TUNED, Cases
 
 pytestmark = pytest.mark.long
+
+ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +36,23 @@ def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...])
 def test_the_clock_prices_training_as_the_cycle_model_counts_it(
     file: str, least: float, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["board", "calibrate", str(Path(__file__).parents[2] / file), "--cycles"]) == 0
+    assert main(["board", "calibrate", str(ROOT / file), "--cycles"]) == 0
     for line in capsys.readouterr().out.splitlines()[1:3]:
         table, counted = (int(word.replace(",", "")) for word in line.split()[-4:-2])
         assert counted > least and table == pytest.approx(counted, rel=0.15)
+
+
+@pytest.mark.usefixtures("chain")
+def test_training_that_outgrows_internal_ram_is_also_timed_in_psram(capsys: pytest.CaptureFixture[str]) -> None:
+    layers = (
+        '[{kind="conv",filters=64,kernel=1},{kind="batch_norm"},{kind="global_average_pool"},{kind="dense",width=10}]'
+    )
+    options = [f"model.layers={layers}", "train.batch=12", "train.local_steps=1", "data.test_max=13"]
+    command = ["board", "calibrate", str(ROOT / "examples/digits_cnn.toml"), "--cycles"]
+    assert main([*command, *(f"--set={option}" for option in options)]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    kib, psram_ms = (float(number) for number in re.findall(r"([\d.]+) (?:KiB|ms)", lines[-1])[:2])
+    activations_kib = 12 * 2 * 8 * 8 * 64 * 4 / 1024
+    assert activations_kib < kib < 1.1 * activations_kib
+    fetching_ms = activations_kib * 1024 / 32 * 82 / 240_000  # Each line of 32 bytes waits 82 cycles at least once.
+    assert psram_ms > float(lines[1].split()[-1]) + fetching_ms
