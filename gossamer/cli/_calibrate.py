@@ -21,7 +21,7 @@ from gossamer.timing import STANDARD, Table, board_costs, board_table, cycle_tab
 
 _HINT: Final = "pass the ratio in the last line to --cycles-per-instruction"
 _TOLERANCE: Final = 0.1  # The relative error of a whole round that a current table can have.
-_INTERNAL_BYTES: Final = 320 * 1024  # About what a bare-metal node has for its data.
+_INTERNAL_BYTES: Final = 270 * 1024  # About what a bare-metal node has free.
 _SMALL: Final = 1000  # instructions: of less no ratio is told
 
 
