@@ -93,8 +93,8 @@ def drawn_model(seed: int) -> Drawn:
     draw, numbers = random.Random(seed), np.random.default_rng(seed)
     shape = draw.randint(1, 6), draw.randint(1, 7), draw.choice([1, 3, 8])
     shape, layers = (shape, _layers(draw, shape)) if seed else LARGE
-    layers = [*layers, {"kind": "global_average_pool"}, {"kind": "dense", "width": 3}]
-    model = network(ModelSection(input=shape, layers=tuple(layers)), TrainSection(batch=2, local_steps=1, lr=0.1))
+    tables: Any = (*layers, {"kind": "global_average_pool"}, {"kind": "dense", "width": 3})
+    model = network(ModelSection(input=shape, layers=tables), TrainSection(batch=2, local_steps=1, lr=0.1))
     frozen = {block.layer for block in model.blocks[:-1] if seed and draw.random() < 0.1}
     model = replace(model, layers=tuple(replace(it, frozen=at in frozen) for at, it in enumerate(model.layers)))
     values = model.initial(seed, Init.HE)
