@@ -60,6 +60,8 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         recorded_warnings=(),
         task=experiment.network.objective,
         placements={},
+        image=b"",
+        image_of=lambda node: b"",
         test_x=np.zeros((2, 1)),
         test_y=np.arange(2),
     )
