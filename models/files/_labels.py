@@ -18,6 +18,7 @@ CLASSES_MAX: Final = 256  # a label is a byte
 CLASS_MIN: Final = 2  # a sample to learn from and one to test with
 _NAMED: Final = 8
 _WHOLE: Final = re.compile(r"([+-]?\d{1,9})(?:[.,]0*)?", re.ASCII)
+_EXPONENTIAL: Final = re.compile(r"[+-]?\d\.\d+[eE][+-]\d+", re.ASCII)
 _NUMBER: Final = re.compile(r"[+-]?\d*[.,]?\d+(?:[eE][+-]?\d+)?", re.ASCII)
 
 
@@ -54,10 +55,10 @@ def as_word(value: Any) -> str:
 
 
 def _plain(value: Any) -> int | str:
-    """Return a label as a whole number if it is one (3, 3.0, "3"), else as a word."""
+    """Return a label as a whole number if it is one (3, 3.0, "3", or "3.0e+00" as numpy saves it), else as a word."""
     if isinstance(value, str | bytes):
         word = as_word(value)
-        found = _WHOLE.fullmatch(word)
+        found = _WHOLE.fullmatch(str(float(word)) if _EXPONENTIAL.fullmatch(word) else word)
         return int(found[1]) if found else word
     try:
         return int(value) if value == int(value) else str(value)

@@ -114,6 +114,8 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True) -
     if not head:
         return Sheet(text, separator, (), [], frozenset(), before, ())
     width = Counter(len(cells) for _, cells in head).most_common(1)[0][0]
+    if knows_samples and not any(map(str.isdecimal, wanted)):
+        head = _with_even_header(head, width)
     above = _above(head, width)
     above += _captions([cells for _, cells in head[above:]], wanted)
     body, notes, skipped = head[above:], [], {line for line, _ in head[:above]}
@@ -183,6 +185,21 @@ def _separator(text: str) -> str:
         return sum(is_number(cell) for row in rows if len(row) == width for cell in row), first.count(separator)
 
     return max(_SEPARATORS, key=numbers)
+
+
+def _with_even_header(rows: list[Row], width: int) -> list[Row]:
+    """Give a first row of names the table's width, if only it or only the samples end with a separator."""
+    line, cells = rows[0]
+    names = _trimmed(cells)
+    filled = max((len(_trimmed(row)) for _, row in rows[1:] if len(row) == width), default=0)
+    if len(cells) == width or not 1 < len(names) == filled or any(not name or is_number(name) for name in names[1:]):
+        return rows
+    return [(line, names + [""] * (width - filled)), *rows[1:]]
+
+
+def _trimmed(cells: list[str]) -> list[str]:
+    """Return a row without the empty cells at its end."""
+    return cells[: max((place for place, cell in enumerate(cells, 1) if cell.strip()), default=0)]
 
 
 def _above(rows: Sequence[Row], width: int) -> int:
