@@ -14,6 +14,8 @@ import pytest
 from gossamer._start_tables import BoardTables, deal, read_tables
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
+from gossamer.fleet import check_fit
+from gossamer.fleet.image import build_fleet_image
 from gossamer.starts import begin
 from tests.messages import mentions
 
@@ -49,6 +51,11 @@ def dealt(*names: str | Path, label: str | None = None) -> BoardTables:
         ("a,Class,b", "{a},{number},{b}", "a b", "012"),
         ("a,b,target,who", "{a},{b},{number},p{row}", "a b", "012"),
         ("a,b,class,", "{a},{b},{number},", "a b", "012"),
+        ("a,b,class,", "{a},{b},{number}", "a b", "012"),
+        ("a,b,class", "{a},{b},{number},", "a b", "012"),
+        ("", "{a},{b},{number}.000000000000000000e+00", "column_1 column_2", "012"),
+        ("id,a,b,label", "91132050{row},{a},{b},{word}", "a b", "xyz"),
+        ("unix_time,a,b,label", "{row}.5,{a},{b},{word}", "a b", "xyz"),
         ("a,b,state", "{a},{b},{number}", "a b", "012"),
         ("millis,a,b,label", "{row}00,{a},{b},{word}", "a b", "xyz"),
         ("a,b,sample_id,label", "{a},{b},9{id},{word}", "a b", "xyz"),
@@ -60,6 +67,29 @@ def test_the_columns_are_told_apart(header, form, features, classes):
     samples = dealt(write("table.csv", form, header)).samples
     assert samples.features == tuple(features.split()) and samples.classes == tuple(classes)
     assert samples.y.tolist() == LABELS and samples.x.tolist() == np.array(VALUES, np.float32).tolist()
+
+
+def test_a_clock_that_restarts_is_left_out_but_a_duration_is_not():
+    rows = (f"{row % 15 * 20},{row * 7 % 11},{a},{'xyz'[row % 3]}\n" for row, (a, _) in enumerate(VALUES))
+    Path("log.csv").write_text("".join(["millis,seconds,a,label\n", *rows]))
+    assert dealt("log.csv").samples.features == ("seconds", "a")
+
+
+def test_a_column_that_only_rises_is_pointed_out():
+    samples = dealt(write("log.csv", "{row}.5,{a},{b},{word}", "zeit,a,b,label")).samples
+    assert samples.features == ("zeit", "a", "b")
+    assert [note.split()[0] for note in samples.notes if "never falls" in note] == ["zeit"]
+
+
+def test_a_sketch_is_not_told_to_renumber_its_classes():
+    assert dealt(write("table.csv", "{a},{b},1{number}", "a,b,label")).samples.notes == ()
+    Path("mixed.csv").write_text(Path("table.csv").read_text().replace(",12\n", ",many\n"))
+    assert mentions(*dealt("mixed.csv").samples.notes, "names", "quotes")
+
+
+def test_numbered_columns_keep_their_numbers_below_a_longer_header():
+    samples = dealt(write("table.csv", "{number},{a},{b}", "kind,a,b,"), label="1").samples
+    assert samples.y.tolist() == LABELS and samples.features == ("column_2", "column_3")
 
 
 def test_the_option_names_the_class():
@@ -118,12 +148,24 @@ def test_the_project_has_the_values_and_the_names():
     assert "*.key" in Path("mine/.gitignore").read_text().splitlines()
 
 
+@pytest.mark.parametrize(("features", "classes"), [(300, 3), (600, 2)])
+def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
+    rows = np.arange(160_000 // features)
+    x = np.random.default_rng(3).integers(9, size=(len(rows), features))
+    np.savetxt("wide.csv", np.column_stack([x, rows % classes]), "%d", ",")
+    begin(Path("mine"), "arduino", tables=dealt("wide.csv"))
+    fleet = load_fleet("mine/fleet.toml")
+    assert "warning" not in check_fit(fleet, build_fleet_image(fleet), 4).report()
+
+
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
         (["--from=arduino", "missing.csv"], ["missing.csv", "exist"]),
         (["--from=arduino", "measured.csv"], ["measured.csv", "--label"]),
         (["--from=arduino", "measured.csv", "--label=kind"], ["kind"]),
+        (["--from=arduino", "counted.csv"], ["last column", "measured", "--label"]),
+        (["--from=arduino", "measured.csv", "counted.csv"], ["each file", "one class"]),
         (["--from=arduino", "--label=a"], ["--label", "tables"]),
         (["--from=arduino", "--board=xiao-esp32s3-sense", "good.csv"], ["--board", "IDE"]),
         (["measured.csv"], ["measured.csv", "--from arduino"]),
@@ -131,6 +173,7 @@ def test_the_project_has_the_values_and_the_names():
 )
 def test_a_mistake_is_named_before_anything_is_written(arguments, words, capsys):
     write("measured.csv", "{b},{a}", "b,a")
+    write("counted.csv", "{b},{id}", "b,a")
     write("good.csv", "{a},{b},{word}")
     assert main(["new", "mine", *arguments]) == 2
     said = capsys.readouterr().err

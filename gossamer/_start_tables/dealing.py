@@ -21,6 +21,10 @@ _ROWS_MAX: Final = 500  # A burst draws each of so many rows about eight times.
 _ROWS_BYTES: Final = 40_000  # A board holds its rows in RAM, with one byte per feature.
 _SPARE_SHARE: Final = 5  # A fifth more than a table's rows fits, for later lessons.
 _KEEP_USUAL: Final = 200
+_HIDDEN_USUAL: Final = 32
+_WEIGHTS_MAX: Final = 5000  # So many fit into a board's RAM beside its rows and Wi-Fi.
+_WEIGHTS_PER_FEATURE: Final = 3  # A feature's buffers take as much RAM as so many weights.
+_HIDDEN_MIN: Final = 4
 _IRIS: Final = (
     "The rows are the lengths and widths in cm of the flowers of three species of iris, and each board knows only two "
     "of the species. Source: R. A. Fisher, Iris, UCI Machine Learning Repository, 1936, under CC BY 4.0; as shipped "
@@ -43,6 +47,13 @@ class BoardTables:
         most = max(map(len, self.boards))
         usual = min(_KEEP_USUAL, _ROWS_BYTES // len(self.samples.features))
         return max(usual, most + most // _SPARE_SHARE)
+
+    @property
+    def narrow_layers(self) -> list[int] | None:
+        """Return the widths of a smaller network, if the usual one would not fit a board."""
+        features, classes = len(self.samples.features), len(self.samples.classes)
+        hidden = max(_HIDDEN_MIN, (_WEIGHTS_MAX - _WEIGHTS_PER_FEATURE * features) // (features + classes))
+        return [features, hidden, classes] if hidden < _HIDDEN_USUAL else None
 
 
 def deal(samples: Samples) -> BoardTables:

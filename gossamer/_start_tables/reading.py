@@ -23,8 +23,13 @@ from gossamer.spec import ROW_FEATURES_MAX
 
 _TEST_NAME: Final = re.compile(r"(?<![a-z])test(s|ing|set|data)?(?![a-z])|evaluation|(?<![a-z])eval(?![a-z])")
 _CLASS_NAME: Final = re.compile(r"class(es)?|labels|target|category", re.IGNORECASE)
-_ID_NAME: Final = re.compile(r"(.*[ _])?(id|index|idx|no|nr)\.?|#|row|sample", re.IGNORECASE)
-_TIME_NAME: Final = re.compile(r"time(stamp)?([ _(\[].*)?|t|ts|ms|millis|micros|epoch", re.IGNORECASE)
+_ID_NAME: Final = re.compile(r"(.*[ _])?id", re.IGNORECASE)
+_COUNTER_NAME: Final = re.compile(r"(.*[ _])?(id|index|idx|no|nr)\.?|#|row|sample", re.IGNORECASE)
+_TIME_NAME: Final = re.compile(
+    r"((unix|epoch|up|date)?[ _]?time(stamp)?|elapsed|millis|micros|seconds)([ _(\[].*)?|t|ts|ms|epoch|date",
+    re.IGNORECASE,
+)
+_ONE_WAY_SHARE: Final = 0.9  # A board's clock starts again with each recording.
 _NO_LABEL: Final = "there is no column 'label'"
 _ID_ROWS_MIN: Final = 10
 _CLASSES_MAX: Final = 255
@@ -34,6 +39,8 @@ _FORMATS: Final = ("csv", "parquet", "c")
 _REWORDED: Final = (
     (r", which data\.label names", ""),
     (r", or list one column for each class", ""),
+    (r'set train\.task = "regression", or group', "name the column of the classes with --label, or group"),
+    (r'(?<=data\.label), or set train\.task = "regression"', ", or group the values into a few classes"),
     (r'[,.]? (or|otherwise|For measured values,) set train\.task = "\w+"( or "\w+")?;?', ""),
     (r"(,| or|, or|; to use it,) name (it|the columns to use|the classes) in data\.(features|classes)", ""),
     (r"set data\.decimal.*", "save the table with a point as its decimal mark, and without marks between thousands"),
@@ -74,7 +81,7 @@ def read_tables(given: Sequence[Path], label: str | None) -> Samples:
         if not columns or _NO_LABEL not in str(error):
             raise
         guess = columns[-1]
-        data, dataset = _read(files, tests, guess)
+        data, dataset = _read(files, tests, guess, _doubt_about(guess, files))
     if guess is not None:
         notes.append(f"the classes are taken from column {guess!r}; --label names another")
     names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
@@ -91,7 +98,14 @@ def read_tables(given: Sequence[Path], label: str | None) -> Samples:
         dataset.is_log,
         (*notes, *map(_reworded, dataset.notes)),
     )
-    return _checked(_without_ids(samples), str(files[0]))
+    return _checked(_with_order_noted(_without_ids(samples)), str(files[0]))
+
+
+def _doubt_about(last_column: str, files: Sequence[Path]) -> Problem:
+    """Return what to say first if the last column, which was taken for the classes, cannot be read."""
+    what = f"has no column 'label', so its last column, {last_column!r}, was tried"
+    fix = "if each file holds one class, add such a column with the name of that class" if len(files) > 1 else None
+    return Problem(str(files[0].absolute()), "", what, fix)
 
 
 def _files_at(path: Path) -> list[Path]:
@@ -136,7 +150,9 @@ def _sources(files: Sequence[Path], groups: Sequence[int]) -> tuple[str, ...]:
     return tuple("/".join(first[group].parts[-parts:]) for group in sorted(first))
 
 
-def _read(files: Sequence[Path], tests: Sequence[Path], label: str | None) -> tuple[DataSection, Dataset]:
+def _read(
+    files: Sequence[Path], tests: Sequence[Path], label: str | None, *doubts: Problem
+) -> tuple[DataSection, Dataset]:
     options: dict[str, Any] = {}
     for key, labels_key, paths in ("file", "labels_file", files), ("test_file", "test_labels_file", tests):
         if paths:
@@ -153,7 +169,7 @@ def _read(files: Sequence[Path], tests: Sequence[Path], label: str | None) -> tu
             Problem(
                 one.where or str(files[0]), _reworded(one.key), _reworded(one.what), one.mend and _reworded(one.mend)
             )
-            for one in problems
+            for one in (*doubts, *problems)
         )
     return data, dataset
 
@@ -190,20 +206,44 @@ def _without_ids(samples: Samples) -> Samples:
         is_log=samples.is_log or has_clock,
         notes=(
             *(note for note in samples.notes if not note.startswith(known)),
-            *(f"{name} looks like a row's number or time: left out" for name in names),
+            *(f"{name} looks like an ID or a time, and is left out; to keep it, rename it" for name in names),
         ),
     )
 
 
 def _is_id(samples: Samples, place: int) -> bool:
     name, column = samples.features[place], samples.x[:, place]
-    taught = ~samples.is_test
-    parts = [column[taught & (samples.groups == group)] for group in np.unique(samples.groups[taught])]
+    parts = _by_source(samples, place)
     if _TIME_NAME.fullmatch(name):
-        return all((np.diff(part) >= 0).all() or (np.diff(part) <= 0).all() for part in parts)
-    is_distinct = (column == np.floor(column)).all() and all(len(np.unique(part)) == len(part) for part in parts)
+        return all(max(rises, falls) >= _ONE_WAY_SHARE * (rises + falls) for rises, falls in map(_steps, parts))
+    if (column != np.floor(column)).any():
+        return False
+    is_distinct = all(len(np.unique(part)) == len(part) for part in parts)
     is_dense = place == 0 and len(column) >= _ID_ROWS_MIN and column.min() >= 0 and column.max() <= 2 * len(column)
-    return bool(is_distinct and (is_dense or _ID_NAME.fullmatch(name)))
+    # IDs may repeat: those of devices do, and long ones round to the same float.
+    return bool(_ID_NAME.fullmatch(name) or (is_distinct and (is_dense or _COUNTER_NAME.fullmatch(name))))
+
+
+def _by_source(samples: Samples, place: int) -> list[NDArray[np.float32]]:
+    """Return a column's values in each file or folder, without the test rows."""
+    taught = ~samples.is_test
+    return [samples.x[taught & (samples.groups == group), place] for group in np.unique(samples.groups[taught])]
+
+
+def _steps(values: NDArray[np.float32]) -> tuple[int, int]:
+    """Count how often the values rise, and how often they fall."""
+    return int((values[1:] > values[:-1]).sum()), int((values[1:] < values[:-1]).sum())
+
+
+def _with_order_noted(samples: Samples) -> Samples:
+    """Point out columns that only rise. They stay, because a table may be sorted by a real feature."""
+    notes = [
+        f"{name} never falls from one row to the next; if it is a time or a counter, remove that column, "
+        "or the accuracy will look better than it is"
+        for place, name in enumerate(samples.features)
+        if all(rises >= _ID_ROWS_MIN and not falls for rises, falls in map(_steps, _by_source(samples, place)))
+    ]
+    return replace(samples, notes=(*samples.notes, *notes))
 
 
 def _checked(samples: Samples, where: str) -> Samples:
@@ -211,8 +251,8 @@ def _checked(samples: Samples, where: str) -> Samples:
         raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {ROW_FEATURES_MAX:,}")
     if len(samples.classes) > _CLASSES_MAX:
         raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
-    for place, name in enumerate(samples.classes):
-        if name.isdecimal() and int(name) != place:
-            note = f"a sketch counts the classes from 0, so it passes {place} for the class '{name}'"
-            return replace(samples, notes=(*samples.notes, note))
+    numbers = [name for name in samples.classes if name.removeprefix("-").isdecimal()]
+    if 0 < len(numbers) < len(samples.classes):
+        note = f'only some classes are numbers, so a sketch must pass them as names, such as "{numbers[0]}" in quotes'
+        return replace(samples, notes=(*samples.notes, note))
     return samples

@@ -39,6 +39,9 @@ def write_tables(fleet_file: Path, tables: BoardTables) -> None:
     for key, names in ("classes", samples.classes), ("features", samples.features):
         _replace(fleet_file, rf"(?<=^{key} = )\[.*?\]", f"[{', '.join(map(as_toml, names))}]")
     _replace(fleet_file, r"(?<=^keep = )\d+", str(tables.keep))
+    if layers := tables.narrow_layers:
+        line = f"layers = {layers} # features, hidden units and classes; more units may not fit a board's RAM"
+        _replace(fleet_file, r"^# The network has .*", line)
     _replace(fleet_file.with_name("README.md"), _IN_README, tables.origin)
 
 
