@@ -76,6 +76,9 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     if not fleet.learner.trains:
         what = f"has the learner '{fleet.kind.name.lower()}', which has no network to search for"
         raise GossamerError(what, str(source), 'use model.kind = "network", or tune it with `gossamer fleet try`')
+    if fleet.own.features:
+        fix = "give `gossamer fit` a table of these features instead, and name its result in model.weights"
+        raise GossamerError("has fleet.features, but the search reads only a front end's traces", str(source), fix)
     front, folder = fleet.own.front, fleet.path.parent / fleet.own.scaling
     known = Shape(front.channels, front.window, 1) if front.kind == "raw" else None
     shape = input_shape(loader.input, front.features, known)

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._system import quoted
-from gossamer.errors import RunError
+from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
 from gossamer.fleet._building.board_files import board_files, board_variables
@@ -21,8 +21,9 @@ from gossamer.fleet._building.fingerprints import EARLIER, FINGERPRINT, doubt_ab
 from gossamer.fleet._building.fit import check_backbone, check_fit
 from gossamer.fleet._building.given import describe_start, image_of
 from gossamer.fleet._building.profiles import fleet_module_files, module_advice
-from gossamer.fleet._building.project import OUT, PROGRAM_CMAKE, program_cmake
+from gossamer.fleet._building.project import OUT, PROGRAM_CMAKE, linked_folder, program_cmake
 from gossamer.fleet._building.register import EMPTY_REGISTER, REGISTER
+from gossamer.fleet._building.row_tables import outdated_scaling
 from gossamer.fleet._building.rules import rules_text
 from gossamer.fleet._building.tables import TABLES
 from gossamer.fleet._building.tables import places_of as places_of
@@ -67,16 +68,16 @@ def build_folder(
     flash_mb: int | None,
     *,
     replace: bool,
-    rescale: bool,
+    rescale: bool | None,
     new_key: bool,
     quiet: bool = False,
     dry_run: bool = False,
 ) -> Iterator[str]:
     """Build a fleet's image and write it as `write_partitions` does; what is not given stays as the folder has it.
 
-    That includes the scaling of the features, unless `rescale` is set or their meaning has changed. `quiet` leaves out
-    the estimates of memory and the next steps, for a caller that links the program. `dry_run` writes nothing, and
-    keeps the estimates.
+    That includes the scaling of the features, unless `rescale` is set or their meaning has changed; it is None for a
+    command without that option. `quiet` leaves out the estimates of memory and the next steps, for a caller that links
+    the program. `dry_run` writes nothing, and keeps the estimates.
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
@@ -96,13 +97,23 @@ def build_folder(
             yield f"fleet.traces.{changed[0]} has changed, so the scaling is measured again"
         else:
             scaling = scaling_of(before.image)
-            option = f"`{_command(fleet, out, '--rescale')}`" if quiet else "--rescale"
+            option = f"`{_command(fleet, out, '--rescale')}`" if rescale is None else "--rescale"
             yield f"using the scaling of {out}/experiment.bin; {option} measures it again from the traces"
+            yield from outdated_scaling(fleet, scaling, out)
     image = image_of(fleet, {}, scaling)
     folder = FleetFolder(out, fleet, image, boards or (before.boards if before else _BOARDS))
     yield from _write(
         folder, before, flash_mb or flash_mb_of(out), replace=replace, new_key=new_key, quiet=quiet, dry_run=dry_run
     )
+
+
+def check_kept_scaling(fleet: Fleet) -> Iterator[str]:
+    """Warn if the next build of a fleet of rows would keep a scaling that does not fit its tables."""
+    with suppress(GossamerError, OSError):  # The build reports a damaged folder.
+        out = linked_folder(fleet.path.parent, fleet.path.name)
+        before = _read_if_fleet(out) if fleet.own.features else None
+        if before is not None and before.fleet.own.features == fleet.own.features:
+            yield from outdated_scaling(fleet, scaling_of(before.image), out)
 
 
 def write_partitions(

@@ -166,6 +166,30 @@ def test_a_wrong_file_names_its_fix(options, words, tmp_path):
     assert mentions(str(raised.value), *words)
 
 
+@pytest.mark.parametrize(
+    ("command", "fix"), [(["fit"], "model.weights"), (["fleet", "flash", "--dry-run"], "--package arduino")]
+)
+def test_commands_for_other_fleets_name_the_way_on(command, fix, tmp_path, capfd):
+    assert main([*command, str(write_fleet(tmp_path, "features = 3", rows=TABLE).path)]) == 2
+    assert fix in capfd.readouterr().err
+
+
+@pytest.mark.parametrize(("low", "high", "warns"), [(2, 5, False), (21, 23, True), (-18, 22, True)])
+def test_tables_that_outgrow_the_kept_scaling_are_reported(low, high, warns, tmp_path, capfd):
+    options, table = 'features = ["a", "b"]', "a,b,label\n" + "1,{0},low\n3,{1},high\n" * 10
+    fleet = write_fleet(tmp_path, options, rows=table.format(1, 3))
+    build = ["fleet", "build", str(fleet.path), "--package", "arduino", "-o", str(tmp_path / "library")]
+    assert main(build) == 0
+    write_fleet(tmp_path, options, rows=table.format(low, high))
+    assert main(build) == 0
+    built = capfd.readouterr().out
+    assert "--out" not in built  # That command would leave the library as it is.
+    assert ("'b' no longer fit" in built) == warns
+    assert ("'b' no longer fit" in try_fleet(fleet, capfd)[1]) == warns
+    assert main([*build, "--rescale", "--replace"]) == 0 and main(build) == 0
+    assert "no longer fit" not in capfd.readouterr().out
+
+
 def test_a_fleet_needs_tables_or_ranges(tmp_path):
     with pytest.raises(RunError, match="fleet.ranges"):
         build_fleet_image(write_fleet(tmp_path, "features = 3"))

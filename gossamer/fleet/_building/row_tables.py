@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +26,8 @@ _SPREADS_PER_RANGE: Final = 6  # A byte holds 8, which leaves room for values a 
 _SPREAD_MIN: Final = 1e-30  # The gain must be a finite float.
 _OUTLIER_SHARE: Final = 100  # One value in so many may be an outlier, at each end.
 _OUTLIER_RATIO: Final = 4
+_SHIFT_MAX: Final = 3  # In standard deviations. With a mean this far off, a sixth of the values is clipped.
+_STRETCH_MAX: Final = 8
 _WITHOUT_TABLES_MS: Final = 120_000
 _ROUND_MS: Final = 1000  # A round of several teachers lasts at least this long (SPEC.md 16.5).
 _AROUND_BURST_MS: Final = 30_000  # This covers the wait for the call, and the handover of the result.
@@ -45,6 +47,26 @@ def row_scaling(fleet: Fleet, say: Callable[[str], None]) -> tuple[F32, F32]:
     # A column that never changes in the tables may well do so on a board, and only its size hints at its unit.
     is_constant = values.min(axis=0) == values.max(axis=0)
     return _scaling(mean, np.where(is_constant, np.where(mean == 0, 1, np.abs(mean)), spread))
+
+
+def outdated_scaling(fleet: Fleet, kept: F32, out: Path) -> Iterator[str]:
+    """Warn if the tables no longer fit the scaling, [2, features], that builds keep in the folder `out`."""
+    if not fleet.own.features or fleet.own.ranges or fleet.rules.model.weights is not None:
+        return
+    try:
+        mean, gain = np.array(row_scaling(fleet, lambda note: None), np.float64)
+    except RunError:  # A kept scaling needs no tables.
+        return
+    is_shifted = np.abs(mean - kept[0]) * kept[1] > _SHIFT_MAX * _STEPS_PER_SPREAD
+    is_stretched = np.maximum(gain / kept[1], kept[1] / gain) > _STRETCH_MAX
+    if places := np.flatnonzero(is_shifted | is_stretched).tolist():
+        names = fleet.own.features
+        first = repr(names[places[0]]) if isinstance(names, tuple) else f"feature {places[0] + 1}"
+        more = f" and {len(places) - 1} more" if len(places) > 1 else ""
+        yield (
+            f"warning: the tables' values of {first}{more} no longer fit the scaling in {out}, so boards will do worse "
+            "than `fleet try` shows; build with --rescale --replace, which makes boards drop their rows"
+        )
 
 
 def _moments(values: NDArray[np.float64]) -> tuple[NDArray[np.float64], NDArray[np.float64]]:

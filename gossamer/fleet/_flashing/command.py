@@ -9,7 +9,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Protocol
 
-from gossamer._system import system
+from gossamer._system import quoted, system
 from gossamer.errors import RunError
 from gossamer.experiment import BoardKind, Fleet, NodeBuffers, missing_controls
 from gossamer.fleet._building.board_notes import check_application
@@ -93,6 +93,9 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
     fleet, out, project = request.fleet, request.out, request.fleet.path.parent
     if not (project / "CMakeLists.txt").is_file():
         mend = "put it into a project that `gossamer new NAME --from sensor` has made"
+        if fleet.own.features:
+            build = quoted("gossamer", "fleet", "build", fleet.path, "--package", "arduino")
+            mend = f"run `{build}` and upload its sketch with the Arduino IDE, or {mend}"
         raise RunError("has no CMakeLists.txt beside it", str(fleet.path), mend)
     named_kind(fleet, request.board)
     for line in check_application(fleet, project / "main"):
@@ -263,7 +266,7 @@ def _build_folder(request: FlashRequest, register: Register, placements: Sequenc
     is_unused = not register.macs and not any(placement.keeps for placement in placements)
     may_lose = request.replace or is_unused
     return build_folder(
-        fleet, out, boards, None, replace=may_lose, rescale=False, new_key=False, quiet=True, dry_run=request.dry_run
+        fleet, out, boards, None, replace=may_lose, rescale=None, new_key=False, quiet=True, dry_run=request.dry_run
     )
 
 
