@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import struct
 import zlib
 from collections.abc import Iterator
@@ -10,7 +11,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.spec.constants import MessageType, Trouble
+from gossamer.spec.constants import HEADER_BYTES, SEAL_BYTES, TAG_BYTES, TALLY_HEAD_BYTES, MessageType, Trouble
 from tests.builds import both_builds
 from tests.fleet.sharing import House
 from tests.fleet.test_bursts import MINUTE_MS, ROUNDS, TALLY_RECORD, assert_all_know, known, teach
@@ -112,6 +113,45 @@ def test_a_policy_that_serves_one_peer_at_random_needs_no_repeat(house: House) -
         teach(house, board)
     house.run(2 * MINUTE_MS)
     assert [house.costs(board).rounds // ROUNDS for board in range(4)] == [1] * 4
+
+
+def test_a_newcomer_gets_the_last_result_while_its_teachers_are_in_the_next_burst(house: House) -> None:
+    house.on(0, 1)
+    teach_halves(house, 0, 1)
+    house.run(MINUTE_MS)
+    before, rounds = house.state(0).weights, house.costs(1).rounds
+    teach(house, 0, [0], 1)
+    house.run(20_000)
+    assert house.costs(0).rounds > rounds + 1
+    house.on(2)
+    house.run(6000)
+    assert house.costs(1).rounds < rounds + ROUNDS
+    assert house.state(2).weights == before
+
+
+@pytest.mark.parametrize(("after_ms", "bursts"), [(14_000, 1), (24_000, 2)])
+def test_another_boards_tally_repeats_a_burst_only_if_it_comes_in_the_second_half(
+    house: House, after_ms: int, bursts: int
+) -> None:
+    house.on(0, 1)
+    teach_halves(house, 0, 1)
+    house.run(after_ms)
+    (key,) = struct.unpack_from("<I", next(one.data for one in house.records(1) if one.kind == TALLY_RECORD))
+    body = struct.pack("<HIIHBB", 199, 1, 1, 1, 0, 0)
+    house.say("inject", 1, (struct.pack("<HIIH", 3, key, zlib.crc32(body, key), 0) + body).hex())
+    house.run(2 * MINUTE_MS)
+    assert math.ceil(house.costs(1).rounds / ROUNDS) == bursts
+
+
+def test_the_tallies_of_all_classes_come_in_one_message(house: House) -> None:
+    house.on(0)
+    teach(house, 0)
+    house.run(MINUTE_MS)
+    house.say("tap", int(MessageType.BURST))
+    house.on(1)
+    house.run(2000)
+    lengths = [len(line.split()[1]) // 2 for line in house.logs[1] if line.startswith("frame ")]
+    assert HEADER_BYTES + SEAL_BYTES + 2 + 4 * TALLY_HEAD_BYTES + TAG_BYTES in lengths
 
 
 def test_mangled_parts_do_no_harm(house: House) -> None:
