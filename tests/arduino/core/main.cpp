@@ -21,6 +21,7 @@ WiFiClass WiFi;
 
 static wifi_mode_t radio_mode;
 static uint8_t radio_channel = 1;
+static bool is_announcing; // The core's event task may still be calling the handlers of the radio's start.
 static bool is_joined;
 static bool may_sleep = true;
 static void (*handlers[ARDUINO_EVENT_MAX])(arduino_event_id_t);
@@ -71,6 +72,7 @@ unsigned long millis()
 void delay(uint32_t ms)
 {
     vTaskDelay(ms);
+    is_announcing = false;
 }
 
 // Every pin has the level STUB_LEVEL, and a little noise.
@@ -133,6 +135,7 @@ static void post(arduino_event_id_t event)
 bool WiFiClass::mode(wifi_mode_t mode)
 {
     const bool stops = (radio_mode & WIFI_MODE_STA) && !(mode & WIFI_MODE_STA);
+    is_announcing = is_announcing || (radio_mode == WIFI_MODE_NULL && mode != WIFI_MODE_NULL);
     radio_mode = mode;
     if (stops) {
         is_joined = false;
@@ -187,5 +190,6 @@ bool WiFiClass::isConnected()
 
 void WiFiClass::onEvent(void (*handler)(arduino_event_id_t), arduino_event_id_t event)
 {
+    require(!is_announcing, "a new handler would move the list that the event task is walking");
     handlers[event] = handler;
 }

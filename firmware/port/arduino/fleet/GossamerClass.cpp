@@ -31,6 +31,7 @@ namespace
 
 constexpr uint32_t COMPLAIN_AGAIN_MS = 5000;
 constexpr uint32_t START_MS = 30000; // Repairing a damaged store erases all of it.
+constexpr uint32_t ANNOUNCE_MS = 100;
 constexpr uint32_t POLL_MS = 10;
 constexpr uint16_t NUMBER_MAX = 65533;
 
@@ -184,6 +185,12 @@ void on_radio_off(arduino_event_id_t)
 const char *start_radio()
 {
     const bool is_in_use = WiFi.getMode() != WIFI_MODE_NULL;
+    // The core has no lock on its list of handlers, and crashes if the list grows while the radio's start is announced.
+    if (is_in_use) {
+        delay(ANNOUNCE_MS);
+    }
+    WiFi.onEvent(on_joined, ARDUINO_EVENT_WIFI_STA_CONNECTED);
+    WiFi.onEvent(on_radio_off, ARDUINO_EVENT_WIFI_STA_STOP);
     WiFi.setSleep(false); // A station that sleeps misses the other boards' frames.
     if (!WiFi.enableSTA(true)) {
         return "Wi-Fi cannot be started; call Gossamer.begin() before the sketch takes much memory";
@@ -192,8 +199,6 @@ const char *start_radio()
     if (!has_network && WiFi.setChannel(channel) != ESP_OK && !is_in_use) { // It also fails while the sketch joins.
         return "the radio refuses the channel; give Gossamer.setChannel() one from 1 to 11";
     }
-    WiFi.onEvent(on_joined, ARDUINO_EVENT_WIFI_STA_CONNECTED);
-    WiFi.onEvent(on_radio_off, ARDUINO_EVENT_WIFI_STA_STOP);
     if (WiFi.isConnected()) {
         on_joined(ARDUINO_EVENT_WIFI_STA_CONNECTED);
     }
