@@ -228,7 +228,8 @@ def test_traffic_at_rest_is_linear_in_the_number_of_boards(
     if taught:
         house.run(60_000)
         house.agree(range(count), taught)
-        house.run(70_000)  # Greetings slow down for about a minute after a change.
+    if learner != "anomaly":
+        house.run(70_000)  # Greetings slow down for about a minute after a change of examples or of a network's links.
     house.run(10_000)
     data_frames, heres = house.traffic(60_000)
     assert heres == count and data_frames <= 2 * 4 * count  # a summary and its answer for each of four neighbours
