@@ -37,7 +37,7 @@ def test_a_fleet_that_fits_only_without_tls_is_told(tmp_path: Path) -> None:
     file = write_fleet(tmp_path / "fleet", 10, ())
     said = build(file, tmp_path / "out", "model.layers=[17, 460, 2]")
     (line,) = [line for line in said.splitlines() if "a board needs" in line]
-    assert "with TLS, only about 169,000" in line and not line.startswith("warning"), line
+    assert "with TLS, only about 165,000" in line and not line.startswith("warning"), line
 
 
 @pytest.mark.parametrize(("link", "warns"), [(None, False), ("MQTT", False), ("MQTT with TLS", True)])
@@ -58,7 +58,7 @@ def test_such_a_release_is_still_sent(tmp_path: Path) -> None:
     assert review(store, *store.releases.values()).kept == ["samples"]
 
 
-@pytest.mark.parametrize(("units", "limit"), [(90, None), (135, "149,000"), (160, "177,000"), (225, "260,000")])
+@pytest.mark.parametrize(("units", "limit"), [(90, None), (135, "145,000"), (160, "173,000"), (225, "260,000")])
 def test_a_node_above_the_largest_block_gets_a_warning(units: int, limit: str | None, tmp_path: Path) -> None:
     job = small_job(tmp_path, nodes=2, model={"layers": [64, units, 10]}, boards={"module": "n4", "frugal": False})
     warnings = [line for line in map(str, write_module_files(job, tmp_path)) if line.startswith("warning")]

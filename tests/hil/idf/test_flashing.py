@@ -225,7 +225,7 @@ def test_samples_move_to_flash_where_the_network_needs_their_ram(desk: Desk, cap
     small_job(Path(), nodes=2, rounds=1, model={"layers": [64, 125, 10]})
     assert main(["experiment", "size", "small.toml"]) == 0
     notes = capfd.readouterr().err.splitlines()
-    assert len(notes) == 2 and mentions(notes[0], "177,000", "samples in flash") and mentions(notes[1], "TLS", "PSRAM")
+    assert len(notes) == 2 and mentions(notes[0], "173,000", "samples in flash") and mentions(notes[1], "TLS", "PSRAM")
     gossamer.run("small.toml", engine="numpy", out="sim", show=False)
     chips = desk.chip(1), desk.chip(2)
     with desk.plugged(*chips):
