@@ -61,7 +61,7 @@ GS_INLINE void block(const gs_conv_product_t *p, const size_t *a_at, float *cons
     const size_t b_turn = p->b_k.sample - (p->term_lines - 1) * p->b_k.line;
     size_t a_line = 0;
     size_t b_line = 0;
-    for (uint32_t lines = p->term_lines, left = lines * (p->more_term_samples + 1); left > 0; --left) {
+    for (uint32_t lines = p->term_lines, to_go = lines * (p->more_term_samples + 1); to_go > 0; --to_go) {
         const float *a = p->a + a_line;
         const float *b = p->b + b_line;
         const bool is_last = --lines == 0; /* of its sample */
