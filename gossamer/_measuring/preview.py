@@ -37,7 +37,7 @@ def preview(fleet: Fleet, tables: Sequence[Path], tests: Path, classes: int) -> 
         f"{name}.{key} = {as_toml_line(value)}\n" for name, table in options.items() for key, value in table.items()
     ]
     with TemporaryDirectory(prefix="gossamer-") as folder:
-        (file := Path(folder, "preview.toml")).write_text("".join(lines), "utf-8")
+        (file := Path(folder, "preview.toml")).write_text("".join(lines), "utf-8", newline="\n")
         experiment = load_experiment(file)
     job = prepare(experiment)
     weights = final_weights(job, engine="numpy")
