@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import zlib
 from pathlib import Path
 from typing import Any
 
@@ -126,7 +127,10 @@ def test_a_damaged_model_file_is_named() -> None:
 @pytest.mark.parametrize("pace", ["lockstep", "free"])
 def test_processes_leave_their_weights(pace: str) -> None:
     found = run(on="host", engine="native", set={"experiment.pace": pace})
-    assert found.predict(X, node=1).tolist() == NAMES[Y].tolist()  # Reading the weights checks the nodes' CRCs.
+    assert [zlib.crc32(weights.tobytes()) for weights in np.load(found.folder / "weights.npy").T] == crcs(found)[-1]
+    predicted = found.predict(X, node=1)
+    if pace == "lockstep":  # What a free node merges last, and so its accuracy, depends on the processes' timing.
+        assert predicted.tolist() == NAMES[Y].tolist()
     (found.folder / "weights.npy").unlink()  # as before 0.11
     with pytest.raises(GossamerError) as refused:
         gs.load(found.folder).predict(X)
