@@ -11,7 +11,7 @@ from gossamer._measuring.last_scores import common_scores
 from gossamer._measuring.references import train_references
 from gossamer._measuring.simulating import final_weights
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, Tables, as_toml_line, learning_tables, load_experiment
+from gossamer.experiment import Fleet, Tables, dump, learning_tables, load_experiment
 
 
 def preview(fleet: Fleet, tables: Sequence[Path], tests: Path, classes: int) -> dict[str, float]:
@@ -33,11 +33,8 @@ def preview(fleet: Fleet, tables: Sequence[Path], tests: Path, classes: int) -> 
     options["model"]["layers"][-1] = classes
     if not fleet.own.held_out:  # A burst weighs boards by their numbers of rows then, which nodes do not know.
         options["policy"]["success"] = "equal"
-    lines = [
-        f"{name}.{key} = {as_toml_line(value)}\n" for name, table in options.items() for key, value in table.items()
-    ]
     with TemporaryDirectory(prefix="gossamer-") as folder:
-        (file := Path(folder, "preview.toml")).write_text("".join(lines), "utf-8", newline="\n")
+        (file := Path(folder, "preview.toml")).write_text(dump(options), "utf-8", newline="\n")
         experiment = load_experiment(file)
     job = prepare(experiment)
     weights = final_weights(job, engine="numpy")
