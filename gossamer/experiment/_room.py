@@ -38,8 +38,8 @@ BLOCK_BYTES_WITH_CAMERA: Final = _rounded_down(_STARTER_RAM_BYTES["camera"])
 _STATIC_AND_BLOCK_BYTES: Final = 320_000
 _DOUBT_BYTES: Final = 20_000  # that another program may have beyond this
 
-# A program's static RAM plus its whole heap once Wi-Fi and MQTT are connected, without the frames' buffers. It was
-# measured with an experiment's node, and includes 8 kB of RTC memory.
+# A program's static RAM plus its whole heap once Wi-Fi and MQTT are connected, without the frames' buffers. Of these
+# bytes, 8 kB of RTC memory are assumed to join the heap. The rest was measured with an experiment's node.
 _STATIC_AND_HEAP_BYTES: Final = 391_000
 _NODE_STATIC_BYTES: Final = 131_151
 _SENSING_BYTES: Final = 4096  # the stack of the task that a fleet's board has and a node has not
