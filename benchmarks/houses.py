@@ -42,6 +42,7 @@ from gossamer.starts import begin
 YEAR_S = 365 * 86_400
 STEADY_S = 30  # A program gives each teacher a label at this interval.
 RESTART_S = 570
+SETTLE_S = 600  # So long after its last lesson, a fleet counts as idle.
 
 
 @dataclass(frozen=True)
@@ -57,10 +58,11 @@ class Setting:
     overrides: Sequence[str]
 
 
-class _EraseCounter(Meter):
+class _Counter(Meter):
     erases = 0
 
     def count(self, frame_bytes: int, flash_us: int) -> None:
+        self.sent_bytes += frame_bytes
         self.erases += flash_us == SECTOR_ERASE_US
 
 
@@ -84,7 +86,7 @@ class House:
         self.air = _LossyAir.over_esp_now(fleet, self.image, made.boards, work)
         self.air.is_timed = True
         self.air.idle_step_ms = 4 * STEP_MS
-        self.air.meters = self.counters = [_EraseCounter(over_esp_now=True) for _ in range(made.boards)]
+        self.air.meters = self.counters = [_Counter(over_esp_now=True) for _ in range(made.boards)]
         random = np.random.default_rng(made.draw)
         self.air.fate = lambda frame: [] if random.random() < LOSS else [frame]
         self.events: list[Event] = []
@@ -242,6 +244,19 @@ def power_cut(setting: Setting) -> Iterator[str]:
     yield f"{lamps}, and {len(delays_s)} within {max(delays_s):.1f} s; channel {house.load:.0%}"
 
 
+def idle(setting: Setting) -> Iterator[str]:
+    """Among 48 idle boards with two shared outputs, each sends less than 1 MB a day, at the pace of one hour."""
+    made = Situation(setting.task, 0, boards=48)
+    made.teach(0, made.classes, 1)
+    actions = 'fleet.actions=[{pin=4, on="class 1", off="class 0"}, {pin=5, on="class 3", off="class 2"}]'
+    with open_house(made, "means", ["fleet.share_outputs=true", actions, *setting.overrides]) as house:
+        house.run_until(made.last_s + SETTLE_S)
+        before = np.array([counter.sent_bytes for counter in house.counters])
+        house.run_until(made.last_s + SETTLE_S + 3600)
+    daily_mb = 24 * (np.array([counter.sent_bytes for counter in house.counters]) - before) / 1e6
+    yield f"the busiest board sends {daily_mb.max():.2f} MB a day, and the mean is {daily_mb.mean():.2f} MB"
+
+
 def teachers(setting: Setting) -> Iterator[str]:
     """Twelve teachers among 32 boards settle within two minutes of the last lesson."""
     for learner, draw in itertools.product(setting.learners, range(setting.draws)):
@@ -357,7 +372,7 @@ def _learn_noisily(setting: Setting, learner: str, draw: int, every_s: int) -> t
 
 CASES = {
     case.__name__.replace("_", "-"): case
-    for case in (houses, corridor, one_way, outage, power_cut, teachers, knocks, flash_life, wrong_labels)
+    for case in (houses, corridor, one_way, outage, power_cut, idle, teachers, knocks, flash_life, wrong_labels)
 }
 
 
