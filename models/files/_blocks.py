@@ -7,18 +7,18 @@ from collections.abc import Callable, Container, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from itertools import islice
-from typing import Any, Final
+from typing import IO, Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.models.files._findings import Findings
+from gossamer.models.files._integers import parse_integers
 from gossamer.models.files._numerals import MISSING, Mark
 from gossamer.models.files._sheet import Row, Sheet
 
 BLOCK_ROWS: Final = 4096
-_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789", b"000000000")
-_TOO_MANY_DIGITS: Final = b"0" * 19  # Such a number may not fit 64 bits.
+_CHUNK_LETTERS: Final = 1 << 16
 Cells = Sequence[str] | NDArray[np.float64]  # of one column: text, or numbers with NaN where one is missing
 
 
@@ -104,16 +104,17 @@ def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int
     regular = re.compile(f"(?:-?[0-9A-Za-z]{cell}(?:[{sheet.separator}]{cell}){{{width - 1}}}\n)+")
     header = f"\n{sheet.separator.join(sheet.header)}\n"
     with sheet.text.open() as stream:
-        remaining = islice(stream, lines_read, None)
-        while lines := list(islice(remaining, BLOCK_ROWS)):
-            text = "".join(lines).replace("\r\n", "\n")
-            integers = _integers(lines, text, sheet.separator, width)
+        for _ in range(lines_read):
+            stream.readline()
+        for lines in _line_groups(stream):
+            text = lines.replace("\r\n", "\n") if "\r" in lines else lines
+            integers = parse_integers(text, sheet.separator, width)
             if (integers is None and not regular.fullmatch(text)) or header in f"\n{text}":
                 return lines_read
             split = cache(partial(_split, text, sheet.separator, width))
             columns = split() if integers is None else [IntegerCells(own, split, at) for at, own in enumerate(integers)]
             first = lines_read + 1
-            lines_read += len(lines)
+            lines_read += len(columns[0])
             yield Block(range(first, lines_read + 1), columns)
     return None
 
@@ -123,17 +124,23 @@ def _split(text: str, separator: str, width: int) -> Sequence[Sequence[str]]:
     return [cells[place::width] for place in range(width)]
 
 
-def _integers(lines: list[str], text: str, separator: str, width: int) -> NDArray[np.int64] | None:
-    """Return the cells [width, lines] if all are whole numbers, as those of a sensor's log often are."""
-    shapes = text.encode("ascii", "replace").translate(_DIGITS_AS_ZEROS)
-    is_plain = text.endswith("\n") and not shapes.translate(None, f"0-\n{separator}".encode())
-    if not is_plain or b"0" not in shapes or _TOO_MANY_DIGITS in shapes:
-        return None
-    try:
-        values = np.loadtxt(lines, np.int64, comments=None, delimiter=separator, ndmin=2)
-    except ValueError:
-        return None
-    return values.T if values.shape == (len(lines), width) else None
+def _line_groups(stream: IO[str]) -> Iterator[str]:
+    """Yield the text in pieces of `BLOCK_ROWS` lines. If lines end with CR alone, it stops with an unended piece."""
+    pieces: list[str] = []
+    lines = 0
+    while chunk := stream.read(_CHUNK_LETTERS):
+        ends = 1 + np.flatnonzero(np.frombuffer(chunk.encode("ascii", "replace"), np.uint8) == ord("\n"))
+        first = 0
+        for end in ends[BLOCK_ROWS - 1 - lines :: BLOCK_ROWS].tolist():
+            yield "".join([*pieces, chunk[first:end]])
+            pieces = []
+            first = end
+        pieces.append(chunk[first:])
+        lines = (lines + len(ends)) % BLOCK_ROWS
+        if not len(ends) and "\r" in chunk:
+            break
+    if rest := "".join(pieces):
+        yield rest
 
 
 def _whole_rows(sheet: Sheet, findings: Findings, words: Container[str]) -> Iterator[Row]:

@@ -5,6 +5,7 @@ import io
 import pytest
 
 from gossamer.models.files import BLOCK_ROWS, Findings, RaggedError, find_sheet, find_text, sheet_table
+from gossamer.models.files._integers import parse_integers
 
 ROWS = [(str(number), f"-{number % 7}.5", "") for number in range(2 * BLOCK_ROWS + 20)]
 LATE = 2 * BLOCK_ROWS + 10  # The second block is regular, and this row is in the third.
@@ -70,3 +71,21 @@ def test_whole_numbers_are_read_in_bulk_and_keep_their_text(line):
     _, second, third = table.blocks()
     assert second.columns[1].values.tolist() == [-(number % 7) for number in range(BLOCK_ROWS, 2 * BLOCK_ROWS)]
     assert hasattr(third.columns[1], "values") == (line == "7,007,-0")
+
+
+@pytest.mark.parametrize("digits", range(1, 19))
+def test_whole_numbers_of_each_length_keep_their_values(digits):
+    mixed = "908172635445362718"[:digits]
+    text = f"{mixed};-{'9' * digits};5\n-{mixed};{'7'.zfill(digits)};-0\n"
+    assert parse_integers(text, ";", 3).tolist() == [[int(mixed), -int(mixed)], [1 - 10**digits, 7], [5, 0]]
+
+
+@pytest.mark.parametrize("line", ["1\n2,3,4", "1\n2", "1,2,3,4", "--1,2", "1-,2", "1,:", "/,2", "1," + "9" * 19])
+def test_other_text_is_not_taken_for_whole_numbers(line):
+    assert parse_integers(f"5,6\n{line}\n", ",", 2) is None
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
+def test_rows_do_not_depend_on_where_the_chunks_of_the_text_end(line_end, monkeypatch):
+    monkeypatch.setattr("gossamer.models.files._blocks._CHUNK_LETTERS", 37)
+    assert read("1,2,très", line_end=line_end) == expected(("1", "2", "très"))

@@ -84,12 +84,12 @@ class Trace:
         for span in spans(self.ms):
             is_read = self.is_read[span]
             ms = np.concatenate([ms, self.ms[span][is_read]])
-            readings = np.concatenate([readings, self.readings[span][is_read]])
+            readings = np.concatenate([readings, self.readings[span].compress(is_read, axis=0)])
             gaps = np.cumsum(is_gap(np.diff(ms, prepend=ms[:1]), rate_hz))
             starts = np.arange(first, len(ms) - window + 1, step)
             whole = starts[gaps[starts] == gaps[starts + window - 1]]
             for at in range(0, len(whole), batch):
-                yield readings[whole[at : at + batch, None] + np.arange(window)]
+                yield readings.take(whole[at : at + batch, None] + np.arange(window), axis=0)
             first += len(starts) * step
             done = min(first, len(ms))
             ms, readings, first = ms[done:], readings[done:], first - done

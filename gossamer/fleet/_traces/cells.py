@@ -64,9 +64,10 @@ class Page:
         """Look each distinct number up once; None if one names no class, or if its spelling may matter, as in 007."""
         if any(is_number(name) and not _PLAIN_INTEGER.fullmatch(name) for name in classes):
             return None
-        values, inverse = np.unique(cells.values, return_inverse=True)
-        places = [self._class(str(value), classes) for value in values.tolist()]
-        return None if None in places else np.array(places, np.uint8)[inverse]
+        changes = cells.values[1:][np.diff(cells.values) != 0]
+        values = sorted({int(cells.values[0]), *changes.tolist()})
+        places = [self._class(str(value), classes) for value in values]
+        return None if None in places else np.array(places, np.uint8)[np.searchsorted(values, cells.values)]
 
     def _class(self, word: str, classes: Sequence[str]) -> int | None:
         word = word if word in classes else word.strip().strip('"')

@@ -264,8 +264,11 @@ def _read_pins(rows: Rows, page: Page, layout: Layout, before: np.uint64) -> Non
         if (outside := (level < 0) | (level > 1)).any():
             row = int(outside.argmax())
             raise page.wrong(row, f"{column.name} is {level[row]:g}", "allowed 0 .. 1")
-        newest = np.maximum.accumulate(np.where(np.isnan(level), -1, np.arange(len(rows))))
-        rows["pins"][np.where(newest >= 0, level[newest] <= 0.5, not before & bit)] &= ~bit
+        is_low = level <= 0.5
+        if (is_empty := np.isnan(level)).any():
+            newest = np.maximum.accumulate(np.where(is_empty, -1, np.arange(len(rows))))
+            is_low = np.where(newest >= 0, is_low[newest], not before & bit)
+        rows["pins"][is_low] &= ~bit
 
 
 def _at_rate(rows: Rows, times_ms: F64, clock: Clock | None, wanted: Wanted, rate_hz: int, findings: Findings) -> Rows:

@@ -47,7 +47,7 @@ class Spool:
     def add(self, piece: NDArray[Any]) -> None:
         """Append rows. Raises OSError, which names the temporary folder."""
         try:
-            self._file.write(piece.astype(self._dtype, copy=False).tobytes())
+            self._file.write(np.ascontiguousarray(piece, self._dtype).reshape(-1).view(np.uint8).data)
             self._file.flush()
         except OSError as error:
             raise OSError(error.errno, error.strerror, tempfile.gettempdir()) from error
@@ -58,8 +58,9 @@ class Spool:
         if self._file.tell() > _HELD_BYTES:
             content = mmap.mmap(self._file.fileno(), 0, access=mmap.ACCESS_READ)
         else:
+            content = bytearray(self._file.tell())
             self._file.seek(0)
-            content = bytearray(self._file.read())
+            self._file.readinto(content)
         self._close()
         return np.frombuffer(content, self._dtype).reshape(-1, *self._shape)
 
