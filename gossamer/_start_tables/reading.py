@@ -5,7 +5,7 @@ from __future__ import annotations
 import csv
 import re
 import zlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import accumulate
@@ -18,7 +18,16 @@ from numpy.typing import NDArray
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import DataSection, complete_data, matching
 from gossamer.models import Dataset
-from gossamer.models.files import Findings, UnreadableError, bare, find_sheet, find_text, open_unpacked, read
+from gossamer.models.files import (
+    Findings,
+    Remedies,
+    UnreadableError,
+    bare,
+    find_sheet,
+    find_text,
+    open_unpacked,
+    read_noting,
+)
 from gossamer.spec import ROW_FEATURES_MAX
 
 _TEST_NAME: Final = re.compile(r"(?<![a-z])test(s|ing|set|data)?(?![a-z])|evaluation|(?<![a-z])eval(?![a-z])")
@@ -30,22 +39,22 @@ _TIME_NAME: Final = re.compile(
     re.IGNORECASE,
 )
 _ONE_WAY_SHARE: Final = 0.9  # A board's clock starts again with each recording.
-_NO_LABEL: Final = "there is no column 'label'"
 _ID_ROWS_MIN: Final = 10
 _CLASSES_MAX: Final = 255
 _LISTED_LETTERS: Final = 80
 _FORMATS: Final = ("csv", "parquet", "c")
-# The reader names the options of an experiment, which this command does not have.
-_REWORDED: Final = (
-    (r", which data\.label names", ""),
-    (r", or list one column for each class", ""),
-    (r'set train\.task = "regression", or group', "name the column of the classes with --label, or group"),
-    (r'(?<=data\.label), or set train\.task = "regression"', ", or group the values into a few classes"),
-    (r'[,.]? (or|otherwise|For measured values,) set train\.task = "\w+"( or "\w+")?;?', ""),
-    (r"(,| or|, or|; to use it,) name (it|the columns to use|the classes) in data\.(features|classes)", ""),
-    (r"set data\.decimal.*", "save the table with a point as its decimal mark, and without marks between thousands"),
-    (r"in data\.label", "with --label"),
-    (r"data\.label", "--label"),
+# This command has --label, but none of the options of an experiment.
+_REMEDIES: Final = Remedies(
+    label_place="with --label",
+    named_by="",
+    or_class_columns="",
+    or_name_classes="",
+    or_name_features="",
+    to_keep_column="",
+    for_fractional_labels="group the values into a few classes",
+    for_many_labels="",
+    for_rare_labels="name the column of the classes with --label",
+    for_decimal_mark="save the table with a point as its decimal mark, and without marks between thousands",
 )
 
 
@@ -75,13 +84,15 @@ def read_tables(given: Sequence[Path], label: str | None) -> Samples:
     columns = () if label or _labels_beside(files[0]) else _column_names(files[0])
     has_label = "label" in map(str.casefold, columns)
     guess = None if has_label else next(filter(_CLASS_NAME.fullmatch, columns), None)
+    findings = Findings(str(files[0].absolute()), remedies=_REMEDIES)
     try:
-        data, dataset = _read(files, tests, label or guess)
-    except ExperimentError as error:
-        if not columns or _NO_LABEL not in str(error):
+        data, dataset = _read(files, tests, label or guess, findings)
+    except ExperimentError:
+        if not columns or "label" not in findings.missing_columns:
             raise
         guess = columns[-1]
-        data, dataset = _read(files, tests, guess, _doubt_about(guess, files))
+        findings = Findings(str(files[0].absolute()), remedies=_REMEDIES)
+        data, dataset = _read(files, tests, guess, findings, _doubt_about(guess, files))
     if guess is not None:
         notes.append(f"the classes are taken from column {guess!r}; --label names another")
     names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
@@ -96,9 +107,9 @@ def read_tables(given: Sequence[Path], label: str | None) -> Samples:
         dataset.class_names,
         _sources(files, data.groups_of_files),
         dataset.is_log,
-        (*notes, *map(_reworded, dataset.notes)),
+        (*notes, *dataset.notes),
     )
-    return _checked(_with_order_noted(_without_ids(samples)), str(files[0]))
+    return _checked(_with_order_noted(_without_ids(samples, findings.id_notes)), str(files[0]))
 
 
 def _doubt_about(last_column: str, files: Sequence[Path]) -> Problem:
@@ -151,7 +162,7 @@ def _sources(files: Sequence[Path], groups: Sequence[int]) -> tuple[str, ...]:
 
 
 def _read(
-    files: Sequence[Path], tests: Sequence[Path], label: str | None, *doubts: Problem
+    files: Sequence[Path], tests: Sequence[Path], label: str | None, findings: Findings, *doubts: Problem
 ) -> tuple[DataSection, Dataset]:
     options: dict[str, Any] = {}
     for key, labels_key, paths in ("file", "labels_file", files), ("test_file", "test_labels_file", tests):
@@ -163,21 +174,10 @@ def _read(
     if data.kind not in (None, *_FORMATS):
         raise RunError("is not a table", str(files[0]), "save it as CSV, with one row per sample")
     data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path())
-    dataset, problems = (None, problems) if problems else read(data)
+    dataset, problems = (None, problems) if problems else read_noting(findings, data)
     if problems or dataset is None:
-        raise ExperimentError(
-            Problem(
-                one.where or str(files[0]), _reworded(one.key), _reworded(one.what), one.mend and _reworded(one.mend)
-            )
-            for one in (*doubts, *problems)
-        )
+        raise ExperimentError(replace(one, where=one.where or str(files[0])) for one in (*doubts, *problems))
     return data, dataset
-
-
-def _reworded(text: str) -> str:
-    for pattern, replacement in _REWORDED:
-        text = re.sub(pattern, replacement, text)
-    return text
 
 
 def _column_names(file: Path) -> tuple[str, ...]:
@@ -190,7 +190,7 @@ def _column_names(file: Path) -> tuple[str, ...]:
     return ()
 
 
-def _without_ids(samples: Samples) -> Samples:
+def _without_ids(samples: Samples, id_notes: Mapping[str, str]) -> Samples:
     """Leave out row numbers and times. They often tell the class within a file, but never on a board."""
     ids = [place for place in range(len(samples.features)) if _is_id(samples, place)]
     if not ids or len(ids) == len(samples.features):
@@ -198,14 +198,14 @@ def _without_ids(samples: Samples) -> Samples:
     names = [samples.features[place] for place in ids]
     has_clock = any(map(_TIME_NAME.fullmatch, names))
     # The reader only warns about what is decided here.
-    known = tuple(f"column '{name.removeprefix('column_')}' has a different integer" for name in names)
+    known = {id_notes.get(name) or id_notes.get(name.removeprefix("column_")) for name in names}
     return replace(
         samples,
         x=np.delete(samples.x, ids, axis=1),
         features=tuple(name for name in samples.features if name not in names),
         is_log=samples.is_log or has_clock,
         notes=(
-            *(note for note in samples.notes if not note.startswith(known)),
+            *(note for note in samples.notes if note not in known),
             *(f"{name} looks like an ID or a time, and is left out; to keep it, rename it" for name in names),
         ),
     )

@@ -40,6 +40,7 @@ from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, num
 from gossamer.models.files._parquet import parquet_table
 from gossamer.models.files._pictures import WHITENED, PictureError, as_shown, is_picture, opened_picture, pixels_of
 from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, folded, meant
+from gossamer.models.files._remedies import Remedies
 from gossamer.models.files._several import read_several
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._tables import read_tables
@@ -83,7 +84,18 @@ def read(
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
     """
-    findings = Findings(str(Path(data.files[0])))
+    return read_noting(Findings(str(Path(data.files[0]))), data, reading, room, task, inputs)
+
+
+def read_noting(
+    findings: Findings,
+    data: DataSection,
+    reading: int = READING,
+    room: Room | None = None,
+    task: TaskDefinition | None = None,
+    inputs: int | None = None,
+) -> tuple[Dataset | None, list[Problem]]:
+    """Read as `read` does, for a caller that has its own remedies or examines the findings."""
     labels = _labels(data, task)
     try:
         contents = read_bytes(data.files, data.sha256, findings)

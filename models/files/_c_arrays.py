@@ -47,7 +47,7 @@ def read_c_arrays(content: bytes, data: DataSection, findings: Findings, labels:
             used += tests
     if len(others) > 1 or len({(pair.x.shape[1], pair.y.shape[1:]) for pair in used}) > 1:
         what = f"has several arrays of samples: {', '.join(pair.name for pair in pairs)}"
-        findings.say(what, "name one in data.features, and its labels in data.label")
+        findings.say(what, f"name one in data.features, and its labels {findings.remedies.label_place}")
         raise UnreadableError
     for pair in pairs:
         use = "is not used" if pair not in used else f"has {'test ' if pair in tests else ''}samples"
@@ -94,7 +94,8 @@ def _chosen(arrays: dict[str, NDArray[np.float64]], data: DataSection, findings:
     asked = [name for name in label_names(data) if name != "label" or name in arrays]
     for option, names in (("features", data.features or ()), ("label", asked)):
         for name in set(names) - arrays.keys():
-            findings.say(f"has no array of numbers {name!r}, which data.{option} names", meant(name, list(arrays)))
+            named_by = findings.remedies.named_by.format(option=option)
+            findings.say(f"has no array of numbers {name!r}{named_by}", meant(name, list(arrays)))
             raise UnreadableError
     answers = asked or [name for name, y in arrays.items() if y.ndim == 1 or _LIKE_LABELS.search(name)]
     pairs = []

@@ -126,7 +126,7 @@ class _Table:
     def _number(self, column: str, row: int, cell: str) -> float:
         value = number(cell, self._mark)
         if value is None:
-            mend = "write numbers, or name the columns to use in data.features"
+            mend = f"write numbers{self._findings.remedies.or_name_features}"
             self._findings.at(f"column {column!r}", [row], "not a number", mend)
             return 0.0
         return value

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from gossamer.errors import Problem
+from gossamer.models.files._remedies import Remedies
 
 _COLUMNS_SHOWN = 12
 _ROWS_SHOWN = 5
@@ -22,12 +23,20 @@ class Findings:
     unit: str = "row"
     rows: Sequence[int] = range(0)
     notes: list[str] = field(default_factory=list)  # what is not wrong, but good to know
+    remedies: Remedies = field(default_factory=Remedies)
+    missing_columns: set[str] = field(default_factory=set)
+    id_notes: dict[str, str] = field(default_factory=dict)  # The notes that a column may be an ID, by its name.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
 
     def say(self, what: str, mend: str | None = None) -> None:
         """Note what is wrong with the file as a whole."""
         self._said.append((what, mend))
+
+    def say_missing(self, column: str, option: str, mend: str) -> None:
+        """Note that the file lacks the column that an option of [data] names."""
+        self.missing_columns.add(column)
+        self.say(f"there is no column {column!r}{self.remedies.named_by.format(option=option)}", mend)
 
     def at(self, column: str, rows: Iterable[int], what: str, mend: str | None = None) -> None:
         """Note what is wrong in rows, counted from 0, of a column; nothing without rows."""

@@ -32,7 +32,7 @@ def with_label_file(raw: Raw, content: bytes, path: str, data: DataSection, find
         for name, cells in columns.items():
             values = {cell: number(cell, mark) for cell in dict.fromkeys(cells)}
             if wrong := [cell for cell, value in values.items() if value is None]:
-                mend = "write numbers, or name the column with the labels in data.label"
+                mend = f"write numbers, or name the column with the labels {findings.remedies.label_place}"
                 findings.say(f"column {name!r} has {wrong[0]!r}, which is not a number", mend)
                 raise UnreadableError
             targets[name] = np.array([values[cell] for cell in cells], np.float64)
@@ -65,7 +65,7 @@ def _columns(content: bytes, count: int, partner: str, data: DataSection, findin
     chosen = [find_column(name, names) for name in asked]
     if None in chosen and asked != ("label",):
         missing = asked[chosen.index(None)]
-        findings.say(f"there is no column {missing!r}, which data.label names", meant(missing, names))
+        findings.say_missing(missing, "label", meant(missing, names))
         raise UnreadableError
     used = [name for name in chosen if name] or [name for name in names if not NAMELESS.fullmatch(name)] or names
     places = {name: names.index(name) for name in used}

@@ -69,22 +69,21 @@ def _plain(value: Any) -> int | str:
 def _ordered(held: set[int | str], column: str, values: Sequence[Any], findings: Findings) -> list[Any]:
     """Return the classes: whole numbers by size, words by their letters."""
     words = sorted(value for value in held if isinstance(value, str))
+    remedies = findings.remedies
     fractions = {word for word in words if _NUMBER.fullmatch(word)}
     if fractions:
-        mend = 'a label is a class: name its column in data.label, or set train.task = "regression"'
+        mend = f"a label is a class: name its column {remedies.label_place}, or {remedies.for_fractional_labels}"
         findings.at(column, _rows(values, fractions), "no whole number", mend)
         return sorted(value for value in held if isinstance(value, int)) + [w for w in words if w not in fractions]
     if len(held) > CLASSES_MAX:
-        mend = f"allowed {CLASSES_MAX}; did you name the right column in data.label?"
-        mend += "" if words else ' For measured values, set train.task = "regression"'
+        mend = f"allowed {CLASSES_MAX}; did you name the right column {remedies.label_place}?"
+        mend += "" if words else remedies.for_many_labels
         findings.say(f"{column} has {len(held):,} different values", mend)
     alike: dict[str, str] = {}
     for word in words:
         other = alike.setdefault(" ".join(word.casefold().split()), word)
         if other != word:
-            findings.say(
-                f"{column} has {other!r} and {word!r}", "spell them consistently, or name the classes in data.classes"
-            )
+            findings.say(f"{column} has {other!r} and {word!r}", f"spell them consistently{remedies.or_name_classes}")
     return [*sorted(value for value in held if isinstance(value, int)), *words]
 
 
@@ -106,7 +105,7 @@ def _check_counts(y: Sequence[int], names: Sequence[Any], data: DataSection, fin
             f"has {sum(map(bool, counts)):,} different labels, {len(few):,} of them only once, "
             "so they look like measured values"
         )
-        findings.say(what, 'set train.task = "regression", or group the values into a few classes')
+        findings.say(what, f"{findings.remedies.for_rare_labels}, or group the values into a few classes")
         return
     for name, count in few[:_NAMED]:
         what = f"has {count} sample of class {name!r}: too few to learn from and to test with"

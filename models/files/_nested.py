@@ -33,7 +33,9 @@ def with_nested(pa: Any, schema: Any, columns: Columns, data: DataSection, findi
     nested = [field.name for field in schema if is_nested(pa, field.type)]
     if columns.label in nested:
         others = ", ".join(repr(name) for name in schema.names if name not in nested)
-        findings.say(f"column {columns.label!r} {NESTED}, not classes", f"name one of {others} in data.label")
+        findings.say(
+            f"column {columns.label!r} {NESTED}, not classes", f"name one of {others} {findings.remedies.label_place}"
+        )
         raise UnreadableError
     if data.features is not None:
         return columns

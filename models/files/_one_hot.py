@@ -43,8 +43,9 @@ def with_trailing_classes(raw: Raw, is_complete: NDArray[np.bool_], data: DataSe
             )
             features = replace(raw, x=raw.x[:, :first], columns=raw.columns[:first])
             return _with_classes(features, raw.x[:, first:], names[first:], data, findings)
-    fix = f"{meant('label', names)}; name the column of the classes in data.label, or list one column for each class"
-    findings.say("there is no column 'label', which data.label names", fix.replace("?; name", "? Otherwise name"))
+    remedies = findings.remedies
+    fix = f"{meant('label', names)}; name the column of the classes {remedies.label_place}{remedies.or_class_columns}"
+    findings.say_missing("label", "label", fix.replace("?; name", "? Otherwise name"))
     raise UnreadableError
 
 

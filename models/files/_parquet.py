@@ -98,7 +98,7 @@ def _numbers(pa: Any, name: str, column: Any, findings: Findings, reading: int) 
         whole: NDArray[np.uint8] = column.to_numpy()
         return whole
     if not _is_number(pa, kind):
-        mend = "make it a number, or name the columns to use in data.features"
+        mend = f"make it a number{findings.remedies.or_name_features}"
         findings.say(f"column {name!r} holds {kind}; allowed numbers", mend)
         return np.zeros(0)
     values: NDArray[np.float64] = column.cast(pa.float64(), safe=False).to_numpy()

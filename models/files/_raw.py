@@ -125,7 +125,7 @@ class Columns:
                     f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
                 )
                 return texts[0]
-            findings.say(f"there is no column {asked!r}, which data.{option} names", meant(asked, names))
+            findings.say_missing(asked, option, meant(asked, names))
             return None
 
         wanted = () if labels is Labels.ELSEWHERE else label_names(data)
@@ -135,7 +135,7 @@ class Columns:
         chosen = [find_column(name, names) for name in data.features or ()]
         for asked, column in zip(data.features or (), chosen, strict=True):
             if column is None:
-                findings.say(f"there is no column {asked!r}, which data.features names", meant(asked, names))
+                findings.say_missing(asked, "features", meant(asked, names))
             elif column in taken:
                 findings.say(
                     f"column {asked!r} is a feature, but also the label, group or split", "take it out of data.features"

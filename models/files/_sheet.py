@@ -86,7 +86,7 @@ class Sheet:
         first, second = ('"."', '","') if "," in either else ('","', '"."')
         findings.say(
             f"{either} may be {re.sub('[.,]', '', either)} or {either.replace(',', '.')}",
-            f"set {option} = {first} for the former, or {second} for the latter",
+            findings.remedies.for_decimal_mark.format(option=option, first=first, second=second),
         )
         raise UnreadableError
 

@@ -28,7 +28,7 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
         return raw
     for place in counts:
         if raw.guessed:
-            findings.note(f"{raw.columns[place]} is a row counter and was skipped; to use it, name it in data.features")
+            findings.note(f"{raw.columns[place]} is a row counter and was skipped{findings.remedies.to_keep_column}")
         else:
             findings.note(f"{raw.columns[place]} is a row counter, so a model may learn the file's order from it")
     if not raw.guessed:
@@ -85,7 +85,9 @@ def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8] | None, find
     for place, name in enumerate(raw.columns):
         values = x[:, place]
         if _is_id(values, raw.file_numbers) and not _counts(values):
-            findings.note(f"{name} has a different integer in every row; if it is an ID, leave it out")
+            note = f"{name} has a different integer in every row; if it is an ID, leave it out"
+            findings.note(note)
+            findings.id_notes[bare(name)] = note
         if y is None or (values[0] != np.floor(values[0]) and values[-1] != np.floor(values[-1])):
             continue  # most columns of fractions, at no cost
         held, numbers = np.unique(values, return_inverse=True)
