@@ -67,12 +67,19 @@ static float coach_find_residual(const gs_coach_t *coach, const gs_samples_t *sa
 {
     const uint32_t width = coach->config->row_bytes;
     const uint8_t label = samples->labels[row];
+    const uint8_t *const means = coach->means + label * width;
+    float *const residual = coach->residual;
     float squares = 0.0f;
-    gs_samples_read(samples, row * width, width, coach->residual);
+    if (!coach->counts[label]) {
+        memset(residual, 0, sizeof(float) * width);
+        return squares;
+    }
+    gs_samples_read(samples, row * width, width, residual);
     for (uint32_t i = 0; i < width; ++i) {
-        const float mean = (float)(coach->means[label * width + i] - 128) * COACH_STEP;
-        coach->residual[i] = coach->counts[label] ? coach->residual[i] - mean : 0.0f;
-        squares = squares + coach->residual[i] * coach->residual[i];
+        residual[i] = residual[i] - (float)(means[i] - 128) * COACH_STEP;
+    }
+    for (uint32_t i = 0; i < width; ++i) {
+        squares = squares + residual[i] * residual[i];
     }
     return squares;
 }
@@ -86,6 +93,7 @@ static float coach_objective(const gs_plan_t *plan, const float *w, const gs_bat
     const gs_model_t *model = &coach->config->model;
     const uint32_t width = model->inputs;
     const float prior = COACH_PRIOR * (float)batch->count / coach_samples(coach);
+    const float *const residual = coach->residual;
     float curvature = prior;
     float loss = 0.0f;
     memset(gradient, 0, sizeof(float) * model->parameters);
@@ -93,11 +101,11 @@ static float coach_objective(const gs_plan_t *plan, const float *w, const gs_bat
         curvature = curvature + coach_find_residual(coach, batch->samples, gs_batch_row(batch, s));
         for (uint32_t at = 0; at < model->classes * width; at += width) {
             float score = 0.0f;
-            for (uint32_t i = 0; i < width; ++i) {
-                score = score + w[at + i] * coach->residual[i];
+            for (size_t i = 0; i < width; ++i) {
+                score = score + w[at + i] * residual[i];
             }
-            for (uint32_t i = 0; i < width; ++i) {
-                gradient[at + i] = gradient[at + i] + score * coach->residual[i];
+            for (size_t i = 0; i < width; ++i) {
+                gradient[at + i] = gradient[at + i] + score * residual[i];
             }
             loss = loss + score * score;
         }

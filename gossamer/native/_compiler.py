@@ -15,6 +15,7 @@ from gossamer.errors import GossamerError, describe_ending
 NATIVE = "@native"  # stands for the compiler's flags that allow every instruction of this machine
 # Which of them, if any, differs by compiler and processor. By themselves, compilers prefer vectors of half the width.
 _NATIVE_FLAGS = (("-march=native", "-mprefer-vector-width=512"), ("-march=native",), ("-mcpu=native",))
+NATIVE_NARROW = "@native-narrow"  # This allows the same instructions, but leaves the width to the compiler.
 _PROBE_TIMEOUT_S = 30
 
 
@@ -29,9 +30,10 @@ class Compiler:
     command: tuple[str, ...]
 
     def resolve(self, flags: tuple[str, ...]) -> tuple[str, ...]:
-        """Replace NATIVE by what this compiler calls it."""
-        native = _native_flag(self) if NATIVE in flags else ()
-        return tuple(word for flag in flags for word in (native if flag == NATIVE else (flag,)))
+        """Replace NATIVE and NATIVE_NARROW by what this compiler calls them."""
+        native = _native_flag(self) if NATIVE in flags or NATIVE_NARROW in flags else ()
+        words = {NATIVE: native, NATIVE_NARROW: native[:1]}
+        return tuple(word for flag in flags for word in words.get(flag, (flag,)))
 
     def identity(self, flags: tuple[str, ...]) -> str:
         """Describe compiler, target and processor under `flags`: every macro that is defined before the first line."""

@@ -33,7 +33,7 @@ class Inputs:
     def __init__(self, flags: Sequence[str], folders: Sequence[Path]) -> None:
         self.flags = tuple(flag for flag in flags if not flag.startswith("-I"))  # those that the hashes do not cover
         given = [flag[2:] for flag in flags if flag.startswith("-I")]
-        self._folders = [*given, *map(str, folders)]
+        self._folders = list(dict.fromkeys([*given, *map(str, folders)]))
         self._forced = [name for flag, name in zip(flags, flags[1:], strict=False) if flag == "-include"]
         self._files: dict[str, _File] = {}
         self._found: dict[str, list[str]] = {}
@@ -67,7 +67,8 @@ class Inputs:
 
     def _read(self, path: str) -> _File:
         if path not in self._files:
-            text = Path(path).read_bytes()
+            with open(path, "rb", buffering=0) as file:
+                text = file.read()
             digest = hashlib.sha256(text).digest()
             if digest not in _DIRECTIVES:
                 _DIRECTIVES[digest] = _INCLUDE.findall(text)
@@ -85,8 +86,8 @@ class Inputs:
         if name not in self._found:
             self._found[name] = self._existing(name, self._folders)
         if (name, beside) not in self._beside:
-            self._beside[name, beside] = self._existing(name, [beside])
-        return list(dict.fromkeys([*self._beside[name, beside], *self._found[name]]))
+            self._beside[name, beside] = list(dict.fromkeys([*self._existing(name, [beside]), *self._found[name]]))
+        return self._beside[name, beside]
 
     def _existing(self, name: str, folders: Sequence[str]) -> list[str]:
         paths = (os.path.join(folder, name) for folder in folders)

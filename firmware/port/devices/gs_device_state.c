@@ -43,8 +43,14 @@ static void send_note(char kind, const char *text, int32_t first, int32_t second
     } notes[NOTES_KEPT];
     static uint8_t message[2 * sizeof first + NOTE_TEXT_BYTES];
     struct note *note = notes;
-    for (struct note *other = notes; other < notes + NOTES_KEPT && note->text != text; ++other) {
-        note = other->text == text || other->again_us < note->again_us ? other : note;
+    while (note < notes + NOTES_KEPT && note->text != text) {
+        ++note;
+    }
+    if (note == notes + NOTES_KEPT) { /* A new note replaces the oldest. */
+        note = notes;
+        for (struct note *other = notes; other < notes + NOTES_KEPT; ++other) {
+            note = other->again_us < note->again_us ? other : note;
+        }
     }
     const bool is_news =
         kind == GS_LINE_SETTING ? note->first != first || note->second != second : gs_port_now_us() >= note->again_us;

@@ -38,6 +38,8 @@ static struct {
     uint8_t registers[MPU_REGISTERS];
     uint8_t pointer;
     uint64_t sampled_us; /* All samples before this time have been taken. */
+    uint64_t due_us;     /* The next one is taken at this time, unless the period changes. */
+    uint32_t period_us;
     uint8_t fifo[MPU_FIFO_BYTES];
     uint32_t oldest;
     uint32_t waiting;
@@ -85,12 +87,22 @@ static uint32_t mpu_averaged_readings(void)
     return count > 0 ? count : 1;
 }
 
+/* This equals gs_divide(value, count << bits), but avoids the slow division where there is nothing to average. */
+static int64_t mpu_scale_down(int64_t value, uint32_t count, uint32_t bits)
+{
+    if (count > 1) {
+        return gs_divide(value, (int64_t)count << bits);
+    }
+    const int64_t size = ((value < 0 ? -value : value) + (INT64_C(1) << bits) / 2) >> bits;
+    return value < 0 ? -size : size;
+}
+
 static bool mpu_measure(uint64_t us)
 {
     const uint32_t count = mpu_averaged_readings();
     int32_t sums[MPU_AXES] = {0};
     for (uint32_t back = count; back-- > 0;) {
-        const uint64_t back_us = back * (GS_SECOND_US / gs_device.rate_hz);
+        const uint64_t back_us = back > 0 ? back * (GS_SECOND_US / gs_device.rate_hz) : 0;
         int16_t values[MPU_AXES] = {0};
         if (!gs_scene_read(us > back_us ? us - back_us : 0, values)) {
             return false;
@@ -101,8 +113,9 @@ static bool mpu_measure(uint64_t us)
     }
     for (uint32_t axis = 0; axis < gs_device.channels; ++axis) {
         const bool is_gyro = axis >= 3;
-        const int64_t divisor = (int64_t)count << (16 + mpu_range(is_gyro ? MPU_GYRO_CONFIG : MPU_ACCEL_CONFIG));
-        const int64_t counts = gs_divide(sums[axis] * (is_gyro ? gs_device.gyro_scale : gs_device.scale), divisor);
+        const uint32_t bits = 16 + mpu_range(is_gyro ? MPU_GYRO_CONFIG : MPU_ACCEL_CONFIG);
+        const int64_t counts =
+            mpu_scale_down(sums[axis] * (is_gyro ? gs_device.gyro_scale : gs_device.scale), count, bits);
         const bool stands_by = mpu.registers[MPU_PWR_MGMT_2] & MPU_STBY_XA >> axis;
         const uint16_t word = stands_by ? 0 : (uint16_t)gs_clamp(counts, INT16_MIN, INT16_MAX);
         uint8_t *const high = &mpu.registers[(is_gyro ? MPU_GYRO_XOUT_H : MPU_ACCEL_XOUT_H) + 2 * (axis % 3)];
@@ -139,10 +152,16 @@ static bool mpu_fifo_runs(void)
 static void mpu_catch_up(void)
 {
     const uint32_t period_us = mpu_period_us();
+    if (period_us == mpu.period_us && gs_port_now_us() + 1 >= mpu.sampled_us && gs_port_now_us() < mpu.due_us) {
+        mpu.sampled_us = gs_port_now_us() + 1;
+        return;
+    }
     const uint64_t end = gs_port_now_us() / period_us + 1;
     const uint64_t missed = end - (mpu.sampled_us + period_us - 1) / period_us;
     const uint64_t visible = mpu_fifo_runs() ? MPU_FIFO_BYTES : 1;
     mpu.sampled_us = gs_port_now_us() + 1;
+    mpu.period_us = period_us;
+    mpu.due_us = end * period_us;
     if (mpu.registers[MPU_PWR_MGMT_1] & MPU_SLEEP) {
         return;
     }
@@ -199,7 +218,7 @@ static void mpu_explain_read(size_t len)
     }
 }
 
-static void mpu_read(uint8_t *bytes, size_t len)
+static void mpu_read(uint8_t *restrict bytes, size_t len)
 {
     mpu_catch_up();
     mpu_explain_read(len);

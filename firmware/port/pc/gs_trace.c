@@ -23,7 +23,7 @@
 static FILE *file;
 static uint32_t channels;
 static uint32_t rows;
-static uint32_t page_rows;
+static uint32_t page_bits; /* A page has 2^page_bits rows, which spares each access a division. */
 static size_t readings_at; /* in a row */
 static uint32_t last;      /* the row that was last looked for */
 static uint64_t held_pins;
@@ -35,6 +35,7 @@ static struct {
     uint32_t number; /* UINT32_MAX: none yet */
     uint64_t used;
 } pages[PAGES];
+static uint32_t open_page; /* This page was used last. */
 
 static size_t row_bytes(void)
 {
@@ -60,33 +61,36 @@ void gs_trace_open(const char *path)
     need(file && fread(head, 1, sizeof head, file) == sizeof head && !fseek(file, 0, SEEK_END), path);
     channels = gs_load_u32(head) & ~HAS_SAID_MS;
     readings_at = ROW_BYTES + (gs_load_u32(head) & HAS_SAID_MS ? 4 : 0);
-    page_rows = (uint32_t)(PAGE_BYTES / row_bytes()) + 2;
+    page_bits = 1;
+    while (row_bytes() << page_bits < PAGE_BYTES) {
+        ++page_bits;
+    }
     rows = (uint32_t)(((size_t)ftell(file) - HEAD_BYTES) / row_bytes());
     for (uint32_t i = 0; i < PAGES; ++i) {
-        pages[i].bytes = realloc(pages[i].bytes, page_rows * row_bytes());
+        pages[i].bytes = realloc(pages[i].bytes, row_bytes() << page_bits);
         pages[i].number = UINT32_MAX;
         need(pages[i].bytes, path);
     }
 }
 
-/* The bytes of a page; one that is not in memory replaces the least recently used. */
-static const uint8_t *page(uint32_t number)
+/* Set `open_page` to a page. One that is not in memory replaces the least recently used. */
+__attribute__((noinline)) static void turn_to_page(uint32_t number)
 {
     static uint64_t uses;
-    uint32_t place = 0;
-    for (uint32_t i = 1; i < PAGES && pages[place].number != number; ++i) {
-        place = pages[i].number == number || pages[i].used < pages[place].used ? i : place;
+    open_page = 0;
+    for (uint32_t i = 1; i < PAGES && pages[open_page].number != number; ++i) {
+        open_page = pages[i].number == number || pages[i].used < pages[open_page].used ? i : open_page;
     }
-    if (pages[place].number != number) {
+    if (pages[open_page].number != number) {
+        const uint32_t page_rows = 1u << page_bits;
         const uint32_t first = number * page_rows;
         const size_t count = rows - first < page_rows ? rows - first : page_rows;
         need(!fseek(file, (long)(HEAD_BYTES + first * row_bytes()), SEEK_SET) &&
-                 fread(pages[place].bytes, row_bytes(), count, file) == count,
+                 fread(pages[open_page].bytes, row_bytes(), count, file) == count,
              "trace.bin");
-        pages[place].number = number;
+        pages[open_page].number = number;
     }
-    pages[place].used = ++uses;
-    return pages[place].bytes;
+    pages[open_page].used = ++uses;
 }
 
 bool gs_trace_row(uint32_t at, gs_trace_row_t *row)
@@ -94,7 +98,10 @@ bool gs_trace_row(uint32_t at, gs_trace_row_t *row)
     if (at >= rows) {
         return false;
     }
-    const uint8_t *from = page(at / page_rows) + at % page_rows * row_bytes();
+    if (pages[open_page].number != at >> page_bits) {
+        turn_to_page(at >> page_bits);
+    }
+    const uint8_t *from = pages[open_page].bytes + (at & ((1u << page_bits) - 1)) * row_bytes();
     *row = (gs_trace_row_t){.ms = gs_load_u32(from),
                             .pins = gs_load_u32(from + 4) | (uint64_t)gs_load_u32(from + 8) << 32,
                             .said = from[12],
