@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import resource
 import runpy
+from unittest.mock import Mock
 
 import pytest
 
@@ -58,3 +60,12 @@ def test_a_system_that_fails_does_not_hide_the_others(tmp_path, capsys):
     said = capsys.readouterr().out
     assert "one: failed: false" in said and "two: failed" in said and "three: passed" in said
     assert script["side_by_side"]({"three": checks["three"]})
+
+
+@pytest.mark.parametrize(("before", "after"), [("SCHED_OTHER", "SCHED_BATCH"), ("SCHED_IDLE", None)])
+def test_only_a_child_with_the_usual_policy_becomes_a_batch_job_and_a_refusal_is_harmless(before, after, monkeypatch):
+    refuse = Mock(side_effect=PermissionError)
+    monkeypatch.setattr(os, "sched_getscheduler", lambda pid: getattr(os, before))
+    monkeypatch.setattr(os, "sched_setscheduler", refuse)
+    system.schedule_as_batch(Mock(pid=123))
+    assert [call.args[:2] for call in refuse.call_args_list] == ([(123, getattr(os, after))] if after else [])

@@ -144,6 +144,14 @@ def interrupts_held() -> Iterator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
+def schedule_as_batch(process: subprocess.Popen[bytes]) -> None:
+    """Keep a child from displacing this process each time that it is woken, where the system allows that."""
+    if sys.platform == "linux":
+        with suppress(OSError):
+            if os.sched_getscheduler(process.pid) == os.SCHED_OTHER:
+                os.sched_setscheduler(process.pid, os.SCHED_BATCH, os.sched_param(0))
+
+
 @contextmanager
 def suspended(process: subprocess.Popen[bytes]) -> Iterator[None]:
     """Keep a child process from running, where the system allows that."""

@@ -162,6 +162,10 @@ def interrupts_held() -> Iterator[None]:
     yield  # Ctrl-C reaches all processes of a console, so each must ignore it by itself
 
 
+def schedule_as_batch(process: subprocess.Popen[bytes]) -> None:
+    pass
+
+
 @contextmanager
 def suspended(process: subprocess.Popen[bytes]) -> Iterator[None]:
     yield

@@ -74,6 +74,8 @@ class LinkModel:
 
     def fate(self, frame: bytes) -> list[bytes]:
         """Return what arrives of a data frame of a free run: nothing, one that is corrupted, itself, or two of it."""
+        if self._plan.leaves_frames_alone:
+            return [frame]
         return self._fates([frame], [ROUTE.unpack_from(frame)])[0]
 
     def _send(self, link: tuple[int, int], frame: bytes, now_s: float) -> float:

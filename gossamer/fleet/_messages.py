@@ -143,9 +143,10 @@ class Line(StrEnum):
 
 PIN_CAUSES: Final = ("start", "class", "pulse_end", "shared")  # These are in the order of gs_pin_cause_t.
 TIME_BYTES: Final = 4
+_from_bytes: Final = int.from_bytes  # Looking this method up takes as long as calling it.
 KINDS: Final = {kind.code: kind for kind in Line}
 
 
 def time_of(data: bytes) -> int:
     """Return the time in ms with which a message begins."""
-    return int.from_bytes(data[:TIME_BYTES], "little")
+    return _from_bytes(data[:TIME_BYTES], "little")

@@ -7,9 +7,11 @@ import struct
 import subprocess
 import time
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
+from functools import cached_property
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, Final, Generic, Self, TypeVar, cast, overload
 
@@ -54,15 +56,21 @@ _OF_WORK: Final = {kind.code for kind in (Line.SENDS, Line.BUSY, Line.NOTE, Line
 _AEAD: Final = Line.AEAD.code
 _BUSY: Final = Line.BUSY.code
 _FRAME: Final = Line.FRAME.code
+_GAP: Final = Line.GAP.code
 _NOTE: Final = Line.NOTE.code
+_RESET: Final = Line.RESET.code
 _SENDS: Final = Line.SENDS.code
 _PAUSE: Final = Line.PAUSE.pack()
+_TIME_OF_EVENT: Final = attrgetter("ms")
+_COMING: Final = attrgetter("coming")
+_TYPE_AT: Final = 1  # This byte of a frame is its type.
 _FIRST_FIELDS: Final = 3
 _THREAD_LOCAL: Final = re.compile(
     rb"\b(_Thread_local|thread_local|__thread|pthread_self|pthread_setspecific|tss_set)\b"
 )
 _T = TypeVar("_T")
 _HEAD: Final = struct.Struct("<cI")
+_PAUSE_HEAD: Final = _HEAD.pack(Line.PAUSE.code, 0)
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
 _FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
 _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS), f"-I{_IDF}", "-pthread")
@@ -73,7 +81,7 @@ class _Field(Generic[_T]):
 
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name
-        self._places = {str(kind): list(kind.fields).index(name) for kind in Line if name in kind.fields}
+        self._places: dict[str, int] = {kind: list(kind.fields).index(name) for kind in Line if name in kind.fields}
 
     @overload
     def __get__(self, event: None, owner: type) -> Self: ...
@@ -145,7 +153,9 @@ def build_board(
     if not own or not own[0].exists():
         raise RunError("has no .c file with app_main()", str(app), "name the main/ of an ESP-IDF project")
     parts = [*(FIRMWARE / "fleet").glob("*.c"), *(FIRMWARE / "port/pc").glob("*.c")]
-    sources = [*core_sources(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
+    parts.append(FIRMWARE / "port/pc/digests/gs_digests.c")
+    core = [source for source in core_sources() if source.name not in ("gs_crc.c", "gs_sha256.c")]
+    sources = [*core, *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
     flags = [*FAST, *_FLAGS, *LINE_TABLES, f"-I{pins_folder(kind)}"]
     flags += option_flags(app)
     if any(_THREAD_LOCAL.search(file.read_bytes()) for file in (*own, *own[0].parent.glob("*.h"))):
@@ -186,39 +196,55 @@ class Board:
         """Write to its line; if its program has ended, `hear` says so."""
         assert self.process is not None and self.process.stdin is not None
         self.waiting_since_ms.clear()  # The next pause reports them again.
+        line = self.process.stdin
         try:
-            self.process.stdin.write(b"".join([_HEAD.pack(kind, len(data)) + data for kind, data in messages]))
-            self.process.stdin.flush()
+            for kind, data in messages:
+                line.write(_HEAD.pack(kind, len(data)) + data)
+            line.flush()
         except OSError:  # a broken pipe, which Windows calls an invalid argument
             pass
 
     def hear(self) -> Message:
         """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
-        while (message := self._read())[0] == _AEAD:
-            job, data = message[1], self._read()[1]
-            self.sent_crc = zlib.crc32(job + data, self.sent_crc)
-            if not self.is_double:
-                self.say([(_AEAD, serve(job, data))])
-        return message
+        return next(self._until_pause(), _PAUSE)
 
-    def _read(self) -> Message:
+    def _until_pause(self) -> Iterator[Message]:
+        """Yield the messages of a step, and be the board's cipher meanwhile. Raises RunError if it has ended."""
         assert self.process is not None and self.process.stdout is not None
-        head = self.process.stdout.read(_HEAD.size)
-        if len(head) < _HEAD.size:
-            raise RunError(f"its program {describe_ending(self.process.wait())}", self._where, "see its output above")
-        kind, length = _HEAD.unpack(head)
-        data = self.process.stdout.read(length)
-        if kind not in _OF_PROCESS:
-            return kind, data
+        read = self.process.stdout.read
+        job = None  # A job for the cipher comes in one message, and its data in the next.
+        while len(head := read(_HEAD.size)) == _HEAD.size:
+            if head == _PAUSE_HEAD:
+                return
+            kind, length = _HEAD.unpack(head)
+            data = read(length)
+            if kind in _OF_PROCESS:
+                self._attend(self.process, kind, data)
+            elif job is not None:
+                self.sent_crc = zlib.crc32(job + data, self.sent_crc)
+                if not self.is_double:
+                    self.say([(_AEAD, serve(job, data))])
+                job = None
+            elif kind == _AEAD:
+                job = data
+            else:
+                yield kind, data
+        raise RunError(f"its program {describe_ending(self.process.wait())}", self._where, "see its output above")
+
+    def _attend(self, process: subprocess.Popen[bytes], kind: bytes, data: bytes) -> None:
+        """Act on a message that concerns only the board's process. Raises RunError."""
         if kind == Line.ERROR.code:
             raise RunError(data.decode("utf-8", "replace"), self._where)
         if kind == Line.CRASH.code:
-            raise crash_error(data, self.process.wait(), Path(cast("list[str]", self.process.args)[0]), self._where)
+            raise crash_error(data, process.wait(), Path(cast("list[str]", process.args)[0]), self._where)
         if kind == Line.SLOW.code:
             self.on_slow()
         else:
             self.waiting_since_ms.update(Line.WAITS.unpack(data))
-        return self._read()
+
+    @cached_property
+    def _journal(self) -> Path:
+        return self.folder / JOURNAL
 
     @property
     def _where(self) -> str:
@@ -230,7 +256,7 @@ class Board:
         while self.process is not None and awaited & self.waiting_since_ms:
             ms += STEP_MS
             self.say([Line.GO.pack(until_ms=ms)])
-            if any(kind == Line.RESET.code for kind, _ in iter(self.hear, _PAUSE)):
+            if any(kind == _RESET for kind, _ in self._until_pause()):
                 return
 
     def cut(self) -> None:
@@ -315,6 +341,7 @@ class Air:
         if self.is_timed:
             command.append("timed")
         board.process = subprocess.Popen(command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        system.schedule_as_batch(board.process)
 
     def stop(self, board: Board) -> None:
         """Take a board's power, at once."""
@@ -358,7 +385,7 @@ class Air:
         """Go on until a time and yield what happens; at most `speed` times as fast as the clock."""
         begun_s, begun_ms = time.monotonic(), self.ms
         while self.ms < until_ms:
-            if self._shares_outputs or any(board.coming for board in self.boards):
+            if self._shares_outputs or any(map(_COMING, self.boards)):
                 self._lively_until_ms = self.ms + _LIVELY_MS
             step_ms = max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
             self.ms = min(self.ms + (_SENDING_STEP_MS if self._senders else step_ms), until_ms)
@@ -390,14 +417,14 @@ class Air:
 
     def _step(self) -> list[Event]:
         running = [board for board in self.boards if board.process is not None]
-        return self._let_go(running, lambda board: [(_FRAME, frame) for frame in board.coming], self.owner)
+        return self._let_go(running, _frames_for, self.owner)
 
     def _let_go(
         self, running: Sequence[Board], given: Callable[[Board], list[Message]], owner: Callable[[int, bytes], object]
     ) -> list[Event]:
         """Give messages to boards, let them go on until now, and carry what they sent."""
         go = Line.GO.pack(until_ms=self.ms)
-        for board in running:
+        for board in reversed(running):  # The board that is heard first then tends to end last, which saves waits.
             if board.number in self._silenced:
                 board.coming.clear()
             if board.number in self._senders:
@@ -406,12 +433,15 @@ class Air:
             board.coming.clear()
             board.unsent_inputs.clear()
         said = self._collect(running)
-        fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == _FRAME}
-        are_doubles = any(board is not self.boards[board.number] for board in running)  # they repeat the boards' frames
-        if not are_doubles and (self.radio is not None or self.meters):
-            self._model_work({number: _work_of(told, fates) for number, told in said.items()})
+        are_doubles = bool(running) and running[0] is not self.boards[running[0].number]  # They repeat frames.
+        fates: dict[bytes, list[bytes]] = {}
+        work = {number: self._work_of(told, fates) if told else [] for number, told in said.items()}
+        if not are_doubles:
+            self._model_work(work)
         events = []
         for board in running:
+            if not said[board.number]:
+                continue
             pieces = []
             has_reset = False
             for kind, data in said[board.number]:
@@ -431,19 +461,20 @@ class Air:
                     board.device_messages.append((kind, data))
                 elif kind in _CALLS:
                     board.calls.append((kind, data))
-                elif kind == Line.GAP.code:
+                elif kind == _GAP:
                     board.gaps += 1
-                elif kind == Line.RESET.code:
+                elif kind == _RESET:
                     has_reset = True
                 else:
                     events.append(event_of(board.number, kind.decode(), data))
             if pieces:
-                append_pieces(board.folder / JOURNAL, pieces)
+                append_pieces(board._journal, pieces)
             if has_reset:
                 self.stop(board)
                 self.start(board)
         self._take_from_channel()
-        return sorted(events, key=lambda event: event.ms)
+        events.sort(key=_TIME_OF_EVENT)
+        return events
 
     def _model_work(self, work: dict[int, list[Work]]) -> None:
         for number, own in work.items() if self.meters else ():
@@ -461,7 +492,7 @@ class Air:
             dropped = radio.step(work)
             self._dropped = dropped if radio.options.is_on else set()
             return
-        for number in self._silenced & work.keys():
+        for number in self._silenced.intersection(work):
             work[number] = [done._replace(arrives=False) for done in work[number]]
         for frame in radio.step(work, self.ms):
             if (head := Header.of(frame)).type not in _OUTSIDE_ROUNDS:
@@ -488,8 +519,9 @@ class Air:
             return
         for copy in copies:
             head = Header.of(copy)
+            is_broadcast = head.type == MessageType.HELLO
             for board in boards:
-                is_meant = head.type == MessageType.HELLO or head.dst == board.number
+                is_meant = is_broadcast or head.dst == board.number
                 if is_meant and board is not source and (source.number, board.number) not in self.unheard:
                     board.coming.append(copy)
 
@@ -510,46 +542,55 @@ class Air:
         verdict of its watchdog, which counts processor time.
         """
         said: dict[int, list[Message]] = {}
-        suspended = ExitStack()
+        suspended: list[ExitStack] = []
 
         def suspend_others() -> None:
+            suspended.append(ExitStack())
             for other in running:
                 if other is not board and other.process is not None:
-                    suspended.enter_context(system.suspended(other.process))
+                    suspended[-1].enter_context(system.suspended(other.process))
 
         for board in running:
-            told = said.setdefault(board.number, [])
+            told = said[board.number] = []
             board.on_slow = suspend_others
             try:
-                told.extend(iter(board.hear, _PAUSE))
+                told.extend(board._until_pause())
             except RunError:
                 texts = [data for kind, data in told if kind == Line.TEXT.code]
                 self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]
                 raise
             finally:
-                suspended.close()
+                while suspended:
+                    suspended.pop().close()
         return said
 
     def _fate_of(self, frame: bytes) -> list[bytes]:
-        return self.fate(frame) if Header.of(frame).type >= DATA_TYPE_MIN else [frame]
+        return self.fate(frame) if frame[_TYPE_AT] >= DATA_TYPE_MIN else [frame]
+
+    def _work_of(self, said: Sequence[Message], fates: dict[bytes, list[bytes]]) -> list[Work]:
+        """List what keeps a board from its inbox, and add what arrives of each of its frames to `fates`.
+
+        The radio's model itself adds the journal's notes of received frames.
+        """
+        work = []
+        sends_ms = 0
+        for kind, data in said:
+            if kind not in _OF_WORK:
+                continue
+            if kind == _SENDS:
+                sends_ms = time_of(data)
+            elif kind == _FRAME:
+                fates[data] = self._fate_of(data)
+                work.append(Work(sends_ms, data, data in fates[data]))
+            elif kind == _BUSY:
+                work.append(Work(time_of(data), flash_us=Line.BUSY.unpack(data)[0]))
+            elif data[TIME_BYTES + 1] != Note.FRAME:
+                work.append(Work(time_of(data), piece_bytes=len(data) - TIME_BYTES))
+        return work
 
 
-def _work_of(said: Sequence[Message], fates: Mapping[bytes, Sequence[bytes]]) -> list[Work]:
-    """List what keeps a board from its inbox. The model itself adds the journal's notes of received frames."""
-    work = []
-    sends_ms = 0
-    for kind, data in said:
-        if kind not in _OF_WORK:
-            continue
-        if kind == _SENDS:
-            sends_ms = time_of(data)
-        elif kind == _FRAME:
-            work.append(Work(sends_ms, data, data in fates[data]))
-        elif kind == _BUSY:
-            work.append(Work(time_of(data), flash_us=Line.BUSY.unpack(data)[0]))
-        elif data[TIME_BYTES + 1] != Note.FRAME:
-            work.append(Work(time_of(data), piece_bytes=len(data) - TIME_BYTES))
-    return work
+def _frames_for(board: Board) -> list[Message]:
+    return [(_FRAME, frame) for frame in board.coming] if board.coming else []
 
 
 def event_of(board: int, kind: str, data: bytes) -> Event:

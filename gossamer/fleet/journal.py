@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from gossamer._appending import append_bytes
 from gossamer._flash_chip import SECTOR_BYTES
 from gossamer.errors import RunError
 from gossamer.formats import check_format
@@ -74,12 +75,15 @@ class Joiner:
 
 def append_pieces(path: Path, pieces: Iterable[tuple[int, bytes]]) -> None:
     """Add pieces to a file, each with its time in ms by a clock that all boards' files share. Raises OSError."""
-    if not path.exists():
+    records: list[bytes] = []
+    for ms, piece in pieces:
+        covered = struct.pack("<QH", ms, len(piece)) + piece
+        records += _MAGIC, struct.pack("<I", zlib.crc32(covered)), covered
+    try:
+        append_bytes(path, b"".join(records))
+    except FileNotFoundError:
         path.parent.mkdir(parents=True, exist_ok=True)
-    with path.open("ab") as file:
-        for ms, piece in pieces:
-            covered = struct.pack("<QH", ms, len(piece)) + piece
-            file.write(_MAGIC + struct.pack("<I", zlib.crc32(covered)) + covered)
+        append_bytes(path, b"".join(records))
 
 
 @dataclass(frozen=True)

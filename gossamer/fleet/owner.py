@@ -100,10 +100,13 @@ class Owner:
             frame = parse_frame(data, self._key)
         except FrameError:
             return None
-        board, payload, where = frame.src, bytes(frame.payload), Path(f"board {frame.src}")
+        board = frame.src
+        payload = bytes(frame.payload)
+        if (joiner := self._joiners.get(board)) is None:
+            joiner = self._joiners[board] = Joiner(Path(f"board {board}"))
         if frame.type == MessageType.HELLO and len(payload) >= _HERE.size:
             here = Here(*_HERE.unpack_from(payload))
-            check_format(here.format, FLEET_VERSION, where)
+            check_format(here.format, FLEET_VERSION, joiner.where)
             return Heard(board, here=here) if self._is_new(frame, here.nonce) else Heard(board, is_replayed=True)
         if frame.type not in (OwnerType.TELL, OwnerType.JOURNAL):
             return None
@@ -112,7 +115,7 @@ class Owner:
         if not self._is_new(frame, payload[_PIECE_NONCE]):
             return Heard(board, is_replayed=True)
         if frame.type == OwnerType.TELL:
-            return Heard(board, told=tuple(self._joiners.setdefault(board, Joiner(where)).take(ms, payload)))
+            return Heard(board, told=tuple(joiner.take(ms, payload)))
         return Heard(board, piece=payload)
 
     def ask(self, board: int, here: Here, what: Ask, about: bytes = b"") -> bytes:

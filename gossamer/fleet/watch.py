@@ -15,7 +15,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._broker.burst_log import BurstLog
 from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
 from gossamer.fleet._broker.questions import Counts
-from gossamer.fleet._broker.status import NORMAL_MS, Status, Statuses
+from gossamer.fleet._broker.status import NORMAL_MS, WRITE_EVERY_S, Status, Statuses
 from gossamer.fleet._messages import Line
 from gossamer.fleet._releases.store import Store
 from gossamer.fleet.boards import Event
@@ -62,6 +62,7 @@ class Watcher:
         self._whole: set[int] = set()  # boards whose journal has no gap since its last chapter
         self._warned: set[tuple[int, str]] = set()
         self._bursts = BurstLog(recorder.folder) if folder.fleet.bursts else None
+        self._bursts_due_s = 0.0
         own = folder.fleet.own
         self._shows_windows = own.home == "off" and bool(folder.fleet.has_distance or own.unknown_below)
 
@@ -85,10 +86,10 @@ class Watcher:
             if entry.kind is Note.REPORT:
                 report = Metrics.parse(entry.data)
                 self.rows.add(board, report, (ms - self._begun_ms) / 1000)
-                done, right, asked = (report.words[name] for name in ("round", "test_correct", "test_count"))
                 if self._bursts:
                     self._bursts.add_round(board, report)
                 elif self._folder.fleet.learner.trains:
+                    done, right, asked = (report.words[name] for name in ("round", "test_correct", "test_count"))
                     known = f", {right} of {asked} held-out samples right" if asked else ""
                     self.say(board, f"round {done + 1}{known}")
             elif entry.kind is Note.BURST and self._bursts:
@@ -104,9 +105,7 @@ class Watcher:
             elif entry.kind is Note.ASKING:
                 self.asking[board] = Counts.parse(entry.data)
                 self.say(board, str(self.asking[board]))
-        self.statuses.write()
-        if self._bursts:
-            self._bursts.write()
+        self._write()
         return True
 
     def see(self, event: Event) -> None:
@@ -115,11 +114,11 @@ class Watcher:
             return
         guess = event.label if event.rounds else -1
         status = self.statuses.last.setdefault(event.board, _FIRST_STATUS)
-        status = replace(status, guess=guess, samples=here.samples, distance=round(1000 * event.distance))
+        status = status.with_answer(guess, here.samples, round(1000 * event.distance))
         if event.reported != UNKNOWN:
-            status = replace(status, event=event.reported, events=status.events + 1)
+            status = status._replace(event=event.reported, events=status.events + 1)
         self._hear_status(event.board, event.ms, status)
-        self.statuses.write()
+        self._write()
 
     def end_trace(self, board: int) -> None:
         """Note that a board on this PC has played its trace, so that its silence from now on is no trouble."""
@@ -162,7 +161,7 @@ class Watcher:
     def tick(self, ms: int) -> list[tuple[int, bytes]]:
         """Let time pass; return frames for the boards whose journal needs a new chapter."""
         asks = []
-        self.statuses.write()
+        self._write()
         for board, here in list(self.there.items()):
             if ms - self._heard_ms[board] > _GONE_MS or ms - self._doubted_ms.get(board, ms) > _DOUBT_MS:
                 self.lose(board)
@@ -175,7 +174,15 @@ class Watcher:
     def finish(self) -> None:
         """Note that the boards have ended for good."""
         self.rows.flush()
+        self._write(at_once=True)
         self.recorder.finish()
+
+    def _write(self, *, at_once: bool = False) -> None:
+        """Bring the files of the live page up to date. Unless `at_once`, each is written a few times per second."""
+        self.statuses.write(at_once=at_once)
+        if self._bursts and self._bursts.has_changed and (at_once or time.monotonic() >= self._bursts_due_s):
+            self._bursts_due_s = time.monotonic() + WRITE_EVERY_S
+            self._bursts.write()
 
     def _hear_here(self, board: int, here: Here) -> None:
         before = self.there.get(board)
@@ -189,8 +196,10 @@ class Watcher:
         self.troubles[board] = self.troubles.get(board, 0) | here.trouble
         if here.image_crc != self._crc:
             self.warn(board, "does not run the latest image; update it, or watch its folder in earlier/")
+        if not (changed := here.trouble ^ (before.trouble if before else 0)):
+            return
         for trouble, text in TROUBLES.items():
-            if trouble & (here.trouble ^ (before.trouble if before else 0)):
+            if trouble & changed:
                 self._tell(board, f"{'trouble' if trouble & here.trouble else 'over'}: {text}")
 
     def _hear_status(self, board: int, ms: int, status: Status) -> None:
@@ -236,7 +245,7 @@ def watching(built: FleetFolder, key: bytes, path: Path, engine: str) -> Iterato
         finally:
             watcher.rows.flush()
             watcher.statuses.offers = []
-            watcher.statuses.write(at_once=True)
+            watcher._write(at_once=True)
 
 
 @contextmanager

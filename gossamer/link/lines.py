@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, Protocol
 
+from gossamer._appending import append_bytes
 from gossamer.errors import NodeLostError
 from gossamer.spec.wire import CobsStream, cobs_encode
 
@@ -111,8 +112,8 @@ class NodeLog:
         self._noise_bytes += len(text)
         if self._noise_bytes > _NOISE_BYTES_MAX:
             text = text[:_NOISE_BYTES_MAX].rstrip("\n") + "\n" + stamped("(further output of this kind is omitted)")
-        with contextlib.suppress(OSError), self.path.open("a", encoding="utf-8", newline="\n") as log:
-            log.write(text)
+        with contextlib.suppress(OSError):
+            append_bytes(self.path, text.encode())
 
     def words(self) -> list[str]:
         """Return the lines of this body, without their times."""

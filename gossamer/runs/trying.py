@@ -56,7 +56,6 @@ from gossamer.fleet import (
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder, check_boards
 from gossamer.fleet.image import data_key, scaling_of
-from gossamer.fleet.partitions import check_kept_scaling
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
 from gossamer.fleet.watch import Watcher, watching
@@ -354,8 +353,13 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
     else:
         traces = [idle_trace(str(number), fleet) for number in range(request.idle_boards)]
     check_boards(fleet, len(traces))
-    for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces), *check_kept_scaling(fleet):
+    for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
+    if fleet.own.features:  # Only fleets of rows need this module, which is slow to import.
+        from gossamer.fleet.partitions import check_kept_scaling
+
+        for line in check_kept_scaling(fleet):
+            say(line)
     say(check_fit(fleet, image, len(traces)).report())
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
         say(line)

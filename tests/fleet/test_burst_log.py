@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 import struct
+from contextlib import suppress
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -12,9 +13,13 @@ import pytest
 
 from gossamer.errors import RunError
 from gossamer.fleet._broker.burst_log import BurstLog
+from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.journal import Entry
+from gossamer.fleet.owner import Heard, Owner
+from gossamer.fleet.watch import watching
 from gossamer.report import BurstPart, read_bursts
 from gossamer.report._bursts import bursts_section
-from gossamer.spec.constants import BurstEvent
+from gossamer.spec.constants import BurstEvent, Note
 from tests.archives import unpack
 from tests.messages import mentions
 
@@ -64,6 +69,16 @@ def test_bursts_are_followed_through_a_restart_of_a_board_and_of_the_watcher(tmp
     ]
 
 
+def test_a_late_write_stores_the_bursts_as_they_were_at_the_last_note(tmp_path: Path) -> None:
+    log = BurstLog(tmp_path)
+    log.add_note(0, 1000, "1 s", struct.pack("<III", BurstEvent.JOINED, 1, 0))
+    train(log, 0, 0.5)
+    log.add_note(1, 2000, "2 s", struct.pack("<III", BurstEvent.JOINED, 1, 0))
+    train(log, 0, 0.25)
+    log.write()
+    assert read_bursts(tmp_path)[0].parts[0].rates == [0.5]
+
+
 def test_only_the_latest_bursts_are_kept_and_a_damaged_file_is_named(tmp_path: Path) -> None:
     log = BurstLog(tmp_path)
     for number in range(1, 53):
@@ -83,3 +98,19 @@ def test_the_bursts_that_version_0_10_stored_are_shown(tmp_path: Path) -> None:
         1: BurstPart(joined_ms=56_750, finished_ms=70_750, adopted_ms=71_750, sent_bytes=7232, rates=[0.125] * 8),
     }
     assert table(tmp_path / "run")[0][:4] == ["1", "56.5 s", "2", "2 of 3"]
+
+
+def test_a_burst_that_is_not_yet_written_is_stored_when_the_watcher_is_interrupted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unpack(Path(__file__).parents[1] / "stored/fleet-hidden.tar.gz", tmp_path)
+    monkeypatch.setattr("gossamer.fleet.watch.WRITE_EVERY_S", math.inf)
+    notes = [Entry(0, Note.BURST, struct.pack("<III", BurstEvent.JOINED, number, 0)) for number in (4, 5)]
+    monkeypatch.setattr(Owner, "hear", Mock(side_effect=[Heard(0, told=(entry,)) for entry in notes]))
+    out = tmp_path / "out"
+    with suppress(KeyboardInterrupt), watching(FleetFolder.read(tmp_path / "run"), bytes(32), out, "try") as watcher:
+        watcher.hear(1000, b"")
+        watcher.hear(2000, b"")
+        assert [burst.number for burst in read_bursts(out)] == [4]
+        raise KeyboardInterrupt
+    assert [burst.number for burst in read_bursts(out)] == [4, 5]

@@ -23,19 +23,22 @@ class BurstLog:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._bursts = {burst.number: burst for burst in read_bursts(folder) or ()}
-        self._has_changed = True
+        self.has_changed = True
         self._training: dict[int, Burst] = {}
         self._counters: dict[int, int] = {}  # By board, its count of bytes when they were last added to a part.
         # By board and the burst that it expects, the time and the count of bytes at its first new means.
         self._means: defaultdict[int, dict[int, tuple[int, int]]] = defaultdict(dict)
         self._held_out: dict[int, str] = {}
+        # These join their parts at the next note, so that the file does not depend on when it is written.
+        self._new_rates: list[tuple[BurstPart, float]] = []
 
     def add_round(self, board: int, report: Metrics) -> None:
         """Take a board's report. A round that only shares or adopts weights has no loss."""
-        right, asked = report.words["test_correct"], report.words["test_count"]
+        words = report.words
+        right, asked = words["test_correct"], words["test_count"]
         self._held_out[board] = f", {right} of {asked} held-out samples right" if asked else ""
-        if board in self._training and math.isfinite(report.words["train_loss"] + report.words["lr"]):
-            self._training[board].parts[board].rates.append(float(f"{report.words['lr']:.4g}"))
+        if board in self._training and math.isfinite(words["train_loss"] + words["lr"]):
+            self._new_rates.append((self._training[board].parts[board], float(f"{words['lr']:.4g}")))
 
     def add_note(self, board: int, ms: int, when: str, note: bytes) -> str | None:
         """Take the note BURST. Return a line for a board's first means, and for its first result of each burst."""
@@ -46,7 +49,10 @@ class BurstLog:
             return "answers from the classes' means" if is_first else None
         if event not in (BurstEvent.JOINED, BurstEvent.FINISHED, BurstEvent.ADOPTED):
             return None
-        self._has_changed = True
+        self.has_changed = True
+        for trained, rate in self._new_rates:
+            trained.rates.append(rate)
+        self._new_rates.clear()
         if board in self._training:
             self._part(self._training[board], board, counter)  # A burst that is cut short has no note of its end.
         burst = self._burst(number, ms, when)
@@ -71,9 +77,9 @@ class BurstLog:
 
     def write(self) -> None:
         """Write the file if it has changed. Raises OSError."""
-        if self._has_changed:
+        if self.has_changed:
             write_bursts(self._folder, list(self._bursts.values()))
-            self._has_changed = False
+            self.has_changed = False
 
     def _burst(self, number: int, ms: int, when: str) -> Burst:
         burst = self._bursts.setdefault(number, Burst(number, ms, when))

@@ -8,9 +8,8 @@ import struct
 import time
 from collections import Counter, deque
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import Any, Final, Self
+from typing import Any, Final, NamedTuple, Self
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
@@ -22,13 +21,12 @@ from gossamer.spec.constants import Lesson
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
 _WORDS: Final = struct.Struct("<iiIIIIiIIIIIIIiII")
-_WRITE_EVERY_S: Final = 0.25
+WRITE_EVERY_S: Final = 0.25
 _STALE_S: Final = 30  # after which a request is about another time
 _SENSED: Final = 20
 
 
-@dataclass(frozen=True)
-class Status:
+class Status(NamedTuple):
     """Hold the words of `gs_status_t`."""
 
     guess: int = -1
@@ -52,7 +50,11 @@ class Status:
     @classmethod
     def parse(cls, data: bytes) -> Self:
         """Read the note STATUS; later firmware may append words."""
-        return cls(*_WORDS.unpack_from(data.ljust(4 * len(fields(cls)), b"\0")))
+        return cls(*_WORDS.unpack_from(data.ljust(_WORDS.size, b"\0")))
+
+    def with_answer(self, guess: int, samples: int, distance: int) -> Status:
+        """Return the status after a window, in less time than `_replace` takes."""
+        return Status._make((guess, self.percent, self.rounds, samples, self.trouble, distance, *self[6:]))
 
 
 def _lessons_added(before: Status, now: Status) -> int:
@@ -92,15 +94,16 @@ class Statuses:
             self.lessons = self.lessons or Counter()
             self.lessons[status.lesson_class] = max(0, self.lessons[status.lesson_class] + change)
         news = list(self._news(before, status))
-        self._sensed.extend((when, board, text) for text in news)
+        for text in news:
+            self._sensed.append((when, board, text))
         return news
 
     def write(self, *, at_once: bool = False) -> None:
         """Write the file if it has changed, a few times per second at most. A network that tells nothing has none."""
         fleet = self._fleet
-        if (not fleet.has_distance and not self.last) or (not at_once and time.monotonic() < self._due_s):
+        if (not at_once and time.monotonic() < self._due_s) or not (self.last or fleet.has_distance):
             return
-        self._due_s = time.monotonic() + _WRITE_EVERY_S
+        self._due_s = time.monotonic() + WRITE_EVERY_S
         is_mute = fleet.own.home == "off" and not self.last
         classes = [(at, name) for at, name in enumerate(fleet.own.classes) if name != fleet.own.background]
         content = {

@@ -20,7 +20,6 @@ from numpy.typing import NDArray
 from gossamer._typed.commands import NO_CLASS, Wording
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.formants import say
-from gossamer.fleet._importing.command import ImportRequest, import_recordings
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.spec import RATE_HZ
 
@@ -63,6 +62,8 @@ def synthetic_traces(fleet: Fleet) -> Iterator[Path]:
         if fleet.own.wake_word:  # An import would cut the commands off from their wake words.
             yield voices
             return
+        from gossamer.fleet._importing.command import ImportRequest, import_recordings  # Few runs get here.
+
         overrides = (*fleet.overrides, 'fleet.traces.files="*"')  # the fleet's own pattern chooses among the traces
         import_recordings(ImportRequest([voices], traces, fleet.path, overrides), lambda warning: None)
         yield traces

@@ -27,7 +27,6 @@ from gossamer.fleet.trace import Trace
 _FRAMES: Final = "frames.bin"
 _ERRORS: Final = "qemu.log"
 _WORD: Final = struct.Struct("<I")
-_PAUSE: Final = Line.PAUSE.pack()
 _COMPARED: Final = {
     Line.WINDOW.code: "answer",
     Line.VERDICT.code: "verdict",
@@ -113,9 +112,9 @@ class ChipBoard(Board):
         self._step_ms = (self._step_ms[1], *Line.GO.unpack(messages[-1][1]))
         self._step = self._finish_step(messages)
 
-    def hear(self) -> Message:
-        """Return the next message of this step. Raises RunError: the board has a fault, or differs from its double."""
-        return next(self._step)
+    def _until_pause(self) -> Iterator[Message]:
+        """Yield the messages of this step. Raises RunError if the board has a fault, or differs from its double."""
+        return self._step
 
     def await_callbacks(self, ms: int) -> None:
         """Let the double show whether the waiting callbacks return, which the emulator would take minutes for."""
@@ -130,17 +129,16 @@ class ChipBoard(Board):
         has_failed = any(kind == Line.FAILED.code for kind, _ in said)
         if self.double is not None and not has_failed:
             self.double.say(given)  # Only now, so that a fault which both have is reported with the chip's backtrace.
-            self._compare(said, list(iter(self.double.hear, _PAUSE)))
+            self._compare(said, list(self.double._until_pause()))
         for kind, data in said:
             yield kind, (data + self._last_line.partition(": ")[2].encode() if kind == Line.FAILED.code else data)
-        yield _PAUSE
 
     def _listen(self) -> tuple[list[Message], Fault | None]:
         """Return the chip's messages up to its pause, or up to a fault."""
         said: list[Message] = []
         self._waiting_since_s = time.monotonic()
         try:
-            for kind, data in iter(self._read, _PAUSE):
+            for kind, data in super()._until_pause():
                 if kind == Line.FAULT.code:
                     task, what = data.decode("utf-8", "replace").split("\0")
                     problem, _, fix = what.partition("; ")

@@ -91,7 +91,7 @@ class DriverAudit:
         """Take the messages of a step that has ended at a time."""
         board = self._board
         is_connected = board.process is not None and board.has_device
-        has_restarted = (is_connected, board.starts) != (self._is_connected, self._starts)
+        has_restarted = is_connected != self._is_connected or board.starts != self._starts
         if has_restarted or board.trace is not self._trace:
             self._end_span()
             self._trace = board.trace
@@ -100,8 +100,10 @@ class DriverAudit:
             self._disturbed_ms = self._ms
             self._starved_ms = 0 if has_restarted else self._starved_ms
         self._ms = ms
-        self._was_disconnected |= not board.has_device
-        self._has_waited |= bool(board.waiting_since_ms)
+        if not board.has_device:
+            self._was_disconnected = True
+        if board.waiting_since_ms:
+            self._has_waited = True
         if board.device_messages:
             self._read_messages()
         if ms - self._from_ms >= self._span_ms:

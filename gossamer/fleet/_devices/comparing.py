@@ -29,6 +29,8 @@ _PIXEL_ROUNDING: Final = 4.5  # This is half a step of five bits.
 
 def compare_readings(delivered: Counts, trace: Counts, step: float) -> str | None:
     """Check that readings [n, channels] occur in a trace [m, channels], to within the sensor's `step`."""
+    if _are_rows_of(delivered, trace):
+        return None
     found = delivered.astype(np.float64)
     wanted = trace.astype(np.float64)
     tolerance = 1 + step + _READING_TOLERANCE * np.abs(wanted)
@@ -51,6 +53,13 @@ def compare_readings(delivered: Counts, trace: Counts, step: float) -> str | Non
     return f"delivers readings such as {wrong.tolist()}, where the nearest in the trace is {nearest.tolist()}"
 
 
+def _are_rows_of(delivered: Counts, trace: Counts) -> bool:
+    """Tell quickly whether all readings occur unchanged, as they do if the trace has the sensor's scale."""
+    row = np.dtype((np.void, 2 * trace.shape[1]))
+    found, wanted = (np.ascontiguousarray(rows, np.int16).view(row).ravel().tolist() for rows in (delivered, trace))
+    return set(found) <= set(wanted)
+
+
 def _mended_readings(delivered: Counts, wanted: _Reals) -> Iterator[tuple[str, _Reals]]:
     found = delivered.astype(np.float64)
     yield "with their two bytes swapped", delivered.byteswap().astype(np.float64)
@@ -65,9 +74,11 @@ def _mended_readings(delivered: Counts, wanted: _Reals) -> Iterator[tuple[str, _
 
 def compare_changes(delivered: Counts, trace: Counts, step: float) -> str | None:
     """Check that consecutive readings change about as often as those of the same time in the trace."""
+    found = int(np.count_nonzero((delivered[1:] != delivered[:-1]).any(axis=1)))
+    if found >= _CHANGES_SHARE * len(delivered):
+        return None
     wanted = int((np.abs(np.diff(trace.astype(np.int32), axis=0)) > 1 + step).any(axis=1).sum())
     wanted = wanted * len(delivered) // max(len(trace), len(delivered))
-    found = int(np.diff(delivered, axis=0).any(axis=1).sum())
     if wanted < _CHANGES_MIN or found >= _CHANGES_SHARE * wanted:
         return None
     return f"repeats old readings: {found} of {len(delivered)} are new, but {wanted} in the trace"

@@ -5,9 +5,8 @@ from __future__ import annotations
 import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import accumulate
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -28,8 +27,7 @@ _SAMPLES_MIN: Final = 300
 _AUDIBLE_STEPS: Final = 4  # A quieter sound is too close to the microphone's rounding to be compared.
 
 
-@dataclass(frozen=True)
-class Delivery:
+class Delivery(NamedTuple):
     """Consecutive readings, or one picture, that an application has passed to its board."""
 
     first_ms: int  # For a picture, this is when it was taken.
@@ -67,15 +65,19 @@ class Span:
             return None
         first, *others = self._deliveries
         lasted_ms = others[-1].last_ms - first.last_ms
+        if lasted_ms < _PACE_MS_MIN or self._picture or not (fault := self._count_fault(others, lasted_ms)):
+            return None
         row_ms = self._trace.ms[self._rows(first.last_ms, others[-1].last_ms)].astype(np.int64)
         pauses_ms = np.diff(row_ms, prepend=first.last_ms, append=others[-1].last_ms)
-        if lasted_ms < _PACE_MS_MIN or pauses_ms.max() > 1.5 * self._row_ms or self._picture:
-            return None
+        return None if pauses_ms.max() > 1.5 * self._row_ms else fault
+
+    def _count_fault(self, deliveries: Sequence[Delivery], lasted_ms: int) -> str | None:
+        """Return what is wrong with the deliveries of a time, supposing that the trace had no gap."""
         rate_hz = self._front.rate_hz
-        if failures := sum(delivery.failures > 0 for delivery in others):
+        if failures := sum(delivery.failures > 0 for delivery in deliveries):
             leaves_windows = failures < max(3, lasted_ms * rate_hz / 1000 / self._front.window)
             return None if leaves_windows else f"loses readings {failures} times in {lasted_ms / 1000:.0f} s"
-        found_hz = 1000 * sum(len(delivery.data) for delivery in others) / (2 * self._channels) / lasted_ms
+        found_hz = 1000 * sum(len(delivery.data) for delivery in deliveries) / (2 * self._channels) / lasted_ms
         if abs(found_hz / rate_hz - 1) <= _RATE_TOLERANCE:
             return None
         return f"delivers {float(f'{found_hz:.3g}'):g} readings per second, but fleet.front needs {rate_hz}"
@@ -152,4 +154,4 @@ class Span:
         # A trace may be a view of a file with a day's rows, of which np.searchsorted would make a copy.
         first = bisect_left(self._trace.ms, from_ms, key=int)
         end = bisect_right(self._trace.ms, to_ms, first, key=int)
-        return first + np.flatnonzero(self._trace.is_read[first:end])
+        return first + self._trace.is_read[first:end].nonzero()[0]

@@ -36,6 +36,10 @@ _LOAD_S: Final = 60  # The channel's load is averaged over so long.
 _LOAD_S_MIN: Final = 10  # In a shorter run, it is averaged over the run, but at least over so long.
 _WAITING_BYTES_MAX: Final = 32 << 20
 _WORK_BYTES: Final = 200  # This is about the memory of a `Work`, apart from its frame.
+# The loops over all frames use these, because an attribute of an enumeration is slow to look up.
+_HELLO: Final = MessageType.HELLO.value
+_SEGMENT: Final = MessageType.SEGMENT.value
+_TEACHERS: Final = MessageType.TEACHERS.value
 
 MessageName = tuple[int, int]  # the sender, and the sequence number of the first frame
 
@@ -90,10 +94,18 @@ def _firmware() -> tuple[Any, Any]:
 
 
 @cache
-def _air_us(data_bytes: int, is_broadcast: bool) -> int:
-    """Return how long a fragment with so many bytes of a frame takes the channel."""
+def _turns_us(frame_bytes: int, is_broadcast: bool) -> tuple[int, ...]:
+    """Return how long each fragment of a frame takes the channel."""
+    library = _firmware()[1]
+    fragments = range(library.gs_receiver_fragments(frame_bytes))
+    sizes = (library.gs_receiver_data_bytes(frame_bytes, at) for at in fragments)
+    return tuple(round(1e6 * _channel(is_broadcast).turn_s(size)) for size in sizes)
+
+
+@cache
+def _channel(is_broadcast: bool) -> Channel:
     channel = Channel.of(RadioSection(kind="esp_now"))
-    return round(1e6 * (channel.broadcast() if is_broadcast else channel).turn_s(data_bytes))
+    return channel.broadcast() if is_broadcast else channel
 
 
 def fits_radio(mtu_bytes: int) -> bool:
@@ -167,12 +179,13 @@ class RadioModel:
         spoiled = set()
         for done in itertools.chain.from_iterable(work.values()):
             if done.frame and (head := self._head_of(done.frame)).type >= DATA_TYPE_MIN and head.dst in work:
+                name = _name_of(head)
                 if head.fragment == 0:
-                    self._under_way[_name_of(head)] = []
+                    self._under_way[name] = []
                     self._messages += _is_reported(head)
-                self._under_way.get(_name_of(head), []).append(done.frame)
+                self._under_way.get(name, []).append(done.frame)
                 if not done.arrives or (head.src, head.dst) in self._unheard:
-                    spoiled.add(_name_of(head))
+                    spoiled.add(name)
         for name in spoiled:
             self._under_way.pop(name, None)
 
@@ -192,32 +205,35 @@ class RadioModel:
 
 def is_on_air(head: Header) -> bool:
     """Tell whether a board sends such a frame over ESP-NOW. The others are for its owner."""
-    return head.type == MessageType.HELLO or head.type >= DATA_TYPE_MIN
+    return head.type == _HELLO or head.type >= DATA_TYPE_MIN
 
 
 def _is_reported(head: Header) -> bool:
     """TEACHERS can be lost too, but it is repeated, so the report leaves it out."""
-    return head.type != MessageType.TEACHERS
+    return head.type != _TEACHERS
 
 
 def _head_of_slice(frame: bytes) -> Header:
     head = Header.of(frame)
-    return head._replace(fragment=0, fragments=1) if head.type == MessageType.SEGMENT else head
+    return head._replace(fragment=0, fragments=1) if head.type == _SEGMENT and head.fragments > 1 else head
 
 
 def _name_of(head: Header) -> MessageName:
     return head.src, head.seq - head.fragment
 
 
-class _Fragment(NamedTuple):
+@dataclass(slots=True)
+class _Fragment:
     head: Header  # of its frame
     number: int  # of its frame, on the radio
     at: int
     is_last: bool
+    frame_bytes: int
+    air_us: int
     work: Work
 
 
-@dataclass
+@dataclass(slots=True)
 class _Board:
     number: int
     receiver: Any  # gs_receiver_t
@@ -257,7 +273,8 @@ class _Simulation:
         ]
         self._places = places
         self._running: dict[int, _Board] = {}
-        self._events: list[tuple[int, int, Callable[[], None]]] = []
+        # An event is a time, a serial number, a board, and the fragment that arrives or else None to wake the board.
+        self._events: list[tuple[int, int, _Board, _Fragment | None]] = []
         self._order = itertools.count()
         self._now_us = self._free_us = 0
         self.unheard = unheard
@@ -276,7 +293,9 @@ class _Simulation:
 
     @property
     def senders(self) -> set[int]:
-        running = self._running.items() if self._events else ()
+        if not self._events:
+            return set()
+        running = self._running.items()
         return {number for number, board in running if board.sending or any(work.frame for work in board.work)}
 
     def run(self, work: Mapping[int, Iterable[Work]], until_us: float) -> None:
@@ -292,18 +311,21 @@ class _Simulation:
                 board.open_frames.clear()
                 board.open_messages.clear()
             if board.work and was_idle:
-                self._schedule(max(board.busy_until_us, 1000 * board.work[0].ms), partial(self._wake, board))
+                self._schedule(max(board.busy_until_us, 1000 * board.work[0].ms), board)
         while self._events and self._events[0][0] <= until_us:
-            self._now_us, _, happen = heapq.heappop(self._events)
-            happen()
+            self._now_us, _, board, fragment = heapq.heappop(self._events)
+            if fragment is not None:
+                self._arrive(board, fragment)
+            elif board.busy_until_us <= self._now_us:
+                self._wake(board)
 
     def switch_off(self, number: int) -> None:
         board = self._boards[number]
         for queue in board.work, board.sending, board.inbox:
             queue.clear()
 
-    def _schedule(self, at_us: int, happen: Callable[[], None]) -> None:
-        heapq.heappush(self._events, (at_us, next(self._order), happen))
+    def _schedule(self, at_us: int, board: _Board, fragment: _Fragment | None = None) -> None:
+        heapq.heappush(self._events, (at_us, next(self._order), board, fragment))
 
     def _wake(self, board: _Board) -> None:
         """Let a task go on, if it is free, until it is busy or has nothing to do."""
@@ -319,13 +341,13 @@ class _Simulation:
                 board.piece_ms = board.work[0].ms
             else:
                 if board.work:
-                    self._schedule(1000 * board.work[0].ms, partial(self._wake, board))
+                    self._schedule(1000 * board.work[0].ms, board)
                 return
 
     def _occupy(self, board: _Board, for_us: int) -> None:
         if for_us:
             board.busy_until_us = self._now_us + for_us
-            self._schedule(board.busy_until_us, partial(self._wake, board))
+            self._schedule(board.busy_until_us, board)
 
     def _do(self, board: _Board, work: Work) -> None:
         if not work.frame:
@@ -334,19 +356,22 @@ class _Simulation:
             self._occupy(board, work.flash_us + self._lib.gs_receiver_note(board.receiver, work.piece_bytes, 0))
         elif is_on_air(head := self._head_of(work.frame)):
             board.frames_sent = (board.frames_sent + 1) % 2**16
-            count = self._lib.gs_receiver_fragments(head.frame_bytes)
-            board.sending += (_Fragment(head, board.frames_sent, at, at + 1 == count, work) for at in range(count))
+            size = head.frame_bytes
+            turns_us = _turns_us(size, head.type == _HELLO)
+            for at, air_us in enumerate(turns_us):
+                is_last = at + 1 == len(turns_us)
+                board.sending.append(_Fragment(head, board.frames_sent, at, is_last, size, air_us, work))
 
     def _send(self, board: _Board, fragment: _Fragment) -> None:
-        is_broadcast = fragment.head.type == MessageType.HELLO
-        air_us = _air_us(self._lib.gs_receiver_data_bytes(fragment.head.frame_bytes, fragment.at), is_broadcast)
-        self._free_us = max(self._free_us, self._now_us) + air_us
-        self.air_us[self._free_us // 1_000_000 if self._is_timed else fragment.work.ms // 1000] += air_us
-        self.longest_wait_us = max(self.longest_wait_us, self._free_us - 1000 * fragment.work.ms)
-        for number in self._running if is_broadcast else self._running.keys() & {fragment.head.dst}:
-            is_heard = fragment.work.arrives and (fragment.head.src, number) not in self.unheard
-            if is_heard and self._running[number] is not board:
-                self._schedule(self._free_us, partial(self._arrive, self._running[number], fragment))
+        head = fragment.head
+        work = fragment.work
+        self._free_us = max(self._free_us, self._now_us) + fragment.air_us
+        self.air_us[self._free_us // 1_000_000 if self._is_timed else work.ms // 1000] += fragment.air_us
+        self.longest_wait_us = max(self.longest_wait_us, self._free_us - 1000 * work.ms)
+        for number in self._running if head.type == _HELLO else (head.dst,):
+            is_heard = work.arrives and (head.src, number) not in self.unheard
+            if is_heard and number != board.number and number in self._running:
+                self._schedule(self._free_us, self._running[number], fragment)
         self._occupy(board, self._free_us - self._now_us)
 
     def _arrive(self, board: _Board, fragment: _Fragment) -> None:
@@ -358,14 +383,16 @@ class _Simulation:
         self._note_peak(INBOX, used + 1)
         board.inbox.append(fragment)
         if board.busy_until_us > self._now_us and not used:  # the task may be busy with an earlier step
-            self._schedule(board.busy_until_us, partial(self._wake, board))
+            self._schedule(board.busy_until_us, board)
         self._wake(board)
 
     def _take(self, board: _Board, fragment: _Fragment) -> None:
         head = fragment.head
         board.open_frames.add(head.src)
         self._note_peak(OPEN_FRAMES, len(board.open_frames))
-        is_whole = self._lib.gs_receiver_take(board.receiver, head.src, fragment.number, head.frame_bytes, fragment.at)
+        is_whole = self._lib.gs_receiver_take(
+            board.receiver, head.src, fragment.number, fragment.frame_bytes, fragment.at
+        )
         if not fragment.is_last:
             return
         board.open_frames.remove(head.src)
@@ -373,14 +400,16 @@ class _Simulation:
             self.arrivals.append((board.number, fragment.work.frame))
         else:
             self._blame(head, OPEN_FRAMES)
-        self._conclude(fragment, is_whole and head.type >= DATA_TYPE_MIN and self._reassemble(board, head))
+        if head.type >= DATA_TYPE_MIN:
+            self._conclude(fragment, is_whole and self._reassemble(board, head))
 
     def _conclude(self, fragment: _Fragment, is_complete: bool) -> None:
         """Note the outcome of a message, if this is the last fragment of its last frame."""
         head = fragment.head
         if head.type >= DATA_TYPE_MIN and fragment.is_last and head.fragment + 1 == head.fragments:
-            cause = self._causes.pop(_name_of(head), REASSEMBLY)
-            self.outcomes[_name_of(head)] = None if is_complete else cause
+            name = _name_of(head)
+            cause = self._causes.pop(name, REASSEMBLY)
+            self.outcomes[name] = None if is_complete else cause
 
     def _reassemble(self, board: _Board, head: Header) -> bool:
         """Take a whole frame, and return whether it completes its message."""
@@ -389,9 +418,11 @@ class _Simulation:
             self._note_peak(REASSEMBLY, len(board.open_messages))
         if head.fragment + 1 == head.fragments:
             board.open_messages.discard(head.src)
-        frame = Frame(head.type, head.src, head.dst, head.round, head.seq, b"", head.fragment, head.fragments)
         board.holds_place = True
         self._occupy(board, self._lib.gs_receiver_note(board.receiver, head.frame_bytes, PIECE_HEAD_BYTES))
+        if head.fragments == 1:
+            return True
+        frame = Frame(head.type, head.src, head.dst, head.round, head.seq, b"", head.fragment, head.fragments)
         return board.messages.take(frame) is not None
 
     def _blame(self, head: Header, buffer: str) -> None:

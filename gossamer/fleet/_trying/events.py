@@ -37,6 +37,19 @@ def count_reports(guesses: Guesses, events: Truths, limit: float) -> Outcome:
     return Outcome(int(events.is_asked[sorted(found)].sum()), len(mistaken), len(alarms))
 
 
+def count_by_limit(guesses: Guesses, events: Truths) -> tuple[Outcome, ...]:
+    """Return `count_reports` for each of `LIMITS`. Limits that leave equally many windows leave the same ones."""
+    windows = [np.count_nonzero(_naming(guesses, limit)) for limit in LIMITS]
+    limits = dict(zip(windows, LIMITS, strict=True))
+    outcomes = {count: count_reports(guesses, events, limit) for count, limit in limits.items()}
+    return tuple(outcomes[count] for count in windows)
+
+
+def _naming(guesses: Guesses, limit: float) -> NDArray[np.bool_]:
+    """Tell which windows name a class at a limit."""
+    return guesses.names & ~(guesses.likeness < np.float32(limit)) if limit else guesses.names
+
+
 def confuse_reports(guesses: Guesses, events: Truths, limit: float) -> Counter[tuple[int, int]]:
     """Return the `event_pairs` behind `count_reports`."""
     guessed, alarms = _guess_events(guesses, events, limit)
@@ -74,8 +87,7 @@ def event_pairs(truths: Sequence[int], guessed: Sequence[int], alarms: Sequence[
 
 def _utterances(guesses: Guesses, limit: float) -> tuple[NDArray[np.int64], NDArray[np.uint8], NDArray[np.bool_]]:
     """Return the best window of each scored utterance, its verdict, and whether the board was awake for it."""
-    names = guesses.names & ~(guesses.likeness < np.float32(limit)) if limit else guesses.names
-    at = spot_events(guesses.ms, names, guesses.likeness, guesses.span_ms, guesses.step_ms)
+    at = spot_events(guesses.ms, _naming(guesses, limit), guesses.likeness, guesses.span_ms, guesses.step_ms)
     verdicts = np.zeros(len(at), np.uint8) if guesses.verdicts is None else guesses.verdicts[at]
     is_meant = np.ones(len(at), np.bool_)
     if guesses.has_wake_word:

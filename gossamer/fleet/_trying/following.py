@@ -49,12 +49,16 @@ class Follower:
     def run(self, end_ms: int, speed: float | None) -> Iterator[Event]:
         """Yield the events of `Air.run`. The end of a trace is a broken sensor to a board, but is not shown as one."""
         for event in self._air.run(end_ms, speed):
-            yield from self._bursts_before(event.ms)
+            if self._burst_events:
+                yield from self._bursts_before(event.ms)
             self._catch_up(self._air.ms)
             self.answers[event.board].append(event)
+            if event.kind == Line.WINDOW:
+                self._watcher.see(event)
+                yield event
+                continue
             if event.kind == Line.LABEL:
                 self._show_lessons()
-            self._watcher.see(event)
             if event.kind == Line.UNCROPPED:
                 self.ignoring_region.add(event.board)
             if event.kind == Line.TEXT and event.board in self.ignoring_region and _BLAMES_SIZE in event.text:

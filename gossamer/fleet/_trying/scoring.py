@@ -14,8 +14,8 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.clipping import clipping_notes
 from gossamer.fleet._trying.events import (
-    LIMITS,
     confuse_reports,
+    count_by_limit,
     count_named,
     count_reports,
     explain_ignored,
@@ -56,14 +56,15 @@ class Answers:
         self._board = event.board
         if event.kind == Line.WINDOW:
             self.ms.append(event.ms)
-            if event.rounds:
-                self.learned_ms = min(self.learned_ms, event.ms)
-            self.labels.append(event.label)
-            self.probabilities.append(event.probability)
-            self.distances.append(event.distance)
-            self.likeliest.append(event.likeliest)
+            label, probability, rounds, distance, likeliest, reported = event.values + event.more
+            if rounds and event.ms < self.learned_ms:
+                self.learned_ms = event.ms
+            self.labels.append(label)
+            self.probabilities.append(probability)
+            self.distances.append(distance)
+            self.likeliest.append(likeliest)
             self.verdicts.append(Verdict.CLEAR)
-            if event.reported != UNKNOWN:
+            if reported != UNKNOWN:
                 self.reported_ms.append(event.ms)
         elif event.kind == Line.VERDICT:
             self.verdicts[-1] = event.verdict
@@ -258,7 +259,7 @@ def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) 
     score.confusion.wrong_events = list_mistakes(guesses, events, limit)
     score.notes += tuple(explain_ignored(guesses, events, limit))
     score.quiet_h = quiet_hours(guesses, events)
-    score.by_limit = tuple(count_reports(guesses, events, other) for other in LIMITS)
+    score.by_limit = count_by_limit(guesses, events)
 
 
 def _has_learned(fleet: Fleet, answers: Answers, score: Score) -> bool:
