@@ -9,6 +9,7 @@ import atexit
 import copy
 import gc
 import io
+import os
 import sys
 from collections.abc import Callable
 from itertools import chain
@@ -84,6 +85,8 @@ class _UnderHeadings(Commands):
         super().__init__(**settings)
         commands: Any = self.commands
         for older, (group, name) in _MOVED.items():
+            if group not in commands:
+                continue
             commands[older] = copy.copy(commands[group].commands[name])
             commands[older].name, commands[older].hidden = older, True
 
@@ -144,20 +147,33 @@ for _command in chain(*_COMMANDS.values()):
 app.command("quantize-run", hidden=True)(exporting.quantize_run)  # now `codegen RUN`
 
 
+def _app_for(arguments: list[str]) -> typer.Typer:
+    """Return `app`, with only the group that the arguments name if they do, since typer prepares every command."""
+    groups = [one for one in app.registered_groups if one.typer_instance and _name(one.typer_instance) in arguments[:1]]
+    if not groups:
+        return app
+    narrowed = copy.copy(app)
+    narrowed.registered_commands = []
+    narrowed.registered_groups = groups
+    return narrowed
+
+
 def main(arguments: list[str] | None = None) -> int:
     """Run the command line and return its exit code; errors are one line each, without a traceback."""
     from gossamer._system import system
     from gossamer.errors import GossamerError, describe_os_error
 
     if arguments is None:  # The process is ours. Imports and tables create many objects, but hardly any cycles.
-        gc.set_threshold(10_000)
+        gc.set_threshold(500_000 if sys.argv[1:3] == ["fleet", "try"] else 10_000)
         atexit.register(gc.freeze)  # This spares the last collections, which would visit every object.
+        if sys.argv[1:2] == ["fleet"]:  # Otherwise, importing NumPy makes a thread spin on each processor for 0.1 s.
+            os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
     given = system.expanded(sys.argv[1:]) if arguments is None else arguments
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")  # a name that the locale lacks must not end a run
     try:
-        return app(given or ["--help"], standalone_mode=False) or 0
+        return _app_for(given)(given or ["--help"], standalone_mode=False) or 0
     except _REFUSED as error:
         context = getattr(error, "ctx", None)
         text = error.format_message().rstrip(".")
