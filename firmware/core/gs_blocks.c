@@ -39,11 +39,37 @@ GS_INLINE void add_lines(float sum[SUMS], const gs_blocks_factor_t factor, const
     }
 }
 
+/* For each term in order, sum[i] += factor * rows(at_bytes - origin_bytes)[i]. */
+GS_INLINE void gather_rows(float sum[SUMS], const uint32_t loads, const float *rows, uint32_t origin_bytes,
+                           const gs_term_t *terms, uint32_t count)
+{
+    (void)loads;
+    gs_loop_dot(sum, SUMS, terms, count, rows, origin_bytes, sizeof *rows);
+}
+
+/* For each term, rows(at_bytes)[i] += factor * x[i]. */
+GS_INLINE void scatter_row(float *rows, const uint32_t loads, const float x[SUMS], const gs_term_t *terms,
+                           uint32_t count)
+{
+    (void)loads;
+    for (uint32_t k = 0; k < count; ++k) {
+        float *row = gs_loop_to(rows, terms[k].at_bytes);
+        gs_loop_add(row, row, terms[k].factor, x, SUMS);
+    }
+}
+
 #endif
 
-/* Do to finished sums what gs_below_take does. */
-GS_INLINE void pass_sums_down(float sum[SUMS], const gs_blocks_t *p, const float *c)
+/* Apply the ReLU to finished sums, or do to them what gs_below_take does. */
+GS_INLINE void finish_sums(float sum[SUMS], const gs_blocks_t *p, const float *c)
 {
+    if (p->finish == GS_BLOCKS_RELU) {
+        GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+        {
+            sum[i] = gs_loop_relu(sum[i]);
+        }
+        return;
+    }
     if (p->others) {
         const float *others = p->others + (c - p->c);
         GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
@@ -59,7 +85,8 @@ GS_INLINE void pass_sums_down(float sum[SUMS], const gs_blocks_t *p, const float
     }
 }
 
-GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, const uint32_t loads)
+/* Rows that no wide load suits are rare. With `is_plain`, they share the loops around the terms, which saves code. */
+GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, const uint32_t loads, bool is_plain)
 {
     const gs_blocks_terms_t terms = p->terms;
     const gs_blocks_terms_t lines = p->lines;
@@ -71,18 +98,23 @@ GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, co
         float sum[SUMS];
         const float *start = p->start;
         load_sums(sum, start ? start : c, start ? NEXT : p->c_column);
-        add_lines(sum, factor, loads, a, p->b, terms, lines, p->columns);
-        if (GS_RARELY(has_more) && p->finish == GS_BLOCKS_RELU) {
-            GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
-            {
-                sum[i] = gs_loop_relu(sum[i]);
+        const float *plane_a = a;
+        const float *plane_b = p->b;
+        for (int32_t plane = 1;; ++plane) {
+            if (GS_RARELY(is_plain)) {
+                add_lines(sum, factor, SUMS, plane_a, plane_b, terms, lines, p->columns);
+            } else {
+                add_lines(sum, factor, loads, plane_a, plane_b, terms, lines, p->columns);
             }
-        } else if (GS_RARELY(has_more)) {
-            for (int32_t plane = 1; plane < (int32_t)p->planes.count; ++plane) {
-                add_lines(sum, factor, loads, gs_loop_step(a, plane * p->planes.a),
-                          gs_loop_step(p->b, plane * p->planes.b), terms, lines, p->columns);
+            if (!GS_RARELY(has_more)) {
+                break;
             }
-            pass_sums_down(sum, p, c);
+            if (factor == GS_BLOCKS_ROW || plane >= (int32_t)p->planes.count) {
+                finish_sums(sum, p, c);
+                break;
+            }
+            plane_a = gs_loop_step(a, plane * p->planes.a);
+            plane_b = gs_loop_step(p->b, plane * p->planes.b);
         }
         store_sums(c, p->c_column, sum);
         if (GS_RARELY(--places == 0)) {
@@ -104,11 +136,9 @@ GS_INLINE void add_all(const gs_blocks_t *p, const gs_blocks_factor_t factor, co
 GS_INLINE void add_numbers(const gs_blocks_t *p, const gs_blocks_factor_t factor, uint32_t offset)
 {
     if (offset == 0) {
-        add_all(p, factor, 2);
-    } else if (offset == 8) {
-        add_all(p, factor, 3);
+        add_all(p, factor, 2, false);
     } else {
-        add_all(p, factor, SUMS);
+        add_all(p, factor, GS_LOOPS_LOAD_WIDE ? 3 : SUMS, offset != 8);
     }
 }
 
@@ -121,9 +151,9 @@ void gs_blocks_add_whole(const gs_blocks_t *p)
     } else if (p->factor == GS_BLOCKS_NUMBER) {
         add_numbers(p, GS_BLOCKS_NUMBER, offset);
     } else {
-        const int32_t steps = p->terms.a | p->lines.a | p->planes.a | p->places.a | p->rows.a;
+        const int32_t steps = p->terms.a | p->lines.a | p->places.a | p->rows.a;
         const bool is_aligned = offset == 0 && ((uintptr_t)p->a | (uintptr_t)steps) % 16 == 0;
-        is_aligned ? add_all(p, GS_BLOCKS_ROW, 2) : add_all(p, GS_BLOCKS_ROW, SUMS);
+        is_aligned ? add_all(p, GS_BLOCKS_ROW, 2, false) : add_all(p, GS_BLOCKS_ROW, SUMS, false);
     }
 }
 
@@ -152,6 +182,88 @@ void gs_blocks_add_narrow(const gs_blocks_t *p)
             for (uint32_t i = 0; i < p->columns; ++i) {
                 p->c[at + i * step] = c[i];
             }
+        }
+    }
+}
+
+/* Either way, a block of the window stays in registers for all terms. */
+GS_INLINE void add_listed(const gs_blocks_list_t *list, const bool to_filters, const uint32_t loads, float *to,
+                          const float *from)
+{
+    const gs_term_t *terms = list->terms;
+    const uint32_t count = list->count;
+    const uint32_t run = list->blocks * SUMS;
+    for (uint32_t lines = list->lines;;) {
+        const float *end = from + run;
+        do {
+            float block[SUMS];
+            GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+            {
+                block[i] = (to_filters ? from : to)[i];
+            }
+            if (to_filters) {
+                scatter_row(to, loads, block, terms, count);
+            } else {
+                gather_rows(block, loads, from, 0, terms, count);
+                GS_UNROLL for (uint32_t i = 0; i < SUMS; ++i)
+                {
+                    to[i] = block[i];
+                }
+            }
+            to += SUMS;
+            from += SUMS;
+        } while (from != end);
+        if (--lines == 0) {
+            return;
+        }
+        to = gs_loop_to(to - run, to_filters ? list->filter_line_bytes : list->window_line_bytes);
+        from = gs_loop_from(from - run, to_filters ? list->window_line_bytes : list->filter_line_bytes);
+    }
+}
+
+/* Choose the loads by where the rows of the filters lie within 16 bytes. */
+GS_INLINE void add_list(const gs_blocks_list_t *list, const bool to_filters, float *to, const float *from)
+{
+    const uintptr_t filters = (uintptr_t)(to_filters ? to : from);
+    if (!GS_LOOPS_LOAD_WIDE || list->filter_line_bytes % 16 != 0 || filters % 8 != 0) {
+        add_listed(list, to_filters, SUMS, to, from);
+    } else if (filters % 16 == 0) {
+        add_listed(list, to_filters, 2, to, from);
+    } else {
+        add_listed(list, to_filters, 3, to, from);
+    }
+}
+
+void gs_blocks_add_to_window(const gs_blocks_list_t *list, float *window, const float *filters)
+{
+    add_list(list, false, window, filters);
+}
+
+void gs_blocks_add_to_filters(const gs_blocks_list_t *list, float *filters, const float *window)
+{
+    add_list(list, true, filters, window);
+}
+
+void gs_blocks_add_to_taps(const gs_blocks_taps_t *taps, float *g)
+{
+    const int32_t filter_bytes = taps->filter_bytes;
+    for (int32_t top = taps->top;; g = gs_loop_to(g, taps->tap_bytes)) {
+        const gs_term_t *terms = taps->starts[top > 0 ? top : 0];
+        const gs_term_t *end = taps->starts[top + taps->height < taps->rows ? top + taps->height : taps->rows];
+        const uint32_t count = (uint32_t)(end - terms);
+        const uint32_t origin_bytes = (uint32_t)top * taps->row_bytes;
+        const float *dz = taps->dz;
+        size_t at_bytes = 0;
+        do {
+            float sum[SUMS];
+            load_sums(sum, gs_loop_to(g, at_bytes), filter_bytes);
+            gather_rows(sum, GS_LOOPS_LOAD_WIDE ? 2 : SUMS, dz, origin_bytes, terms, count);
+            store_sums(gs_loop_to(g, at_bytes), filter_bytes, sum);
+            at_bytes += SUMS * (size_t)filter_bytes;
+            dz += SUMS;
+        } while (dz != taps->dz_end);
+        if (++top == taps->top_end) {
+            return;
         }
     }
 }

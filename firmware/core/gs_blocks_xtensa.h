@@ -94,6 +94,60 @@ GS_INLINE void add_lines(float sum[GS_LOOP_SUMS], const gs_blocks_factor_t facto
     }
 }
 
+GS_INLINE void gather_rows(float sum[GS_LOOP_SUMS], const uint32_t loads, const float *rows, uint32_t origin_bytes,
+                           const gs_term_t *terms, uint32_t count)
+{
+    const float *b;
+    __asm__ volatile("loopnez %[count], 1f\n"
+                     "l32i %[b], %[terms], 4\n lsxp f4, %[terms], %[eight]\n add %[b], %[b], %[rows]\n"
+                     GS_ADD_ROW("", GS_FOUR_OF_B, GS_FOUR_OF_B, "")
+                     "1:\n"
+                     : GS_SUMS_AS("+f"), [terms] "+&r"(terms), [b] "=&r"(b)
+                     : [count] "r"(count), [rows] "r"((uintptr_t)rows - origin_bytes), [eight] "r"(sizeof *terms),
+                       [loads] "i"(loads)
+                     : "f0", "f1", "f2", "f3", "f4", "f5", "f6", "f7", "memory");
+}
+
+/* Load or store half a row at c in f0 to f3. If the row begins in the middle of 16 bytes, the first half is its two ends,
+   and the second half its aligned middle. */
+#define GS_MOVE(move, a, b, c, d) \
+    move " f0, %[c], " #a "\n" move " f1, %[c], " #b "\n" move " f2, %[c], " #c "\n" move " f3, %[c], " #d "\n"
+#define GS_FIRST_HALF(wide, step, plain) \
+    ".if %[loads] == 2\n" wide " f3, f2, f1, f0, %[c], " #step "\n" \
+    ".elseif %[loads] == 3\n" GS_MOVE(plain, 0, 4, 24, 28) ".else\n" GS_MOVE(plain, 0, 4, 8, 12) ".endif\n"
+#define GS_SECOND_HALF(wide, plain) \
+    ".if %[loads] <= 3\n" wide " f3, f2, f1, f0, %[c], 0\n.else\n" GS_MOVE(plain, 16, 20, 24, 28) ".endif\n"
+#define GS_ADD_PRODUCTS "add.s f0, f0, f4\n add.s f1, f1, f5\n add.s f2, f2, f6\n add.s f3, f3, f7\n"
+
+/* No register is left for the factor, so each half loads it into that of its last product. The next term is read while the
+   last sums are awaited. */
+GS_INLINE void scatter_row(float *rows, const uint32_t loads, const float x[GS_LOOP_SUMS], const gs_term_t *terms,
+                           uint32_t count)
+{
+    const uint32_t ends = loads == 3 ? 6 : 2;
+    const uint32_t middle = loads == 3 ? 2 : 4;
+    float *c;
+    uint32_t at;
+    __asm__ volatile("l32i %[at], %[terms], 4\n lsi f7, %[terms], 0\n"
+                     "loopnez %[count], 1f\n"
+                     "add %[c], %[at], %[rows]\n"
+                     "mul.s f4, f7, %[x0]\n mul.s f5, f7, %[x1]\n mul.s f6, f7, %[x2]\n mul.s f7, f7, %[x3]\n"
+                     GS_FIRST_HALF("ee.ldf.128.ip", 0, "lsi") GS_ADD_PRODUCTS
+                     "lsi f7, %[terms], 0\n"
+                     "mul.s f4, f7, %[x4]\n mul.s f5, f7, %[x5]\n mul.s f6, f7, %[x6]\n mul.s f7, f7, %[x7]\n"
+                     GS_FIRST_HALF("ee.stf.128.ip", 16, "ssi")
+                     ".if %[loads] == 3\n addi %[c], %[c], 8\n.endif\n"
+                     GS_SECOND_HALF("ee.ldf.128.ip", "lsi") GS_ADD_PRODUCTS
+                     "addi %[terms], %[terms], 8\n l32i %[at], %[terms], 4\n lsi f7, %[terms], 0\n"
+                     GS_SECOND_HALF("ee.stf.128.ip", "ssi")
+                     "1:\n"
+                     : [terms] "+&r"(terms), [c] "=&r"(c), [at] "=&r"(at)
+                     : [count] "r"(count), [rows] "r"(rows), [loads] "i"(loads), [x0] "f"(x[0]), [x1] "f"(x[1]),
+                       [x2] "f"(x[ends]), [x3] "f"(x[ends + 1]), [x4] "f"(x[middle]), [x5] "f"(x[middle + 1]),
+                       [x6] "f"(x[middle + 2]), [x7] "f"(x[middle + 3])
+                     : "f0", "f1", "f2", "f3", "f4", "f5", "f6", "f7", "memory");
+}
+
 /* clang-format on */
 
 #undef GS_SUMS_AS
@@ -106,5 +160,9 @@ GS_INLINE void add_lines(float sum[GS_LOOP_SUMS], const gs_blocks_factor_t facto
 #undef GS_ADD_FIRST
 #undef GS_ADD_SECOND
 #undef GS_OVER_LINES
+#undef GS_MOVE
+#undef GS_FIRST_HALF
+#undef GS_SECOND_HALF
+#undef GS_ADD_PRODUCTS
 
 #endif

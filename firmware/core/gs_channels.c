@@ -18,8 +18,9 @@ typedef struct {
 
 /* Sum `count` <= ABREAST channels. The chip reads ABREAST of them all the same. */
 GS_INLINE void sum_columns(float sum[ABREAST], const float centre[ABREAST], const bool has_centre, const float *x,
-                           uint32_t count, uint32_t channels, uint32_t positions)
+                           uint32_t count, uint32_t channels, uint32_t positions, const bool wide)
 {
+    (void)wide;
     for (size_t p = 0; p < positions; ++p) {
         for (uint32_t i = 0; i < count; ++i) {
             const float number = x[p * channels + i];
@@ -86,7 +87,11 @@ GS_INLINE void sum_band(float *sums, const float *x, const float *centre, const 
             sum[i] = sums[at];
             middle[i] = has_centre ? centre[at] : 0.0f;
         }
-        sum_columns(sum, middle, has_centre, x + c, count, channels, positions);
+        if (GS_LOOP_IS_WIDE((uintptr_t)x | channels * sizeof *x)) {
+            sum_columns(sum, middle, has_centre, x + c, count, channels, positions, true);
+        } else {
+            sum_columns(sum, middle, has_centre, x + c, count, channels, positions, false);
+        }
         GS_UNROLL for (uint32_t i = 0; i < ABREAST; ++i)
         {
             if (i < count) {

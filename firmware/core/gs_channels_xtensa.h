@@ -18,11 +18,12 @@
     [row] "r"(norm->channels * sizeof(float)), [four] "r"(sizeof(float)), [count] "r"(norm->channels)
 
 GS_INLINE void sum_columns(float sum[4], const float centre[4], const bool has_centre, const float *x, uint32_t count,
-                           uint32_t channels, uint32_t positions)
+                           uint32_t channels, uint32_t positions, const bool wide)
 {
     (void)count;
     __asm__ volatile("loopnez %[count], 1f\n"
-                     "lsi f1, %[x], 4\n lsi f2, %[x], 8\n lsi f3, %[x], 12\n lsxp f0, %[x], %[row]\n"
+                     ".if %[wide]\n ee.ldf.128.xp f3, f2, f1, f0, %[x], %[row]\n.else\n"
+                     "lsi f1, %[x], 4\n lsi f2, %[x], 8\n lsi f3, %[x], 12\n lsxp f0, %[x], %[row]\n.endif\n"
                      ".if %[centred]\n"
                      "sub.s f0, f0, %[m0]\n sub.s f1, f1, %[m1]\n sub.s f2, f2, %[m2]\n sub.s f3, f3, %[m3]\n"
                      GS_EACH("mul.s f\\i, f\\i, f\\i")
@@ -31,7 +32,7 @@ GS_INLINE void sum_columns(float sum[4], const float centre[4], const bool has_c
                      "1:\n"
                      : "+&f"(sum[0]), "+&f"(sum[1]), "+&f"(sum[2]), "+&f"(sum[3]), [x] "+&r"(x)
                      : [count] "r"(positions), [row] "r"(channels * sizeof *x), [centred] "i"(has_centre),
-                       [m0] "f"(centre[0]), [m1] "f"(centre[1]), [m2] "f"(centre[2]), [m3] "f"(centre[3])
+                       [m0] "f"(centre[0]), [m1] "f"(centre[1]), [m2] "f"(centre[2]), [m3] "f"(centre[3]), [wide] "i"(wide)
                      : "f0", "f1", "f2", "f3", "memory");
 }
 

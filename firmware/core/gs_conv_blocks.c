@@ -8,8 +8,7 @@
 /* A picture is cut into rectangles of positions whose windows the padding clips alike: nine for a window of 3 x 3. Each is
    one product, so nothing is added for padding and no position pays for finding its taps. */
 
-#define CACHED_FLOATS 4096u /* half of the chip's data cache */
-#define BAND_POSITIONS 24u  /* at least, to pay for filling a panel */
+#define BAND_POSITIONS 24u /* at least, to pay for filling a panel */
 
 static const float zeros[GS_LOOP_SUMS];
 
@@ -73,10 +72,10 @@ GS_INLINE run_t inputs_from(const gs_axis_t *axis, uint32_t in, uint32_t end)
 static uint32_t band_rows(const gs_layer_t *layer, uint32_t height, uint32_t width)
 {
     const uint32_t floats = gs_layer_inputs(layer) + gs_layer_outputs(layer);
-    if (floats <= 2 * CACHED_FLOATS) {
+    if (floats <= 2 * GS_CONV_CACHED_FLOATS) {
         return height;
     }
-    const uint32_t fitting = CACHED_FLOATS / (floats / height + 1);
+    const uint32_t fitting = GS_CONV_CACHED_FLOATS / (floats / height + 1);
     const uint32_t least = (BAND_POSITIONS + width - 1) / width;
     return fitting > least ? fitting : least;
 }

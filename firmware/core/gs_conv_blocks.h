@@ -7,7 +7,8 @@
 #include "gs_blocks.h"
 #include "gs_model.h"
 
-#define GS_CONV_PANEL_ROWS 25u /* a depthwise window of 5 x 5 */
+#define GS_CONV_CACHED_FLOATS 4096u /* half of the chip's data cache */
+#define GS_CONV_PANEL_ROWS 25u      /* a depthwise window of 5 x 5 */
 
 static inline bool gs_conv_blocks_are_depthwise(const gs_layer_t *layer)
 {

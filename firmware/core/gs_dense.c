@@ -81,4 +81,5 @@ void gs_dense_backward(const gs_layer_t *layer, const float *w, const float *dz,
 
 #define GS_PARTS
 #include "gs_conv_blocks.c"
+#include "gs_conv_lists.c"
 #include "gs_sparse.c"

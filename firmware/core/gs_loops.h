@@ -23,7 +23,7 @@ typedef struct {
     float beta1, rest1, beta2, rest2, a, c;
 } gs_loop_adam_t;
 
-/* A factor that is not +0, and the place of what it multiplies. */
+/* A factor that is not zero, and the place of what it multiplies. */
 typedef struct {
     float factor;
     uint32_t at_bytes;
@@ -57,6 +57,9 @@ GS_INLINE const float *gs_loop_step(const float *base, int32_t bytes)
 #define GS_LOOPS_LOAD_WIDE 0
 #endif
 
+/* Whether loads and stores of 128 bits suit some addresses and distances, which are combined with `|`. */
+#define GS_LOOP_IS_WIDE(bytes) (GS_LOOPS_LOAD_WIDE && (bytes) % 16 == 0)
+
 #if GS_LOOPS_IN_HARDWARE
 #include "gs_loops_xtensa.h"
 #else
@@ -71,33 +74,23 @@ GS_INLINE float gs_loop_relu(float x)
     return x > 0.0f ? x : 0.0f;
 }
 
-/* Append the numbers that are not +0 to a list with room for all; number i gets the place at_bytes + i * step_bytes.
-   With `either_sign`, which takes a cycle more, -0 is left out too. Returns the new end of the list. */
-GS_INLINE gs_term_t *gs_loop_list_signed(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
-                                         uint32_t step_bytes, const bool either_sign)
+/* Append the numbers that are not zero to a list with room for all; number i gets the place at_bytes + i * step_bytes.
+   Returns the new end of the list. */
+GS_INLINE gs_term_t *gs_loop_list_spaced(gs_term_t *end, const float *x, uint32_t x_step_bytes, uint32_t count,
+                                         uint32_t at_bytes, uint32_t step_bytes)
 {
     for (uint32_t i = 0; i < count; ++i) {
-        *end = (gs_term_t){x[i], at_bytes + i * step_bytes};
-        end += gs_bits_of(x[i]) << either_sign != 0;
+        *end = (gs_term_t){*gs_loop_from(x, i * x_step_bytes), at_bytes + i * step_bytes};
+        end += gs_bits_of(end->factor) << 1 != 0;
     }
     return end;
 }
 
-/* The same for `fours` times 4 numbers of which most are +0, with a step of 4 bytes. */
-GS_INLINE gs_term_t *gs_loop_list_few(gs_term_t *end, const float *x, uint32_t fours, uint32_t at_bytes)
+/* The same for `fours` times 4 adjacent numbers of which most are zero. */
+GS_INLINE gs_term_t *gs_loop_list_few(gs_term_t *end, const float *x, uint32_t fours, uint32_t at_bytes,
+                                      uint32_t step_bytes)
 {
-    return gs_loop_list_signed(end, x, 4 * fours, at_bytes, 4, false);
-}
-
-/* The same, with either sign, for `lines` > 0 runs that are x_line floats apart; their places count floats from `at` on,
-   and w_line per run. */
-GS_INLINE gs_term_t *gs_loop_list_lines(gs_term_t *end, const float *x, uint32_t at, uint32_t run, uint32_t lines,
-                                        uint32_t x_line, uint32_t w_line)
-{
-    for (uint32_t line = 0; line < lines; ++line) {
-        end = gs_loop_list_signed(end, x + (size_t)line * x_line, run, 4 * (at + line * w_line), 4, true);
-    }
-    return end;
+    return gs_loop_list_spaced(end, x, sizeof *x, 4 * fours, at_bytes, step_bytes);
 }
 
 /* The sum of the factors, in any order. */
@@ -121,7 +114,7 @@ GS_INLINE void gs_loop_dot_columns(float sum[GS_LOOP_ROWS], const float *const c
     }
 }
 
-/* to[i] += scale * from[i] for each of some lines. `width` is a constant: 1 to 4, or 8. */
+/* to[i] += scale * from[i] for each of some lines. `width` is a constant: 1 to 4. */
 GS_INLINE void gs_loop_add_lines(float *to, size_t to_line_bytes, float scale, const float *from,
                                  size_t from_line_bytes, const uint32_t width, uint32_t lines)
 {
@@ -133,13 +126,14 @@ GS_INLINE void gs_loop_add_lines(float *to, size_t to_line_bytes, float scale, c
     }
 }
 
-/* For each term in order, sum[i] += factor * b(at_bytes + i * step_bytes). `sums` is a constant, 1 to GS_LOOP_SUMS. */
+/* For each term in order, sum[i] += factor * b(at_bytes - origin_bytes + i * step_bytes). `sums` is a constant, 1 to
+   GS_LOOP_SUMS. */
 GS_INLINE void gs_loop_dot(float sum[GS_LOOP_SUMS], const uint32_t sums, const gs_term_t *terms, uint32_t count,
-                           const float *b, size_t step_bytes)
+                           const float *b, uint32_t origin_bytes, size_t step_bytes)
 {
     for (uint32_t k = 0; k < count; ++k) {
         for (uint32_t i = 0; i < sums; ++i) {
-            sum[i] = sum[i] + terms[k].factor * *gs_loop_from(b, terms[k].at_bytes + i * step_bytes);
+            sum[i] = sum[i] + terms[k].factor * *gs_loop_from(b, (terms[k].at_bytes - origin_bytes) + i * step_bytes);
         }
     }
 }
@@ -209,12 +203,9 @@ GS_INLINE void gs_loop_clear_fours(float *to, uint32_t fours)
     memset(to, 0, 4 * fours * sizeof *to);
 }
 
-/* Copy upwards, so that a `to` that is at least 4 floats ahead of `from` repeats what lies between them. */
 GS_INLINE void gs_loop_copy_fours(float *to, const float *from, uint32_t fours)
 {
-    for (uint32_t i = 0; i < 4 * fours; ++i) {
-        to[i] = from[i];
-    }
+    memmove(to, from, 4 * fours * sizeof *to);
 }
 
 /* to[i] = bytes[i] * scale + offset for `fours` times 4 numbers. */
@@ -268,9 +259,12 @@ GS_INLINE void gs_loop_drop(float *to, const float *from, float scale, uint32_t 
 /* Four numbers side by side: a vector where there are any. */
 typedef float gs_loop_four_t __attribute__((vector_size(16), aligned(4), may_alias));
 
-/* z[i] = the mean of x[i], x(right_bytes)[i] and the two that are line_bytes behind them, for `fours` times 4 numbers. */
-GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_bytes, size_t line_bytes, uint32_t fours)
+/* z[i] = the mean of x[i], x(right_bytes)[i] and the two that are line_bytes behind them, for `fours` times 4 numbers.
+   `wide` is a constant, which may be true where GS_LOOP_IS_WIDE is. */
+GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_bytes, size_t line_bytes, uint32_t fours,
+                                       const bool wide)
 {
+    (void)wide;
     const size_t tap_bytes[4] = {0, right_bytes, line_bytes, line_bytes + right_bytes};
     for (size_t i = 0; i < 4 * (size_t)fours; i += 4) {
         gs_loop_four_t sum = {0};
@@ -283,8 +277,10 @@ GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_by
 }
 
 /* Write a quarter of dz[i] to the same four places of dx. It is a sum of one term, so -0 becomes 0. */
-GS_INLINE void gs_loop_spread_squares(float *dx, const float *dz, size_t right_bytes, size_t line_bytes, uint32_t fours)
+GS_INLINE void gs_loop_spread_squares(float *dx, const float *dz, size_t right_bytes, size_t line_bytes, uint32_t fours,
+                                      const bool wide)
 {
+    (void)wide;
     const size_t tap_bytes[4] = {0, right_bytes, line_bytes, line_bytes + right_bytes};
     for (size_t i = 0; i < 4 * (size_t)fours; i += 4) {
         const gs_loop_four_t share = 0.0f + *(const gs_loop_four_t *)(dz + i) * 0.25f;
@@ -329,10 +325,11 @@ GS_INLINE void gs_loop_pass_to_maxima(float *x, const uint32_t tap_bytes[GS_LOOP
 
 #endif
 
+/* gs_loop_list_spaced for adjacent numbers. */
 GS_INLINE gs_term_t *gs_loop_list(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
                                   uint32_t step_bytes)
 {
-    return gs_loop_list_signed(end, x, count, at_bytes, step_bytes, false);
+    return gs_loop_list_spaced(end, x, sizeof *x, count, at_bytes, step_bytes);
 }
 
 /* to[i] = a[i] + scale * b[i]; `to` may be a or b. */
@@ -352,19 +349,15 @@ static inline void gs_loop_clear(float *to, uint32_t count)
     }
 }
 
-/* Fill `count` floats with copies of a row; `width` is a multiple of 4 and divides `count`. */
-static inline void gs_loop_repeat(float *to, const float *row, uint32_t width, uint32_t count)
-{
-    memcpy(to, row, width * sizeof *to);
-    gs_loop_copy_fours(to + width, to, (count - width) / 4);
-}
-
 /* gs_samples_read. */
 static inline void gs_loop_read(const gs_samples_t *samples, size_t at, uint32_t count, float *out)
 {
     uint32_t done = 0;
     if (samples->type == GS_FEATURE_U8) {
         gs_loop_convert_fours(out, samples->features + at, samples->scale, samples->offset, count / 4);
+        done = count / 4 * 4;
+    } else if ((uintptr_t)samples->features % sizeof *out == 0) {
+        gs_loop_copy_fours(out, (const float *)(const void *)samples->features + at, count / 4);
         done = count / 4 * 4;
     }
     if (done < count) {

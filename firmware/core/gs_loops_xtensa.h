@@ -24,77 +24,50 @@ GS_INLINE float gs_loop_relu(float x)
     return x;
 }
 
-/* Every number is stored, and the end moves on only after those that count: a branch would cost more. */
-GS_INLINE gs_term_t *gs_loop_list_signed(gs_term_t *end, const float *x, uint32_t count, uint32_t at_bytes,
-                                         uint32_t step_bytes, const bool either_sign)
+/* A zero takes 6 cycles, and any other number 7. */
+GS_INLINE gs_term_t *gs_loop_list_spaced(gs_term_t *end, const float *x, uint32_t x_step_bytes, uint32_t count,
+                                         uint32_t at_bytes, uint32_t step_bytes)
 {
-    uint32_t bits, next;
+    uint32_t bits;
     __asm__ volatile("loopnez %[count], 1f\n"
                      "l32i %[bits], %[x], 0\n"
-                     "s32i %[at], %[end], 4\n"
-                     "s32i %[bits], %[end], 0\n"
-                     ".if %[either]\n slli %[bits], %[bits], 1\n.endif\n"
-                     "addi %[next], %[end], 8\n"
-                     "movnez %[end], %[next], %[bits]\n"
-                     "addi %[x], %[x], 4\n"
-                     "add %[at], %[at], %[step]\n"
+                     "add %[x], %[x], %[x_step]\n"
+                     "bnone %[bits], %[magnitude], 2f\n"
+                     "s32i %[bits], %[end], 0\n s32i %[at], %[end], 4\n addi %[end], %[end], 8\n"
+                     "2: add %[at], %[at], %[step]\n"
                      "1:\n"
-                     : [end] "+&r"(end), [x] "+&r"(x), [at] "+&r"(at_bytes), [bits] "=&r"(bits), [next] "=&r"(next)
-                     : [count] "r"(count), [step] "r"(step_bytes), [either] "i"(either_sign)
+                     : [end] "+&r"(end), [x] "+&r"(x), [at] "+&r"(at_bytes), [bits] "=&r"(bits)
+                     : [count] "r"(count), [x_step] "r"(x_step_bytes), [step] "r"(step_bytes), [magnitude] "r"(0x7fffffff)
                      : "memory");
     return end;
 }
 
-#define GS_APPEND(bits, offset) \
-    "s32i %[" #bits "], %[end], 0\n add %[x0], %[at], %[x]\n addi %[x0], %[x0], " #offset "\n" \
-    "s32i %[x0], %[end], 4\n addi %[end], %[end], 8\n"
+#define GS_APPEND(bits, find_place, place) \
+    "s32i " bits ", %[end], 0\n" find_place "\n s32i " place ", %[end], 4\n addi %[end], %[end], 8\n"
 
 /* A zero costs a load and a branch that is not taken. The other numbers leave the loop for a moment, and each way
    out tests the numbers after its own. */
-GS_INLINE gs_term_t *gs_loop_list_few(gs_term_t *end, const float *x, uint32_t fours, uint32_t at_bytes)
+GS_INLINE gs_term_t *gs_loop_list_few(gs_term_t *end, const float *x, uint32_t fours, uint32_t at_bytes,
+                                      uint32_t step_bytes)
 {
     uint32_t x0, x1, x2, x3;
-    __asm__ volatile("sub %[at], %[at], %[x]\n"
-                     "loopnez %[count], 1f\n"
+    __asm__ volatile("loopnez %[count], 1f\n"
                      "l32i %[x0], %[x], 0\n l32i %[x1], %[x], 4\n l32i %[x2], %[x], 8\n l32i %[x3], %[x], 12\n"
-                     "bnez %[x0], 10f\n bnez %[x1], 11f\n bnez %[x2], 12f\n bnez %[x3], 13f\n"
-                     "2: addi %[x], %[x], 16\n"
+                     "bany %[x0], %[magnitude], 10f\n bany %[x1], %[magnitude], 11f\n"
+                     "bany %[x2], %[magnitude], 12f\n bany %[x3], %[magnitude], 13f\n"
+                     "2: addi %[x], %[x], 16\n addx4 %[at], %[step], %[at]\n"
                      "1: j 3f\n"
-                     "10: " GS_APPEND(x0, 0) "beqz %[x1], 21f\n"
-                     "11: " GS_APPEND(x1, 4) "21: beqz %[x2], 22f\n"
-                     "12: " GS_APPEND(x2, 8) "22: beqz %[x3], 2b\n"
-                     "13: " GS_APPEND(x3, 12) "j 2b\n"
+                     "10: " GS_APPEND("%[x0]", "", "%[at]") "bnone %[x1], %[magnitude], 21f\n"
+                     "11: " GS_APPEND("%[x1]", "add %[x0], %[step], %[at]", "%[x0]")
+                     "21: bnone %[x2], %[magnitude], 22f\n"
+                     "12: " GS_APPEND("%[x2]", "addx2 %[x0], %[step], %[at]", "%[x0]")
+                     "22: bnone %[x3], %[magnitude], 2b\n"
+                     "13: " GS_APPEND("%[x3]", "addx2 %[x0], %[step], %[at]\n add %[x0], %[x0], %[step]", "%[x0]")
+                     "j 2b\n"
                      "3:\n"
                      : [end] "+&r"(end), [x] "+&r"(x), [at] "+&r"(at_bytes), [x0] "=&r"(x0), [x1] "=&r"(x1),
                        [x2] "=&r"(x2), [x3] "=&r"(x3)
-                     : [count] "r"(fours)
-                     : "memory");
-    return end;
-}
-
-GS_INLINE gs_term_t *gs_loop_list_lines(gs_term_t *end, const float *x, uint32_t at, uint32_t run, uint32_t lines,
-                                        uint32_t x_line, uint32_t w_line)
-{
-    uint32_t bits, next;
-    __asm__ volatile("slli %[at], %[at], 2\n"
-                     "2:\n"
-                     "loopnez %[run], 1f\n"
-                     "l32i %[bits], %[x], 0\n"
-                     "s32i %[at], %[end], 4\n"
-                     "s32i %[bits], %[end], 0\n"
-                     "slli %[bits], %[bits], 1\n"
-                     "addi %[next], %[end], 8\n"
-                     "movnez %[end], %[next], %[bits]\n"
-                     "addi %[x], %[x], 4\n"
-                     "addi %[at], %[at], 4\n"
-                     "1:\n"
-                     "addx4 %[x], %[x_gap], %[x]\n"
-                     "addx4 %[at], %[w_gap], %[at]\n"
-                     "addi %[lines], %[lines], -1\n"
-                     "bnez %[lines], 2b\n"
-                     : [end] "+&r"(end), [x] "+&r"(x), [at] "+&r"(at), [lines] "+&r"(lines), [bits] "=&r"(bits),
-                       [next] "=&r"(next)
-                     : [run] "r"(run), [x_gap] "r"(x_line - run), [w_gap] "r"(w_line - run)
+                     : [count] "r"(fours), [step] "r"(step_bytes), [magnitude] "r"(0x7fffffff)
                      : "memory");
     return end;
 }
@@ -137,11 +110,6 @@ GS_INLINE void gs_loop_add_lines(float *to, size_t to_line_bytes, float scale, c
                                  size_t from_line_bytes, const uint32_t width, uint32_t lines)
 {
     __asm__ volatile("loopnez %[count], 1f\n"
-                     GS_IF(4, "lsi f0, %[from], 16\n lsi f1, %[from], 20\n lsi f2, %[from], 24\n lsi f3, %[from], 28\n"
-                              "mul.s f0, %[s], f0\n mul.s f1, %[s], f1\n mul.s f2, %[s], f2\n mul.s f3, %[s], f3\n"
-                              "lsi f4, %[to], 16\n lsi f5, %[to], 20\n lsi f6, %[to], 24\n lsi f7, %[to], 28\n"
-                              "add.s f4, f4, f0\n add.s f5, f5, f1\n add.s f6, f6, f2\n add.s f7, f7, f3\n"
-                              "ssi f4, %[to], 16\n ssi f5, %[to], 20\n ssi f6, %[to], 24\n ssi f7, %[to], 28")
                      GS_FOUR("lsi f0, %[from], 0", "lsi f1, %[from], 4", "lsi f2, %[from], 8", "lsi f3, %[from], 12")
                      GS_FOUR("mul.s f0, %[s], f0", "mul.s f1, %[s], f1", "mul.s f2, %[s], f2", "mul.s f3, %[s], f3")
                      GS_FOUR("lsi f4, %[to], 0", "lsi f5, %[to], 4", "lsi f6, %[to], 8", "lsi f7, %[to], 12")
@@ -158,7 +126,7 @@ GS_INLINE void gs_loop_add_lines(float *to, size_t to_line_bytes, float scale, c
 
 /* The eighth product has no register of its own and takes that of the first. */
 GS_INLINE void gs_loop_dot(float sum[GS_LOOP_SUMS], const uint32_t sums, const gs_term_t *terms, uint32_t count,
-                           const float *b, size_t step_bytes)
+                           const float *b, uint32_t origin_bytes, size_t step_bytes)
 {
     const float *at;
     __asm__("loopnez %[count], 1f\n"
@@ -179,7 +147,8 @@ GS_INLINE void gs_loop_dot(float sum[GS_LOOP_SUMS], const uint32_t sums, const g
             "1:\n"
             : "+f"(sum[0]), "+f"(sum[1]), "+f"(sum[2]), "+f"(sum[3]), "+f"(sum[4]), "+f"(sum[5]), "+f"(sum[6]),
               "+f"(sum[7]), [terms] "+&r"(terms), [at] "=&r"(at)
-            : [count] "r"(count), [b] "r"(b), [step] "r"(step_bytes), [eight] "r"(sizeof *terms), [n] "i"(sums)
+            : [count] "r"(count), [b] "r"((uintptr_t)b - origin_bytes), [step] "r"(step_bytes),
+              [eight] "r"(sizeof *terms), [n] "i"(sums)
             : "f0", "f1", "f2", "f3", "f4", "f5", "f6", "f7", "memory");
 }
 
@@ -340,8 +309,22 @@ GS_INLINE void gs_loop_gate(float *values, const float *passed, uint32_t count)
                      : "f0", "f1", "b0", "memory");
 }
 
-GS_INLINE void gs_loop_leak(float *to, const float *gates, const float *from, float slope, uint32_t count)
+static inline void gs_loop_leak(float *to, const float *gates, const float *from, float slope, uint32_t count)
 {
+    if (GS_LOOP_IS_WIDE((uintptr_t)to | (uintptr_t)gates | (uintptr_t)from)) {
+        __asm__ volatile("loopnez %[count], 1f\n"
+                         "ee.ldf.128.ip f3, f2, f1, f0, %[from], 16\n"
+                         ".irp i, 0, 1, 2, 3\n mul.s f1\\i, f\\i, %[slope]\n.endr\n"
+                         "ee.ldf.128.ip f7, f6, f5, f4, %[gates], 16\n"
+                         "olt.s b0, %[zero], f4\n movt.s f10, f0, b0\n olt.s b0, %[zero], f5\n movt.s f11, f1, b0\n"
+                         "olt.s b0, %[zero], f6\n movt.s f12, f2, b0\n olt.s b0, %[zero], f7\n movt.s f13, f3, b0\n"
+                         "ee.stf.128.ip f13, f12, f11, f10, %[to], 16\n"
+                         "1:\n"
+                         : [to] "+&r"(to), [gates] "+&r"(gates), [from] "+&r"(from)
+                         : [count] "r"(count / 4), [slope] "f"(slope), [zero] "f"(0.0f)
+                         : "f0", "f1", "f2", "f3", "f4", "f5", "f6", "f7", "f10", "f11", "f12", "f13", "b0", "memory");
+        count %= 4;
+    }
     __asm__ volatile("loopnez %[count], 1f\n"
                      "lsxp f0, %[from], %[four]\n mul.s f1, f0, %[slope]\n"
                      "lsxp f2, %[gates], %[four]\n olt.s b0, %[zero], f2\n movt.s f1, f0, b0\n"
@@ -394,38 +377,48 @@ GS_INLINE void gs_loop_drop(float *to, const float *from, float scale, uint32_t 
                      : "f0", "memory");
 }
 
-GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_bytes, size_t line_bytes, uint32_t fours)
+/* Load or store four floats, and move on behind them. The constant operand `wide` says that they are aligned. */
+#define GS_NEXT_FOUR(wide, plain, r0, r1, r2, r3, at) \
+    ".if %[wide]\n" wide " " r3 ", " r2 ", " r1 ", " r0 ", " at ", 16\n.else\n" \
+    ".irp r, " r0 ", " r1 ", " r2 ", " r3 "\n" plain " \\r, " at ", %[four]\n.endr\n.endif\n"
+#define GS_LOAD_FOUR(at) GS_NEXT_FOUR("ee.ldf.128.ip", "lsxp", "f0", "f1", "f2", "f3", at)
+#define GS_STORE_FOUR(at) GS_NEXT_FOUR("ee.stf.128.ip", "ssxp", "f0", "f1", "f2", "f3", at)
+#define GS_ADD_FOUR(at) \
+    GS_NEXT_FOUR("ee.ldf.128.ip", "lsxp", "f4", "f5", "f6", "f7", at) \
+    "add.s f0, f0, f4\n add.s f1, f1, f5\n add.s f2, f2, f6\n add.s f3, f3, f7\n"
+
+GS_INLINE void gs_loop_average_squares(float *z, const float *x, size_t right_bytes, size_t line_bytes, uint32_t fours,
+                                       const bool wide)
 {
     const float *right = gs_loop_from(x, right_bytes);
     const float *lower = gs_loop_from(x, line_bytes);
     const float *last = gs_loop_from(lower, right_bytes);
     __asm__ volatile("loopnez %[count], 1f\n"
-                     ".irp i, 0, 1, 2, 3\n lsxp f\\i, %[x], %[four]\n add.s f\\i, %[zero], f\\i\n.endr\n"
-                     ".irp tap, %[right], %[lower], %[last]\n"
-                     "lsxp f4, \\tap, %[four]\n add.s f0, f0, f4\n lsxp f4, \\tap, %[four]\n add.s f1, f1, f4\n"
-                     "lsxp f4, \\tap, %[four]\n add.s f2, f2, f4\n lsxp f4, \\tap, %[four]\n add.s f3, f3, f4\n"
-                     ".endr\n"
+                     GS_LOAD_FOUR("%[x]")
+                     ".irp i, 0, 1, 2, 3\n add.s f\\i, %[zero], f\\i\n.endr\n"
+                     GS_ADD_FOUR("%[right]") GS_ADD_FOUR("%[lower]") GS_ADD_FOUR("%[last]")
                      ".irp i, 0, 1, 2, 3\n mul.s f\\i, f\\i, %[quarter]\n.endr\n"
-                     ".irp i, 0, 1, 2, 3\n ssxp f\\i, %[z], %[four]\n.endr\n"
+                     GS_STORE_FOUR("%[z]")
                      "1:\n"
                      : [z] "+&r"(z), [x] "+&r"(x), [right] "+&r"(right), [lower] "+&r"(lower), [last] "+&r"(last)
-                     : [count] "r"(fours), [four] "r"(sizeof *x), [zero] "f"(0.0f), [quarter] "f"(0.25f)
-                     : "f0", "f1", "f2", "f3", "f4", "memory");
+                     : [count] "r"(fours), [four] "r"(sizeof *x), [zero] "f"(0.0f), [quarter] "f"(0.25f), [wide] "i"(wide)
+                     : "f0", "f1", "f2", "f3", "f4", "f5", "f6", "f7", "memory");
 }
 
-GS_INLINE void gs_loop_spread_squares(float *dx, const float *dz, size_t right_bytes, size_t line_bytes, uint32_t fours)
+GS_INLINE void gs_loop_spread_squares(float *dx, const float *dz, size_t right_bytes, size_t line_bytes, uint32_t fours,
+                                      const bool wide)
 {
+    float *right = gs_loop_to(dx, right_bytes);
+    float *lower = gs_loop_to(dx, line_bytes);
+    float *last = gs_loop_to(lower, right_bytes);
     __asm__ volatile("loopnez %[count], 1f\n"
-                     ".irp i, 0, 1, 2, 3\n lsxp f\\i, %[dz], %[four]\n mul.s f\\i, f\\i, %[quarter]\n.endr\n"
+                     GS_LOAD_FOUR("%[dz]")
+                     ".irp i, 0, 1, 2, 3\n mul.s f\\i, f\\i, %[quarter]\n.endr\n"
                      ".irp i, 0, 1, 2, 3\n add.s f\\i, %[zero], f\\i\n.endr\n"
-                     ".irp i, 0, 1, 2, 3\n"
-                     "ssx f\\i, %[dx], %[right]\n ssx f\\i, %[dx], %[lower]\n ssx f\\i, %[dx], %[last]\n"
-                     "ssxp f\\i, %[dx], %[four]\n"
-                     ".endr\n"
+                     GS_STORE_FOUR("%[dx]") GS_STORE_FOUR("%[right]") GS_STORE_FOUR("%[lower]") GS_STORE_FOUR("%[last]")
                      "1:\n"
-                     : [dx] "+&r"(dx), [dz] "+&r"(dz)
-                     : [count] "r"(fours), [four] "r"(sizeof *dx), [right] "r"(right_bytes), [lower] "r"(line_bytes),
-                       [last] "r"(right_bytes + line_bytes), [zero] "f"(0.0f), [quarter] "f"(0.25f)
+                     : [dx] "+&r"(dx), [dz] "+&r"(dz), [right] "+&r"(right), [lower] "+&r"(lower), [last] "+&r"(last)
+                     : [count] "r"(fours), [four] "r"(sizeof *dx), [zero] "f"(0.0f), [quarter] "f"(0.25f), [wide] "i"(wide)
                      : "f0", "f1", "f2", "f3", "memory");
 }
 
@@ -477,6 +470,10 @@ GS_INLINE void gs_loop_pass_to_maxima(float *x, const uint32_t tap_bytes[GS_LOOP
 /* clang-format on */
 
 #undef GS_APPEND
+#undef GS_NEXT_FOUR
+#undef GS_LOAD_FOUR
+#undef GS_STORE_FOUR
+#undef GS_ADD_FOUR
 #undef GS_FOUR
 #undef GS_IF
 

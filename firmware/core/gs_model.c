@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "gs_tuned.h"
 #include "gs_words.h"
 
 #define ONE_BITS 0x3F800000u /* the greatest epsilon */
@@ -386,7 +387,7 @@ uint32_t gs_model_read(gs_model_t *model, const uint8_t *words, bool all_given)
     return gs_model_read_deep(model, words, NULL, all_given);
 }
 
-uint32_t gs_model_read_deep(gs_model_t *model, const uint8_t *words, const uint8_t *further, bool all_given)
+GS_COLD uint32_t gs_model_read_deep(gs_model_t *model, const uint8_t *words, const uint8_t *further, bool all_given)
 {
     gs_words_t reader = {words, GS_CFG_WORDS};
     uint64_t parameters = 0;

@@ -95,8 +95,7 @@ static bool add_unblocked(const gs_layer_t *layer, const float *dz, const gs_bat
             for (gs_term_t *term = room; term < end; ++term) {
                 term->at_bytes = gs_batch_row(batch, term->at_bytes) * fan_in * GS_FLOAT_BYTES;
             }
-            gs_terms_sum(&(gs_terms_sums_t){g, features, g, GS_FLOAT_BYTES, fan_in, false},
-                         (gs_terms_t){room, (uint32_t)(end - room)});
+            gs_terms_add_rows(g, fan_in, features, fan_in * GS_FLOAT_BYTES, (gs_terms_t){room, (uint32_t)(end - room)});
         }
     }
     return true;

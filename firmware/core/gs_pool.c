@@ -24,26 +24,37 @@ static bool averages_squares(const gs_layer_t *layer)
            is_tiled(&layer->x) && layer->channels % SIDE_BY_SIDE == 0;
 }
 
-static void average_squares(const gs_layer_t *layer, const float *x, float *z)
+GS_INLINE void average_with(const gs_layer_t *layer, const float *x, float *z, const bool wide)
 {
     const uint32_t channels = layer->channels;
     const size_t line = (size_t)layer->x.in * channels;
     for (const float *end = x + gs_layer_inputs(layer); x < end; x += line) {
         for (const float *lower = x + line; x < lower; x += 2 * (size_t)channels, z += channels) {
-            gs_loop_average_squares(z, x, channels * sizeof *x, line * sizeof *x, channels / SIDE_BY_SIDE);
+            gs_loop_average_squares(z, x, channels * sizeof *x, line * sizeof *x, channels / SIDE_BY_SIDE, wide);
+        }
+    }
+}
+
+static void average_squares(const gs_layer_t *layer, const float *x, float *z)
+{
+    GS_LOOP_IS_WIDE((uintptr_t)x | (uintptr_t)z) ? average_with(layer, x, z, true) : average_with(layer, x, z, false);
+}
+
+GS_INLINE void spread_with(const gs_layer_t *layer, const float *dz, float *dx, const bool wide)
+{
+    const uint32_t channels = layer->channels;
+    const size_t line = (size_t)layer->x.in * channels;
+    for (const float *end = dx + gs_layer_inputs(layer); dx < end; dx += line) {
+        for (const float *lower = dx + line; dx < lower; dx += 2 * (size_t)channels, dz += channels) {
+            gs_loop_spread_squares(dx, dz, channels * sizeof *dx, line * sizeof *dx, channels / SIDE_BY_SIDE, wide);
         }
     }
 }
 
 static void spread_over_squares(const gs_layer_t *layer, const float *dz, float *dx)
 {
-    const uint32_t channels = layer->channels;
-    const size_t line = (size_t)layer->x.in * channels;
-    for (const float *end = dx + gs_layer_inputs(layer); dx < end; dx += line) {
-        for (const float *lower = dx + line; dx < lower; dx += 2 * (size_t)channels, dz += channels) {
-            gs_loop_spread_squares(dx, dz, channels * sizeof *dx, line * sizeof *dx, channels / SIDE_BY_SIDE);
-        }
-    }
+    GS_LOOP_IS_WIDE((uintptr_t)dz | (uintptr_t)dx) ? spread_with(layer, dz, dx, true)
+                                                   : spread_with(layer, dz, dx, false);
 }
 
 #endif

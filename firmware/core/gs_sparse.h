@@ -1,6 +1,6 @@
-/* The choice among the ways in which a tuned build computes a layer: lists of the factors that are not zero (gs_terms.h),
-   or blocks of channels (gs_conv_blocks.h). Each function returns false where these would change a bit or would not be
-   faster; the caller then takes the plain way. */
+/* The choice among the ways in which a tuned build computes a layer: lists of the factors that are not zero (gs_terms.h,
+   gs_conv_lists.h), or blocks of channels (gs_conv_blocks.h). Each function returns false where these would change a bit
+   or would not be faster; the caller then takes the plain way. */
 #ifndef GS_SPARSE_H
 #define GS_SPARSE_H
 
@@ -16,7 +16,8 @@ typedef struct {
     uint8_t forward; /* the way of each of its three products */
     uint8_t gradient : 4;
     uint8_t down : 4;
-    bool may_skip;
+    uint8_t density : 5; /* of the input of a CONV, in sixteenths */
+    bool may_skip : 1;
 } gs_sparse_choice_t;
 
 /* One sample through a DENSE layer or a CONV. The contract is that of gs_dense.h, but `forward` includes

@@ -92,7 +92,7 @@ static bool forward_sample(sample_t *sample, uint32_t row)
         const gs_layer_t *layer = &sample->model->layer[l];
         const float *w = sample->w + layer->at;
         const size_t row_bytes = (size_t)gs_layer_inputs(layer) * GS_FLOAT_BYTES;
-        const gs_terms_sums_t sums = {w + layer->weights, w, sample->vector, row_bytes, layer->outputs, layer->relu};
+        const gs_terms_sums_t sums = {w + layer->weights, w, sample->vector, row_bytes, layer->outputs, layer->relu, 0};
         gs_terms_sum(&sums, sample->inputs[l]);
         if (layer->relu) {
             list_outputs(sample, l);

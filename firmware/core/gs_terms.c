@@ -1,30 +1,63 @@
 #include "gs_terms.h"
 
+#include "gs_blocks.h"
+
 #if defined(GS_PARTS) && GS_TUNED /* a part of gs_product.c */
+
+/* Sum the next `columns`, a constant up to GS_LOOP_SUMS. Returns whether any are left, and then moves on to them. */
+GS_INLINE bool sum_next(gs_terms_sums_t *sums, gs_terms_t terms, const uint32_t columns)
+{
+    float sum[GS_LOOP_SUMS] = {0.0f};
+    GS_UNROLL for (uint32_t i = 0; i < columns; ++i)
+    {
+        sum[i] = sums->start[i];
+    }
+    gs_loop_dot(sum, columns, terms.first, terms.count, sums->b, sums->origin_bytes, sums->step_bytes);
+    if (sums->relu) {
+        GS_UNROLL for (uint32_t i = 0; i < columns; ++i)
+        {
+            sum[i] = gs_loop_relu(sum[i]);
+        }
+    }
+    GS_UNROLL for (uint32_t i = 0; i < columns; ++i)
+    {
+        sums->c[i] = sum[i];
+    }
+    sums->columns -= columns;
+    if (sums->columns == 0) {
+        return false;
+    }
+    sums->start += columns;
+    sums->b = gs_loop_from(sums->b, columns * sums->step_bytes);
+    sums->c += columns;
+    return true;
+}
 
 /* Fewer than four sums would wait for each other, so 10 columns are 5 and 5, not 8 and 2. */
 void gs_terms_sum(const gs_terms_sums_t *sums, gs_terms_t terms)
 {
-    uint32_t first = 0;
-    do {
-        const uint32_t left = sums->columns - first;
-        if (left == 8 || left > 10) {
-            gs_terms_sum_columns(sums, terms, first, 8);
-            first += 8;
-        } else if (left >= 5) {
-            gs_terms_sum_columns(sums, terms, first, 5);
-            first += 5;
-        } else if (left == 4) {
-            gs_terms_sum_columns(sums, terms, first, 4);
-            first += 4;
-        } else if (left >= 2) {
-            gs_terms_sum_columns(sums, terms, first, 2);
-            first += 2;
-        } else {
-            gs_terms_sum_columns(sums, terms, first, 1);
-            first += 1;
+    gs_terms_sums_t left = *sums;
+    while (left.columns == 8 || left.columns > 10) {
+        if (!sum_next(&left, terms, 8)) {
+            return;
         }
-    } while (first < sums->columns);
+    }
+    for (bool has_more = true; has_more;) {
+        has_more = left.columns >= 5   ? sum_next(&left, terms, 5)
+                   : left.columns == 4 ? sum_next(&left, terms, 4)
+                   : left.columns >= 2 ? sum_next(&left, terms, 2)
+                                       : sum_next(&left, terms, 1);
+    }
+}
+
+void gs_terms_add_rows(float *c, uint32_t columns, const float *rows, uint32_t row_bytes, gs_terms_t terms)
+{
+    if (columns % GS_LOOP_SUMS == 0) {
+        const gs_blocks_list_t list = {terms.first, terms.count, columns / GS_LOOP_SUMS, 1, 0, row_bytes};
+        gs_blocks_add_to_window(&list, c, rows);
+    } else {
+        gs_terms_sum(&(gs_terms_sums_t){c, rows, c, GS_FLOAT_BYTES, columns, false, 0}, terms);
+    }
 }
 
 GS_INLINE void add_rows(float *matrix, uint32_t width, const gs_term_t *terms, const uint32_t rows, gs_terms_t columns)

@@ -22,4 +22,12 @@
 #error "GS_TUNED is for processors without float vectors: set GS_LANES to 1, or GS_TUNED to 0"
 #endif
 
+/* Marks the definition of a function that runs at most once per batch. Tuned builds compile it for size, because their code
+   takes RAM on a bare-metal node. */
+#if GS_TUNED
+#define GS_COLD __attribute__((cold))
+#else
+#define GS_COLD
+#endif
+
 #endif

@@ -20,7 +20,7 @@ from gossamer.spec.constants import CONFIG_WORDS
 from tests.core.naive_nn import Layer, Net, Shape, dense, model_words, perceptron
 from tests.core.nn_cases import AVERAGE, CASES, FLOAT, MAX, SAME, U8, Samples, conv, dropout, pool
 from tests.core.parts import LAYERS
-from tests.core.tuned_shapes import Drawn, drawn_model
+from tests.core.tuned_shapes import Drawn, drawn_model, listed_model
 
 HERE = Path(__file__).parent
 SOURCES = [HERE / "tuned_cases.c", *(FIRMWARE / "core" / f"gs_{name}.c" for name in (*LAYERS, "math", "model", "rng"))]
@@ -35,7 +35,7 @@ OPTIMIZERS = (
     ".kind = GS_OPTIMIZER_ADAM, .beta1 = 0.9f, .beta2 = 0.999f, .epsilon = 1e-7f",
     ".kind = GS_OPTIMIZER_ADAM, .beta1 = 0.5f, .beta2 = 0.75f, .epsilon = 1e-3f, .weight_decay = 0.25f",
 )
-# These cross the sizes of the lists, strips and pieces of gs_sparse.c and gs_sparse_perceptron.c.
+# These cross the sizes of the lists, strips and pieces of gs_conv_lists.c, gs_sparse.c and gs_sparse_perceptron.c.
 # fmt: off
 MORE: dict[str, tuple[Shape, list[Layer], int, int]] = {
     "lists": ((1, 1, 70), perceptron(70, 23, 10), 12, U8),
@@ -52,6 +52,7 @@ MORE: dict[str, tuple[Shape, list[Layer], int, int]] = {
     ),
     "long strips": ((3, 5, 9), [conv(8, (2, 4), stride=(2, 1), padding=SAME), LOGITS], 2, FLOAT),
     "many filters": ((8, 6, 1), [conv(5, 1), conv(38, (2, 1), padding=SAME), HALVES, dropout(0.3), LOGITS], 2, U8),
+    "tall windows": ((21, 1, 1), [conv(5, (17, 1), padding=SAME), conv(6, (16, 1), padding=SAME), LOGITS], 2, U8),
     "wide pools": ((6, 7, 1), [conv(5, 1), pool(MAX, (2, 5), (1, 2), SAME), pool(AVERAGE, (3, 2), (3, 2))], 2, U8),
 }
 # fmt: on
@@ -137,6 +138,7 @@ class Cases:
 
     def __init__(self, folder: Path, seeds: range = range(40)) -> None:
         drawn_models = [Case(f"random model {seed}", drawn_model(seed)) for seed in seeds]
+        drawn_models += [Case(f"listed model {seed}", listed_model(seed)) for seed in seeds]
         self.folder = folder
         self._cases = [*ordinary(), *special(), *drawn_models]
         write_cases(self._cases, folder)

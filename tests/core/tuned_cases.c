@@ -67,8 +67,8 @@ static void put(const void *data, size_t words)
 }
 #endif
 
-/* The weights and the scratch begin 0 to 3 floats behind a multiple of 16 bytes, since alignment selects the loops. */
-static void run(const case_t *c, size_t w_shift, size_t scratch_shift)
+/* The arrays begin 0 to 3 floats behind a multiple of 16 bytes, since alignment selects the loops. */
+static void run(const case_t *c, size_t w_shift, size_t g_shift, size_t scratch_shift)
 {
     static gs_model_t model;
     const uint32_t seed[2] = {1, 2};
@@ -76,7 +76,7 @@ static void run(const case_t *c, size_t w_shift, size_t scratch_shift)
     gs_model_read(&model, (const uint8_t *)c->words, false);
     float *given = memcpy(take(model.given_count), c->frozen, model.given_count * sizeof(float));
     float *w = memcpy(take(w_shift + model.parameters) + w_shift, c->w, model.parameters * sizeof(float));
-    float *g = take(model.parameters);
+    float *g = take(g_shift + model.parameters) + g_shift;
     float *state = take(gs_optimizer_floats(&c->optimizer, model.parameters));
     float *scratch = take(scratch_shift + gs_nn_scratch_floats(&model, c->batch)) + scratch_shift;
     model.given = given;
@@ -96,7 +96,7 @@ static void run(const case_t *c, size_t w_shift, size_t scratch_shift)
     put(w, model.parameters);
     give_back(scratch - scratch_shift);
     give_back(state);
-    give_back(g);
+    give_back(g - g_shift);
     give_back(w - w_shift);
     give_back(given);
 }
@@ -107,7 +107,7 @@ int main(void)
     gs_board_init();
 #endif
     for (size_t i = 0; i < sizeof cases / sizeof *cases; ++i) {
-        run(&cases[i], i % 3, i / 3 % 4);
+        run(&cases[i], i % 3, i % 5 % 4, i / 3 % 4);
     }
     return 0;
 }

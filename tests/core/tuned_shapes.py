@@ -1,4 +1,4 @@
-"""Random models of the layers that tuned builds compute in blocks of channels, with their gradients from numpy."""
+"""Random models of the layers that tuned builds compute in blocks or lists, with their gradients from numpy."""
 
 from __future__ import annotations
 
@@ -90,9 +90,30 @@ class Drawn:
 
 def drawn_model(seed: int) -> Drawn:
     """Draw a model. Seed 0 gives the large one, and every fifth has a number that a skipped product would hide."""
-    draw, numbers = random.Random(seed), np.random.default_rng(seed)
+    draw = random.Random(seed)
     shape = draw.randint(1, 6), draw.randint(1, 7), draw.choice([1, 3, 8])
     shape, layers = (shape, _layers(draw, shape)) if seed else LARGE
+    return _completed(shape, layers, seed, draw)
+
+
+def listed_model(seed: int) -> Drawn:
+    """Draw a convolution whose input or gradient is mostly zero, on a picture that may outgrow a list of terms."""
+    draw = random.Random(seed)
+    size = list(draw.choice([(4, 4), (5, 7), (19, 3), (37, 1), (9, 13), (2, 83)]))
+    shape = size[0], size[1], 1
+    first = {"kind": "conv", "filters": draw.choice([3, 4, 8, 8, 16]), "kernel": 1, "activation": "relu"}
+    second = {"kind": "conv", "filters": draw.choice([8, 16, 16, 24, 10]), "bias": draw.random() < 0.7}
+    layers = [first, second | {"activation": "none"} | _window(draw, size, (1, 2, 3, 3, 3, 4))]
+    pool = {"kind": "average_pool", "size": 2, "padding": "same"}
+    relu = {"kind": "relu"}  # Its gradient has zeros of both signs.
+    return _completed(
+        shape, layers + draw.choice([[], [relu], [pool, relu], [pool | {"kind": "max_pool"}]]), seed, draw
+    )
+
+
+def _completed(shape: Shape, layers: list[Table], seed: int, draw: random.Random) -> Drawn:
+    """Add a head to the layers, and draw the weights and a batch."""
+    numbers = np.random.default_rng(seed)
     tables: Any = (*layers, {"kind": "global_average_pool"}, {"kind": "dense", "width": 3})
     model = network(ModelSection(input=shape, layers=tables), TrainSection(batch=2, local_steps=1, lr=0.1))
     frozen = {block.layer for block in model.blocks[:-1] if seed and draw.random() < 0.1}
