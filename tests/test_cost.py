@@ -315,7 +315,7 @@ def test_gossipfl_pairs_only_nodes_with_power(tmp_path: Path) -> None:
     small_job(
         tmp_path, nodes=6, policy={"name": "gossipfl"}, topology={"kind": "full"}, link={"bandwidth_kbps": [100, 1000]}
     )
-    drained = cost_of(tmp_path / "small.toml", "energy.battery_mah=[1, 1e-9, 1e-9, 1, 1, 1]", "time.cycle_table=2")
+    drained = cost_of(tmp_path / "small.toml", "energy.battery_mah=[1, 1e-9, 1e-9, 1, 1, 1]", "time.cycle_table=3")
     absent = cost_of(tmp_path / "small.toml", "churn.leave=[{node=1, from=1, to=3}, {node=2, from=1, to=3}]")
     assert drained.airtime_s.tolist() == absent.airtime_s.tolist() and drained.seconds == absent.seconds
 

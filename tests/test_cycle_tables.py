@@ -32,10 +32,11 @@ def step_cycles(*options, reading=None):
 
 
 @pytest.mark.parametrize("density", [0.1, 0.5, 1.0])
-def test_every_kind_of_layer_has_fitted_terms(density):
+@pytest.mark.parametrize("table", [2, 3])
+def test_every_kind_of_layer_has_fitted_terms(density, table):
     model = load_experiment(FILE, [EVERY_KIND]).network
     assert {layer.kind for layer in model.layers} == set(LayerKind)
-    fitted = Table.load(CYCLE_TABLES[2]).instructions
+    fitted = Table.load(CYCLE_TABLES[table]).instructions
     frozen = replace(model, layers=(model.layers[0], *(replace(layer, frozen=True) for layer in model.layers[1:])))
     for features in FeatureType:
         for work in (
@@ -56,8 +57,8 @@ def test_a_run_with_batteries_keeps_its_results_and_names_the_newer_table(tmp_pa
     run = gs.run(FILE, set=BATTERY, engine="numpy", out=tmp_path / "first", show=False)
     assert run.columns["weights_crc"][-1].tolist() == [2995971180, 1904867613]
     assert run.cost.seconds == pytest.approx(0.09938048157062501)
-    assert mentions("\n".join(run.warnings), "time.cycle_table = 2")
-    newer = gs.run(FILE, set=BATTERY | {"time.cycle_table": 2}, engine="numpy", out=tmp_path / "newer", show=False)
+    assert mentions("\n".join(run.warnings), "time.cycle_table = 3")
+    newer = gs.run(FILE, set=BATTERY | {"time.cycle_table": 3}, engine="numpy", out=tmp_path / "newer", show=False)
     assert newer.columns["present"].sum() > run.columns["present"].sum() == 6
     assert not any("cycle_table" in warning for warning in newer.warnings)
 
@@ -72,6 +73,12 @@ def test_free_running_nodes_keep_their_times_and_weights(tmp_path):
 
 def test_a_run_of_an_earlier_version_goes_on_with_the_first_table():
     assert step_cycles(reading=4) == step_cycles("time.cycle_table=1") > 1.3 * step_cycles()
+
+
+def test_a_run_of_the_second_tables_release_goes_on_with_it():
+    released = 1527842.2  # Version 0.11.0 gave these cycles.
+    assert step_cycles(reading=5) == step_cycles("time.cycle_table=2") == pytest.approx(released)
+    assert step_cycles() == step_cycles("time.cycle_table=3") != pytest.approx(released)
 
 
 def test_a_study_does_not_take_a_trial_of_another_table_from_its_cache():

@@ -64,7 +64,7 @@ from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.experiment._data import CYCLES_REFITTED, STATISTICS_APART
+    from gossamer.experiment._data import CYCLES_OF_LISTS, CYCLES_REFITTED, STATISTICS_APART
     from gossamer.experiment._experiment_file import with_overrides
     from gossamer.experiment._fleets.as_data import (
         fleet_tables,

@@ -38,7 +38,7 @@ CLASS_PARTITIONS: Final = ("dirichlet", "labels", "shards")
 _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
 _NAMED_LETTERS: Final = 60
-READING: Final = 5  # how an experiment and its files are read; a run notes it, and goes on as it began
+READING: Final = 6  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
@@ -46,6 +46,7 @@ VIRTUAL_CHECKED: Final = 4  # from this reading on, virtual boards refuse what d
 STATISTICS_APART: Final = 5  # from this reading on, running statistics stay out of scales and norms (SPEC.md 6.17)
 HEADERS_CORRECTED: Final = 5  # from this reading on, a first row with a date or with fractions is a sample
 CYCLES_REFITTED: Final = 5  # from this reading on, the clock uses the second table of cycles
+CYCLES_OF_LISTS: Final = 6  # from this reading on, it uses the third
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling", "hold_out"})

@@ -36,7 +36,7 @@ from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.places import check_place, open_place
 from gossamer.runs.running import build_core
 from gossamer.runs.watching import Watcher
-from gossamer.timing import Workload, cycle_table_of
+from gossamer.timing import CYCLE_TABLES, Workload, cycle_table_of
 from gossamer.track import Tracker, reach
 from gossamer.trials import (
     Cache,
@@ -136,8 +136,8 @@ def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]
     }
     if len(tables) > 1:
         watcher.say(
-            "note: cached runs of versions before 0.11, and runs with batteries, are priced for that older firmware, "
-            "which trains more slowly; for comparable seconds and joules, set time.cycle_table = 2"
+            "note: cached runs of earlier versions, and runs with batteries, are priced for older firmware, "
+            f"which trains more slowly; for comparable seconds and joules, set time.cycle_table = {max(CYCLE_TABLES)}"
         )
     return outcomes
 

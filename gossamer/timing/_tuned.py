@@ -4,7 +4,8 @@ A table of cycles holds the terms of training and evaluation, fitted on the cycl
 instruction counts. Batteries make results depend on a table, so one that has been released never changes:
 
 1. `tuned.json` describes the firmware before 0.11, in the terms of `_layers.py`.
-2. `cycles.json` has the terms of `_tuned_layers.py`, and is written by `python benchmarks/cycle_table.py --fit`.
+2. `cycles.json` describes 0.11.0, in the terms of `_tuned_layers.py`.
+3. `cycles_3.json` has the same terms, and is written by `python benchmarks/cycle_table.py --fit`.
 """
 
 from __future__ import annotations
@@ -13,14 +14,18 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from gossamer.experiment import CYCLES_REFITTED, READING, Experiment, drains
+from gossamer.experiment import CYCLES_OF_LISTS, CYCLES_REFITTED, READING, Experiment, drains
 from gossamer.job import Job
 from gossamer.spec.settings import Settings
 from gossamer.timing._phases import Costs
 from gossamer.timing._rules import Rehearsal
 from gossamer.timing._table import Table
 
-CYCLE_TABLES: Final = {1: Path(__file__).with_name("tuned.json"), 2: Path(__file__).with_name("cycles.json")}
+CYCLE_TABLES: Final = {
+    1: Path(__file__).with_name("tuned.json"),
+    2: Path(__file__).with_name("cycles.json"),
+    3: Path(__file__).with_name("cycles_3.json"),
+}
 NEWEST_TABLE: Final = max(CYCLE_TABLES)
 OTHER_CYCLES: Final = 1.25  # per instruction of code that is not tuned, as the cycle model finds for untuned training
 _TOLERANCE: Final = 0.25
@@ -28,8 +33,11 @@ _TOLERANCE: Final = 0.25
 
 def cycle_table_of(experiment: Experiment, reading: int = READING) -> int:
     """Return the number of the table that prices an experiment, in a run with this `reading`."""
-    keeps_first = drains(experiment) or reading < CYCLES_REFITTED
-    return experiment.time.cycle_table or (1 if keeps_first else NEWEST_TABLE)
+    if experiment.time.cycle_table:
+        return experiment.time.cycle_table
+    if drains(experiment) or reading < CYCLES_REFITTED:
+        return 1
+    return 2 if reading < CYCLES_OF_LISTS else NEWEST_TABLE
 
 
 @cache

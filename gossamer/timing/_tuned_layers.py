@@ -2,6 +2,8 @@
 
 That code chooses a way through each layer by the *density* of its factors, which is the share that is not zero. The
 density of the features is known. All others are estimated here, from ReLUs that let half of their numbers pass.
+Released tables depend on these counts, so the ways are chosen by the fixed limits of version 0.11.0. Where the present
+firmware finds a faster way, its table has a lower price.
 
 A term ends with the unit that it counts, such as `.product`. Layers that keep the portable loops have the terms of
 `_layers.py`.
@@ -20,7 +22,7 @@ from gossamer.timing import _layers
 from gossamer.timing._layers import LayerWork, Work
 
 _ALIVE: Final = 0.5  # A ReLU lets this share of its numbers pass.
-_BLOCK: Final = 8  # This is GS_LOOP_SUMS. The other limits are those of gs_conv_blocks.h and gs_sparse.c.
+_BLOCK: Final = 8  # This is GS_LOOP_SUMS. The other limits are those of the firmware.
 _PANEL_ROWS: Final = 25
 _LISTED_INPUTS: Final = 80
 _LISTED_SLOPES: Final = 32
