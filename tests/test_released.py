@@ -46,6 +46,7 @@ RELEASED = (
     "bef7f86e",
     "d16849e0",
     "b40e1d6f",
+    "5272d93a",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent

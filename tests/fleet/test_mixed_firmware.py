@@ -44,6 +44,9 @@ def is_intact(record: bytes) -> bool:
     return zlib.crc32(record[:4] + record[8:]) == int.from_bytes(record[4:8], "little")
 
 
+BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
+
+
 @pytest.fixture(
     scope="module",
     params=[
@@ -51,6 +54,7 @@ def is_intact(record: bytes) -> bool:
             pytest.param(older, marks=pytest.mark.slow(group=older))
             for older in ("13c47dc", "18049c45", "d5b42ebf", "3e352fd4", "cc8d4d27", "91e00c30", "9aa2413c")
         ),
+        BEFORE_ROUTES,
         RELEASED[-1],
     ],
 )
@@ -136,9 +140,9 @@ def test_networks_hear_each_other_across_restarts_a_replacement_and_an_upgrade(r
             assert [here.trouble for here in air.heres.values()] == [0, 0]
 
 
-@pytest.mark.parametrize("released", [RELEASED[-1]], indirect=True)
+@pytest.mark.parametrize("released", [BEFORE_ROUTES, RELEASED[-1]], indirect=True)
 @pytest.mark.parametrize("old", [{0, 2}, {1}], ids=["old-new-old", "new-old-new"])
-class TestBesideTheNewestRelease:
+class TestBesideRecentReleases:
     @pytest.mark.parametrize("options", [MEANS, ("model.bursts=true",)], ids=["means", "hidden"])
     def test_two_teachers_share_a_burst_and_a_listener_fetches_its_result(
         self, released: Path, old: set[int], options: tuple[str, ...], tmp_path: Path
