@@ -58,7 +58,7 @@ target_compile_options(${COMPONENT_LIB} PRIVATE
 # The core is strict C11: names that GNU C has built in are its own there.
 set_source_files_properties(${core} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")
 if(CONFIG_IDF_TARGET_ESP32S3)
-    target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WIDE_LOADS) # training with ee.ldf.128
+    target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WIDE_LOADS) # training with ee.ldf.128 and ee.stf.128
 endif()
 # Room for a deep model: idf.py -DGOSSAMER_LAYERS=64 build. Every file that includes the core must agree on it.
 if(GOSSAMER_LAYERS GREATER 32)
