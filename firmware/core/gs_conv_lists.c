@@ -239,6 +239,9 @@ void gs_conv_lists_down(const gs_layer_t *layer, const float *w, const float *dz
 /* Their part of dz should stay in the cache. */
 uint32_t gs_conv_lists_rows(const gs_layer_t *layer)
 {
+    if (layer->outputs % GS_LOOP_SUMS != 0) {
+        return 0;
+    }
     const uint32_t cached = GS_CONV_CACHED_FLOATS / layer->outputs;
     const uint32_t rows = (cached < GS_LIST_INPUTS ? cached : GS_LIST_INPUTS) / layer->x.out;
     return rows < LISTED_ROWS ? rows : LISTED_ROWS;

@@ -13,11 +13,12 @@ void gs_conv_lists_forward(const gs_layer_t *layer, const float *w, const float 
 void gs_conv_lists_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g);
 void gs_conv_lists_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below);
 
-/* How many rows of one channel the next function lists at a time; 0 if not even one fits. */
+/* How many rows of one channel the next function lists at a time; 0 if not even one fits, or if the outputs are
+   no multiple of GS_LOOP_SUMS. */
 uint32_t gs_conv_lists_rows(const gs_layer_t *layer);
 
-/* Add to the gradient by W and b without the zeros of x. A row must fit, the outputs must be a multiple of GS_LOOP_SUMS,
-   and on the chip dz must be aligned to 16 bytes. */
+/* Add to the gradient by W and b without the zeros of x. That number of rows must not be 0, and on the chip dz must be
+   aligned to 16 bytes. */
 void gs_conv_lists_gradient_over_x(const gs_layer_t *layer, const float *dz, const float *x, float *g);
 
 #endif

@@ -154,8 +154,8 @@ static uint8_t choose_down(const gs_layer_t *layer, uint32_t of_dz)
     if (!gs_conv_blocks_fit_inputs(layer)) {
         return lists_or_plain(of_dz);
     }
-    const uint32_t pieces =
-        layer->x.in * layer->channels > GS_LIST_BELOW / 2 ? layer->y.kernel : 1; /* that a window meets */
+    /* A window is listed again for each piece of the input that it meets. */
+    const uint32_t pieces = layer->x.in * layer->channels > GS_LIST_BELOW / 2 ? layer->y.kernel : 1;
     if (may_list(layer, of_dz) && list_cycles(layer, of_dz, pieces, 30, 22) < block_cycles(layer, of_dz, 2)) {
         return LISTS;
     }

@@ -53,6 +53,8 @@ MORE: dict[str, tuple[Shape, list[Layer], int, int]] = {
     "long strips": ((3, 5, 9), [conv(8, (2, 4), stride=(2, 1), padding=SAME), LOGITS], 2, FLOAT),
     "many filters": ((8, 6, 1), [conv(5, 1), conv(38, (2, 1), padding=SAME), HALVES, dropout(0.3), LOGITS], 2, U8),
     "tall windows": ((21, 1, 1), [conv(5, (17, 1), padding=SAME), conv(6, (16, 1), padding=SAME), LOGITS], 2, U8),
+    "wide rows": ((5, 44, 4), [conv(16, (4, 1), relu=False), pool(AVERAGE, (2, 44), (2, 44))], 2, FLOAT),
+    "one channel": ((20, 5, 1), [conv(1, (16, 1), padding=SAME, relu=False), conv(1, 3, relu=False), LOGITS], 2, FLOAT),
     "wide pools": ((6, 7, 1), [conv(5, 1), pool(MAX, (2, 5), (1, 2), SAME), pool(AVERAGE, (3, 2), (3, 2))], 2, U8),
 }
 # fmt: on
