@@ -208,6 +208,10 @@ class Board:
         """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
         return next(self._until_pause(), _PAUSE)
 
+    def _hear_step(self) -> Iterator[Message]:
+        """Return the messages of a step. They pass through `hear`, which is slower, only if a subclass overrides it."""
+        return self._until_pause() if type(self).hear is Board.hear else iter(self.hear, _PAUSE)
+
     def _until_pause(self) -> Iterator[Message]:
         """Yield the messages of a step, and be the board's cipher meanwhile. Raises RunError if it has ended."""
         assert self.process is not None and self.process.stdout is not None
@@ -256,7 +260,7 @@ class Board:
         while self.process is not None and awaited & self.waiting_since_ms:
             ms += STEP_MS
             self.say([Line.GO.pack(until_ms=ms)])
-            if any(kind == _RESET for kind, _ in self._until_pause()):
+            if any(kind == _RESET for kind, _ in self._hear_step()):
                 return
 
     def cut(self) -> None:
@@ -554,7 +558,7 @@ class Air:
             told = said[board.number] = []
             board.on_slow = suspend_others
             try:
-                told.extend(board._until_pause())
+                told.extend(board._hear_step())
             except RunError:
                 texts = [data for kind, data in told if kind == Line.TEXT.code]
                 self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]
