@@ -206,33 +206,23 @@ class Board:
 
     def hear(self) -> Message:
         """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
-        return next(self._until_pause(), _PAUSE)
+        while (message := self._read())[0] == _AEAD:
+            job, data = message[1], self._read()[1]
+            self.sent_crc = zlib.crc32(job + data, self.sent_crc)
+            if not self.is_double:
+                self.say([(_AEAD, serve(job, data))])
+        return message
 
-    def _hear_step(self) -> Iterator[Message]:
-        """Return the messages of a step. They pass through `hear`, which is slower, only if a subclass overrides it."""
-        return self._until_pause() if type(self).hear is Board.hear else iter(self.hear, _PAUSE)
-
-    def _until_pause(self) -> Iterator[Message]:
-        """Yield the messages of a step, and be the board's cipher meanwhile. Raises RunError if it has ended."""
+    def _read(self) -> Message:
         assert self.process is not None and self.process.stdout is not None
-        read = self.process.stdout.read
-        job = None  # A job for the cipher comes in one message, and its data in the next.
-        while len(head := read(_HEAD.size)) == _HEAD.size:
+        line = self.process.stdout
+        while len(head := line.read(_HEAD.size)) == _HEAD.size:
             if head == _PAUSE_HEAD:
-                return
+                return _PAUSE
             kind, length = _HEAD.unpack(head)
-            data = read(length)
-            if kind in _OF_PROCESS:
-                self._attend(self.process, kind, data)
-            elif job is not None:
-                self.sent_crc = zlib.crc32(job + data, self.sent_crc)
-                if not self.is_double:
-                    self.say([(_AEAD, serve(job, data))])
-                job = None
-            elif kind == _AEAD:
-                job = data
-            else:
-                yield kind, data
+            if kind not in _OF_PROCESS:
+                return kind, line.read(length)
+            self._attend(self.process, kind, line.read(length))
         raise RunError(f"its program {describe_ending(self.process.wait())}", self._where, "see its output above")
 
     def _attend(self, process: subprocess.Popen[bytes], kind: bytes, data: bytes) -> None:
@@ -260,7 +250,7 @@ class Board:
         while self.process is not None and awaited & self.waiting_since_ms:
             ms += STEP_MS
             self.say([Line.GO.pack(until_ms=ms)])
-            if any(kind == _RESET for kind, _ in self._hear_step()):
+            if any(kind == _RESET for kind, _ in iter(self.hear, _PAUSE)):
                 return
 
     def cut(self) -> None:
@@ -558,7 +548,7 @@ class Air:
             told = said[board.number] = []
             board.on_slow = suspend_others
             try:
-                told.extend(board._hear_step())
+                told.extend(iter(board.hear, _PAUSE))
             except RunError:
                 texts = [data for kind, data in told if kind == Line.TEXT.code]
                 self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]

@@ -116,7 +116,7 @@ class Watcher:
         status = self.statuses.last.setdefault(event.board, _FIRST_STATUS)
         status = status.with_answer(guess, here.samples, round(1000 * event.distance))
         if event.reported != UNKNOWN:
-            status = status._replace(event=event.reported, events=status.events + 1)
+            status = replace(status, event=event.reported, events=status.events + 1)
         self._hear_status(event.board, event.ms, status)
         self._write()
 

@@ -8,8 +8,9 @@ import struct
 import time
 from collections import Counter, deque
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, NamedTuple, Self
+from typing import Any, Final, Self
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
@@ -26,7 +27,8 @@ _STALE_S: Final = 30  # after which a request is about another time
 _SENSED: Final = 20
 
 
-class Status(NamedTuple):
+@dataclass(frozen=True)
+class Status:
     """Hold the words of `gs_status_t`."""
 
     guess: int = -1
@@ -53,8 +55,10 @@ class Status(NamedTuple):
         return cls(*_WORDS.unpack_from(data.ljust(_WORDS.size, b"\0")))
 
     def with_answer(self, guess: int, samples: int, distance: int) -> Status:
-        """Return the status after a window, in less time than `_replace` takes."""
-        return Status._make((guess, self.percent, self.rounds, samples, self.trouble, distance, *self[6:]))
+        """Return the status after a window. `dataclasses.replace` is too slow to be called for every window."""
+        status = object.__new__(Status)
+        vars(status).update(vars(self), guess=guess, samples=samples, distance=distance)
+        return status
 
 
 def _lessons_added(before: Status, now: Status) -> int:

@@ -15,6 +15,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Final
 
+from gossamer._appending import append_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._chip import console
 from gossamer.fleet._chip.console import Fault
@@ -27,6 +28,7 @@ from gossamer.fleet.trace import Trace
 _FRAMES: Final = "frames.bin"
 _ERRORS: Final = "qemu.log"
 _WORD: Final = struct.Struct("<I")
+_PAUSE: Final = Line.PAUSE.pack()
 _COMPARED: Final = {
     Line.WINDOW.code: "answer",
     Line.VERDICT.code: "verdict",
@@ -106,15 +108,14 @@ class ChipBoard(Board):
     def say(self, messages: Sequence[Message]) -> None:
         """Begin a step, whose last message gives its end. Frames wait in a file, so they take none of the heap."""
         if frames := b"".join(_WORD.pack(len(data)) + data for kind, data in messages if kind == Line.FRAME.code):
-            with (self.folder / _FRAMES).open("ab") as file:
-                file.write(frames)
+            append_bytes(self.folder / _FRAMES, frames)
         super().say([message for message in messages if message[0] != Line.FRAME.code])
         self._step_ms = (self._step_ms[1], *Line.GO.unpack(messages[-1][1]))
         self._step = self._finish_step(messages)
 
-    def _until_pause(self) -> Iterator[Message]:
-        """Yield the messages of this step. Raises RunError if the board has a fault, or differs from its double."""
-        return self._step
+    def hear(self) -> Message:
+        """Return the next message of this step. Raises RunError: the board has a fault, or differs from its double."""
+        return next(self._step)
 
     def await_callbacks(self, ms: int) -> None:
         """Let the double show whether the waiting callbacks return, which the emulator would take minutes for."""
@@ -129,16 +130,17 @@ class ChipBoard(Board):
         has_failed = any(kind == Line.FAILED.code for kind, _ in said)
         if self.double is not None and not has_failed:
             self.double.say(given)  # Only now, so that a fault which both have is reported with the chip's backtrace.
-            self._compare(said, list(self.double._until_pause()))
+            self._compare(said, list(iter(self.double.hear, _PAUSE)))
         for kind, data in said:
             yield kind, (data + self._last_line.partition(": ")[2].encode() if kind == Line.FAILED.code else data)
+        yield _PAUSE
 
     def _listen(self) -> tuple[list[Message], Fault | None]:
         """Return the chip's messages up to its pause, or up to a fault."""
         said: list[Message] = []
         self._waiting_since_s = time.monotonic()
         try:
-            for kind, data in super()._until_pause():
+            for kind, data in iter(self._read, _PAUSE):
                 if kind == Line.FAULT.code:
                     task, what = data.decode("utf-8", "replace").split("\0")
                     problem, _, fix = what.partition("; ")

@@ -10,6 +10,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from gossamer._appending import append_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._chip import console
 from gossamer.fleet._chip.console import Fault
@@ -211,8 +212,7 @@ class Link:
         self.progress = progress
 
     def _take_text(self, text: bytes) -> None:
-        with self._log.open("ab") as log:
-            log.write(text)
+        append_bytes(self._log, text)
         *lines, self._unfinished = (self._unfinished + text).split(b"\n")
         for line in map(console.plain, lines):
             self._lines.append(line)
