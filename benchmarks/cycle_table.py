@@ -4,6 +4,7 @@ Run: python benchmarks/cycle_table.py [EXPERIMENT.toml ...] [--fit]
 
 It prints the table's cycles divided by the model's, for experiments that fitted nothing. With --fit, it first measures
 the random models of cycle_cases.py and writes the newest table. Once that has been released, add another instead.
+After a fit, run `gossamer study studies/energy.toml` and replace its files in studies/results/energy.
 """
 
 from __future__ import annotations

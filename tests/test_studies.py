@@ -20,6 +20,8 @@ from gossamer.trials import Outcome, load_study, table
 STUDIES = Path(__file__).parents[1] / "studies"
 COMMITTED = sorted(path.parent.name for path in STUDIES.glob("results/*/table.csv"))
 OF_CIFAR = [name for name in COMMITTED if name.endswith("_cifar")]  # whose images are not in the repository
+# Every new table of cycles changes the study of energy, so it comes first, among the cases that each commit runs.
+REPEATED = ["energy", *(name for name in COMMITTED if name not in ("energy", *OF_CIFAR) and "tinygist" not in name)]
 
 
 def read(text: str) -> list[dict[str, str]]:
@@ -31,8 +33,8 @@ def work(experiment: Any) -> int:
 
 
 @pytest.mark.long
-@pytest.mark.slow(after=3)
-@pytest.mark.parametrize("name", [name for name in COMMITTED if name not in OF_CIFAR and "tinygist" not in name])
+@pytest.mark.slow(after=4)
+@pytest.mark.parametrize("name", REPEATED)
 def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> None:
     study = load_study(STUDIES / f"{name}.toml")
     rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))
