@@ -3,32 +3,28 @@
 from __future__ import annotations
 
 import re
-import struct
 import subprocess
 import time
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, suppress
-from dataclasses import dataclass, field
-from functools import cached_property
+from contextlib import ExitStack
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, Final, Generic, Self, TypeVar, cast, overload
+from typing import Final, Self
 
 from gossamer._system import system
-from gossamer.errors import RunError, describe_ending
+from gossamer.errors import RunError
 from gossamer.experiment import BoardKind
-from gossamer.fleet._broker.sealing import serve
+from gossamer.fleet._board_events import Event, event_of
+from gossamer.fleet._board_process import PAUSE, STEP_MS, Board, Message
 from gossamer.fleet._building.app_options import option_flags
 from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._devices.setup import DEVICE_FILE
-from gossamer.fleet._messages import KINDS, TIME_BYTES, Line, Way, time_of
-from gossamer.fleet._trying.crashes import crash_error
+from gossamer.fleet._messages import TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air
 from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
-from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.keys import keep_out_of_git
@@ -38,8 +34,8 @@ from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Not
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
 
-Message = tuple[bytes, bytes]  # The code of a member of `Line`, and the data.
-STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
+__all__ = ["STEP_MS", "Air", "Board", "Event", "Message", "build_board", "event_of"]
+
 _SHARING_STEP_MS: Final = 50  # With shared outputs, the delay of a frame shows at the pins.
 _SENDING_STEP_MS: Final = 50  # A board whose frames wait for the channel is held up in steps of this length.
 # Reports do not count these frames as sent.
@@ -50,94 +46,23 @@ _OF_DEVICE: Final = {
     kind.code for kind in (Line.SOURCE, Line.DELIVERY, Line.READINGS, Line.SETTING, Line.DEVICE_TROUBLE)
 }
 _CALLS: Final = {kind.code for kind in Line if kind.way is Way.CALL}
-_OF_PROCESS: Final = {kind.code for kind in (Line.ERROR, Line.CRASH, Line.SLOW, Line.WAITS)}
 _OF_WORK: Final = {kind.code for kind in (Line.SENDS, Line.BUSY, Line.NOTE, Line.FRAME)}
 # The loops over all messages use these, because an attribute of an enumeration is slow to look up.
-_AEAD: Final = Line.AEAD.code
 _BUSY: Final = Line.BUSY.code
 _FRAME: Final = Line.FRAME.code
 _GAP: Final = Line.GAP.code
 _NOTE: Final = Line.NOTE.code
 _RESET: Final = Line.RESET.code
 _SENDS: Final = Line.SENDS.code
-_PAUSE: Final = Line.PAUSE.pack()
 _TIME_OF_EVENT: Final = attrgetter("ms")
 _COMING: Final = attrgetter("coming")
 _TYPE_AT: Final = 1  # This byte of a frame is its type.
-_FIRST_FIELDS: Final = 3
 _THREAD_LOCAL: Final = re.compile(
     rb"\b(_Thread_local|thread_local|__thread|pthread_self|pthread_setspecific|tss_set)\b"
 )
-_T = TypeVar("_T")
-_HEAD: Final = struct.Struct("<cI")
-_PAUSE_HEAD: Final = _HEAD.pack(Line.PAUSE.code, 0)
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
 _FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
 _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS), f"-I{_IDF}", "-pthread")
-
-
-class _Field(Generic[_T]):
-    """A property of `Event` that returns the message's field of the same name."""
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self._name = name
-        self._places: dict[str, int] = {kind: list(kind.fields).index(name) for kind in Line if name in kind.fields}
-
-    @overload
-    def __get__(self, event: None, owner: type) -> Self: ...
-
-    @overload
-    def __get__(self, event: Event, owner: type) -> _T: ...
-
-    def __get__(self, event: Event | None, owner: type) -> Self | _T:
-        if event is None:
-            return self
-        if (place := self._places.get(event.kind)) is None:
-            raise AttributeError(f"{event} has no field {self._name!r}")
-        value: _T = event.values[place] if place < _FIRST_FIELDS else event.more[place - _FIRST_FIELDS]
-        return value
-
-
-@dataclass(frozen=True)
-class Event:
-    """What a board did at a time. `kind` is a member of `Line`, which names the fields that the event has."""
-
-    board: int
-    kind: str
-    ms: int
-    values: tuple[Any, ...]  # The first three fields, or a text.
-    more: tuple[Any, ...] = ()  # The other fields.
-
-    label = _Field[int]()
-    probability = _Field[float]()
-    rounds = _Field[int]()
-    distance = _Field[float]()
-    likeliest = _Field[int]()
-    reported = _Field[int]()
-    verdict = _Field[int]()
-    waited_ms = _Field[int]()
-    answers = _Field[int]()
-    accuracy = _Field[float]()
-    error = _Field[int]()
-    reach_ms = _Field[int]()
-    pin = _Field[int]()
-    is_on = _Field[bool]()
-    is_high = _Field[bool]()
-    is_output = _Field[bool]()
-    cause = _Field[int]()
-    colour = _Field[int]()
-
-    @property
-    def text(self) -> str:
-        """The text of an event without fields, such as a line of the log."""
-        return str(self.values[0])
-
-    @property
-    def log_line(self) -> str | None:
-        """The line that the event adds to its board's log, if any."""
-        if self.kind == Line.LIGHT:
-            return f"I board_light: #{self.colour:06x}"
-        return self.text if self.kind == Line.TEXT else None
 
 
 def build_board(
@@ -169,101 +94,6 @@ def build_board(
         if not any(word in error.what for word in ("error:", "undefined reference")):
             raise  # there is no compiler, or no room
         raise BuildError(error.what, str(app), build_remedy(error.what)) from error
-
-
-@dataclass
-class Board:
-    """Hold one running board."""
-
-    number: int
-    folder: Path
-    trace: Trace
-    process: subprocess.Popen[bytes] | None = None
-    starts: int = 0
-    sent_crc: int = 0  # of all its frames so far
-    coming: list[bytes] = field(default_factory=list)  # frames, for the next step
-    calls: list[Message] = field(default_factory=list)  # that it told, and nobody took yet
-    is_double: bool = False  # it gets the results of the cipher with the calls of the board that it repeats
-    inputs: dict[int | Line | None, Message] = field(default_factory=dict)  # Held pins, the device, and a played trace.
-    unsent_inputs: list[Message] = field(default_factory=list)
-    on_slow: Callable[[], None] = lambda: None  # It is called when a task has computed for long.
-    waiting_since_ms: set[int] = field(default_factory=set)  # When the callbacks that are waiting were called.
-    device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
-    has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
-    gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
-
-    def say(self, messages: Sequence[Message]) -> None:
-        """Write to its line; if its program has ended, `hear` says so."""
-        assert self.process is not None and self.process.stdin is not None
-        self.waiting_since_ms.clear()  # The next pause reports them again.
-        line = self.process.stdin
-        try:
-            for kind, data in messages:
-                line.write(_HEAD.pack(kind, len(data)) + data)
-            line.flush()
-        except OSError:  # a broken pipe, which Windows calls an invalid argument
-            pass
-
-    def hear(self) -> Message:
-        """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
-        while (message := self._read())[0] == _AEAD:
-            job, data = message[1], self._read()[1]
-            self.sent_crc = zlib.crc32(job + data, self.sent_crc)
-            if not self.is_double:
-                self.say([(_AEAD, serve(job, data))])
-        return message
-
-    def _read(self) -> Message:
-        assert self.process is not None and self.process.stdout is not None
-        line = self.process.stdout
-        while len(head := line.read(_HEAD.size)) == _HEAD.size:
-            if head == _PAUSE_HEAD:
-                return _PAUSE
-            kind, length = _HEAD.unpack(head)
-            if kind not in _OF_PROCESS:
-                return kind, line.read(length)
-            self._attend(self.process, kind, line.read(length))
-        raise RunError(f"its program {describe_ending(self.process.wait())}", self._where, "see its output above")
-
-    def _attend(self, process: subprocess.Popen[bytes], kind: bytes, data: bytes) -> None:
-        """Act on a message that concerns only the board's process. Raises RunError."""
-        if kind == Line.ERROR.code:
-            raise RunError(data.decode("utf-8", "replace"), self._where)
-        if kind == Line.CRASH.code:
-            raise crash_error(data, process.wait(), Path(cast("list[str]", process.args)[0]), self._where)
-        if kind == Line.SLOW.code:
-            self.on_slow()
-        else:
-            self.waiting_since_ms.update(Line.WAITS.unpack(data))
-
-    @cached_property
-    def _journal(self) -> Path:
-        return self.folder / JOURNAL
-
-    @property
-    def _where(self) -> str:
-        return f"board {self.number} ({self.trace.name})"
-
-    def await_callbacks(self, ms: int) -> None:
-        """Run on alone from a time, unrecorded, until the waiting callbacks return. Raises RunError if one does not."""
-        awaited = set(self.waiting_since_ms)
-        while self.process is not None and awaited & self.waiting_since_ms:
-            ms += STEP_MS
-            self.say([Line.GO.pack(until_ms=ms)])
-            if any(kind == _RESET for kind, _ in iter(self.hear, _PAUSE)):
-                return
-
-    def cut(self) -> None:
-        """End its program, at once."""
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait()
-            for stream in (self.process.stdin, self.process.stdout):
-                if stream is not None:
-                    with suppress(OSError):  # of what an ended program never read
-                        stream.close()
-        self.process = None
-        self.coming.clear()
 
 
 class Air:
@@ -548,7 +378,7 @@ class Air:
             told = said[board.number] = []
             board.on_slow = suspend_others
             try:
-                told.extend(iter(board.hear, _PAUSE))
+                told.extend(iter(board.hear, PAUSE))
             except RunError:
                 texts = [data for kind, data in told if kind == Line.TEXT.code]
                 self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]
@@ -585,10 +415,3 @@ class Air:
 
 def _frames_for(board: Board) -> list[Message]:
     return [(_FRAME, frame) for frame in board.coming] if board.coming else []
-
-
-def event_of(board: int, kind: str, data: bytes) -> Event:
-    """Return the event that a message of a board's line tells."""
-    line = KINDS[kind.encode()]
-    values = line.unpack(data) if line.fields else (data[TIME_BYTES:].decode("utf-8", "replace"),)
-    return Event(board, line, time_of(data), values[:_FIRST_FIELDS], values[_FIRST_FIELDS:])
