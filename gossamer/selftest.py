@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 from gossamer.spec import fmath, quant, rng
 from gossamer.spec.wire import cobs_encode
 
-VERSION: Final = 1
+VERSION: Final = 2
 BLOCKS: Final = 2
 RESULTS: Final = 64  # in a block
 _SEED: Final = 20 | 26 << 32
@@ -105,6 +105,16 @@ def _matrices(a: Words, b: Words, c: Words) -> Words:
     return np.array(results, np.uint32)
 
 
+def _leaky_relu(a: Words, b: Words, c: Words) -> Words:
+    results = []
+    for x, y, z in zip(a.tolist(), b.tolist(), c.tolist(), strict=True):
+        values = _near(rng.draws(_SEED, _STREAM, y, z, np.arange(_VALUES)))
+        first = values[: 1 + x % _VALUES]
+        first[first < 0] *= np.float32(0.1)
+        results.append(zlib.crc32(values.astype("<f4").tobytes()))
+    return np.array(results, np.uint32)
+
+
 # Group -> what the firmware assumes of the chip, and how the results come. The order is that of firmware/selftest.
 GROUPS: Final[dict[str, tuple[str, Compute]]] = {
     "philox": ("32-bit products and XOR of the random generator", lambda a, b, c: a ^ b ^ c),
@@ -141,7 +151,9 @@ GROUPS: Final[dict[str, tuple[str, Compute]]] = {
     "frames": ("frames: encoding and decoding of COBS", _of_messages(_frame)),
     "quantize": ("packed values of 16 to 1 bits", _quantize),
     "matrices": ("products of matrices: hardware loops, ee.ldf.128 and lsxp", _matrices),
+    "leaky_relu": ("stores and conditional moves: ee.stf.128, ssxp and movt.s", _leaky_relu),
 }
+_SINCE_VERSION: Final = {"leaky_relu": 2}  # The output of an older self-test lacks these groups.
 
 
 @dataclass(frozen=True)
@@ -183,13 +195,14 @@ def judge(text: str) -> Verdict:
     runs = re.split(r"selftest (\d+) begins", text.replace("\0", ""))
     if len(runs) < 3:
         return Verdict({}, list(GROUPS), ended=False)
-    whole = [run for run in runs[2::2] if "selftest ends" in run]
-    told = dict(_LINE.findall(whole[0] if whole else runs[-1]))
+    whole = [(version, run) for version, run in zip(runs[1::2], runs[2::2], strict=True) if "selftest ends" in run]
+    version, run = whole[0] if whole else runs[-2:]
+    told = dict(_LINE.findall(run))
     found = {name: [int(crc, 16) for crc in crcs.split()] for name, crcs in told.items()}
     broken = {name: _first_wrong(found[name], expected(name)) for name in GROUPS if name in found}
     return Verdict(
         {name: place for name, place in broken.items() if place},
-        [name for name in GROUPS if name not in found],
+        [name for name in GROUPS if name not in found and int(version) >= _SINCE_VERSION.get(name, 0)],
         bool(whole),
     )
 

@@ -6,13 +6,14 @@
 #include "gs_bytes.h"
 #include "gs_cobs.h"
 #include "gs_crc.h"
+#include "gs_loops.h"
 #include "gs_math.h"
 #include "gs_panel.h"
 #include "gs_quant.h"
 #include "gs_rng.h"
 #include "gs_sha256.h"
 
-#define VERSION "1"
+#define VERSION "2"
 #define STREAM 1000u /* of the first group */
 #define BLOCKS 2u
 #define RESULTS 64u /* in a block */
@@ -20,6 +21,7 @@
 #define VALUES 16u
 #define ROWS 7u /* blocks of four, two and one */
 #define TERMS 3u
+#define SLOPE 0.1f
 
 typedef struct {
     uint32_t a, b, c;
@@ -253,6 +255,26 @@ static uint32_t matrices(vector_t v)
     return gs_crc32(0, (const uint8_t *)values, C * sizeof *values);
 }
 
+/* A leaky ReLU on the first 1 to 16 values, as training computes it. The others must stay as they are. */
+static uint32_t leaky_relu(vector_t v)
+{
+    const uint32_t count = 1 + v.a % VALUES;
+    _Alignas(16) float values[VALUES];
+    gs_rng_t rng;
+    gs_rng_init(&rng, seed, STREAM, v.b, v.c);
+    for (uint32_t i = 0; i < VALUES; ++i) {
+        values[i] = near(gs_rng_at(&rng, i));
+    }
+#if GS_TUNED
+    gs_loop_leak(values, values, values, SLOPE, count);
+#else
+    for (uint32_t i = 0; i < count; ++i) {
+        values[i] = values[i] > 0.0f ? values[i] : values[i] * SLOPE;
+    }
+#endif
+    return gs_crc32(0, (const uint8_t *)values, sizeof values);
+}
+
 static const struct {
     const char *name;
     uint32_t (*compute)(vector_t v);
@@ -282,6 +304,7 @@ static const struct {
     {"frames", frames},
     {"quantize", quantize},
     {"matrices", matrices},
+    {"leaky_relu", leaky_relu},
 };
 
 /* --- telling ---------------------------------------------------------------------------------------------------- */

@@ -164,7 +164,7 @@ def test_the_self_test_runs_there(
     monkeypatch.setenv("STAND_IN_SAYS", str(said))
     said.write_text(on_qemu())
     assert main(["selftest", "--machine", "esp32s3"]) == 0
-    assert mentions(capsys.readouterr().out, "25 groups", "match SPEC.md")
+    assert mentions(capsys.readouterr().out, "26 groups", "match SPEC.md")
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")
     assert main(["selftest", "--machine", "esp32s3"]) == 2
     assert re.search("ended with status 2: .*'esp32s3'.*; update to esp-emu 1.3", capsys.readouterr().err)
@@ -190,7 +190,7 @@ def test_the_check_of_boards_runs_there(
     found = dict(re.findall(r"(.*\S)  +(.*)", out))
     assert out.count("FAULT") == 1 and found["clock, 240 MHz"] == "FAULT: it runs at 80,002 kHz", out
     assert found["chip"] == "ESP32-S3 of esp-emu 1.3.0" and found["the emulator said"] == "esp-emu: the chip runs"
-    assert found["arithmetic, 240 MHz"] == found["arithmetic, 160 MHz"] == "25 groups match SPEC.md"
+    assert found["arithmetic, 240 MHz"] == found["arithmetic, 160 MHz"] == "26 groups match SPEC.md"
     assert mentions(found["checkpoints"], "2 resets", "survived")
     assert not list(emulator.parent.glob("g*-*"))
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")

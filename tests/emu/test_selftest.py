@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import struct
 import zlib
 from pathlib import Path
@@ -9,10 +10,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.native import core_sources
+from gossamer.native import FIRMWARE, core_sources
 from gossamer.selftest import GROUPS, expected, judge
 from gossamer.spec import rng
-from gossamer.toolchain import SELFTEST, Toolchain, build_image, run_image
+from gossamer.toolchain import SELFTEST, WIDE_LOADS, Toolchain, build_image, run_image
 from gossamer.twin_emu._checks.selftest import on_qemu
 from tests.emu.conftest import BARE, PORT, RUN_TIME
 
@@ -56,6 +57,23 @@ def test_what_is_broken_is_named(chain: Toolchain, tmp_path: Path, flags: list[s
     assert "results 0 to 63 differ; broken: " in line
 
 
+def test_a_wide_store_in_another_order_is_named(chain: Toolchain, tmp_path: Path) -> None:
+    for source in SELFTEST, *FIRMWARE.glob("core/gs_loops*.h"):
+        shutil.copy(source, tmp_path)
+    loops = tmp_path / "gs_loops_xtensa.h"
+    loops.write_text(loops.read_text().replace("stf.128.ip f13, f12, f11, f10", "stf.128.ip f10, f11, f12, f13"))
+    sources = [tmp_path / SELFTEST.name, *RUN_TIME, *core_sources()]
+    image = build_image(chain, sources, PORT / "link.ld", tmp_path / "s.elf", include=[BARE], flags=WIDE_LOADS)
+    (line,) = judge(run_image(image, timeout_s=60).decode("latin-1")).lines()
+    assert line.startswith("leaky_relu: results 0 to 63 differ") and "ee.stf.128" in line
+
+
+def test_only_the_first_version_may_lack_the_stores(chain: Toolchain) -> None:
+    text = "\n".join(line for line in on_qemu().split("\n") if "leaky_relu" not in line)
+    assert judge(text).missing == ["leaky_relu"]
+    assert judge(text.replace("selftest 2 begins", "selftest 1 begins")).passed
+
+
 def _macro(flag: str) -> tuple[str, str]:
     name, body = flag.removeprefix("-D").split("=", 1)
     return name, body
@@ -77,7 +95,8 @@ def test_the_chip_in_an_emulator_passes(chain: Toolchain) -> None:
     from gossamer.toolchain import esp32s3
 
     said = b""
-    image = esp32s3.build_selftest(wide_loads=False)  # labwired lacks ee.ldf.128
+    # labwired 0.25 lacks ee.ldf.128, and its lsxp and ssxp increment before the access instead of after it.
+    image = esp32s3.build_selftest(wide_loads=False)
     with labwired.Sim(str(image.elf), chip="esp32s3") as board:
         board.send_bytes(b"\n")  # chooses the UART
         for _ in range(200):

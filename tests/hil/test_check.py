@@ -137,7 +137,7 @@ def test_a_board_is_measured_and_left_as_it_was(
     out = capsys.readouterr().out
     rows = dict(re.split(r"  +", line, maxsplit=1) for line in out.splitlines() if re.search(r"\S  +\S", line))
     assert rows["chip"].startswith("ESP32-S3")
-    assert rows["arithmetic, 240 MHz"] == rows["arithmetic, 160 MHz"] == "25 groups match SPEC.md"
+    assert rows["arithmetic, 240 MHz"] == rows["arithmetic, 160 MHz"] == "26 groups match SPEC.md"
     assert rows["clock, 160 MHz"] == "160,001 kHz measured"
     assert re.match(r"\d+ ms to erase a sector, [\d,]+ KB/s written, [\d,]+ KB/s read", rows["flash"])
     assert re.match(r"192 bytes after [\d.]+ ms", rows["answers"])

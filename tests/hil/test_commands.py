@@ -82,7 +82,7 @@ def test_a_boards_arithmetic_is_asked_for(tmp_path: Path, capsys: pytest.Capture
     with Rom(tmp_path / "port") as rom:
         rom.program = b"ESP-ROM:esp32s3\r\n" + on_qemu().encode("latin-1")
         assert main(["selftest", "--port", str(rom.path)]) == 0
-    assert "25 groups of arithmetic match SPEC.md" in capsys.readouterr().out
+    assert "26 groups of arithmetic match SPEC.md" in capsys.readouterr().out
 
 
 def test_a_board_that_says_nothing_of_its_arithmetic(
