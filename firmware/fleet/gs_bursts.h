@@ -348,6 +348,10 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
 void gs_heirs_expect(gs_fleet_t *fleet);
 void gs_heirs_watch(gs_fleet_t *fleet);
 
+/* Remove this board's samples of a class if its tally is marked as forgotten, and return whether it was. Call this before
+   a sample of the class is stored, which would otherwise be removed with the old ones. */
+bool gs_heirs_finish_forgetting(gs_fleet_t *fleet, uint32_t label);
+
 /* Before this board counts its samples of a class: deal with a tally under its number that another board has written.
    Returns false if that has to wait, so that the tally must stay. */
 bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label);

@@ -117,15 +117,25 @@ void gs_heirs_watch(gs_fleet_t *fleet)
     }
 }
 
+bool gs_heirs_finish_forgetting(gs_fleet_t *fleet, uint32_t label)
+{
+    if (gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id)->mark != GS_TALLY_FORGOTTEN) {
+        return false;
+    }
+    gs_owner_log(fleet, "another board has forgotten this one, so any samples of the @ class are removed", label + 1,
+                 0);
+    heirs_obey_forgetting(fleet, label);
+    return true;
+}
+
 bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)
 {
+    if (gs_heirs_finish_forgetting(fleet, label)) {
+        return true;
+    }
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_tally_t *own = gs_tallies_of(&bursts->tallies, label, fleet->id);
-    if (own->mark == GS_TALLY_FORGOTTEN) {
-        gs_owner_log(fleet, "another board has forgotten this one, so any samples of the @ class are removed",
-                     label + 1, 0);
-        heirs_obey_forgetting(fleet, label);
-    } else if (!own->is_local && own->count > 0 && fleet->keep.count > 0) {
+    if (!own->is_local && own->count > 0 && fleet->keep.count > 0) {
         if (bursts->expects_heritage) {
             return false;
         }

@@ -19,6 +19,9 @@ bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
     } else {
         return false; /* Once the background has all its places, it is renewed slowly, which spares the flash. */
     }
+    if (wish->label != GS_WISH_REMOVAL) {
+        (void)gs_heirs_finish_forgetting(fleet, wish->label);
+    }
     bursts->must_count = true;
     return true;
 }

@@ -279,6 +279,21 @@ def test_a_forgotten_teacher_leaves_the_means_and_the_weights_and_can_be_taught_
     assert_all_know(house, range(3))
 
 
+@pytest.mark.parametrize("house", ["bursts", "means"], indirect=True)
+def test_a_forgotten_board_in_a_restart_loop_keeps_what_it_is_taught_afterwards(house: House) -> None:
+    house.on(0, 1)
+    for label in [0, 1, 2]:
+        teach(house, 0, [label])
+        house.run(1000)
+        house.on(0)
+    assert any("keeps its lessons to itself" in line for line in house.logs[0])
+    assert house.say("forget", 1, 0) == ["0"]
+    house.run(3000)
+    taught = teach(house, 0, [1])
+    house.run(3 * MINUTE_MS)
+    assert sorted(house.samples(0)[0]) == sorted(taught)
+
+
 def test_without_means_the_other_teachers_train_over_a_forgotten_one(house: House) -> None:
     house.on(0, 1)
     teach(house, 1)
