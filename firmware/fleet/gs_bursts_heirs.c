@@ -94,6 +94,9 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
             heirs_obey_forgetting(fleet, label);
         }
     }
+    if (board == fleet->id && gs_keep_remove_aside(&fleet->keep) != GS_OK) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
+    }
     gs_owner_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
     gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
 }

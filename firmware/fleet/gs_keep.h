@@ -115,6 +115,9 @@ gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *samp
 /* Remove a sample, with one record. The last sample takes its place. */
 gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place);
 
+/* Remove the samples that are set aside, with one record each. */
+gs_err_t gs_keep_remove_aside(gs_keep_t *keep);
+
 /* Write a record of the guest. */
 gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len);
 

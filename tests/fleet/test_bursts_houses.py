@@ -13,7 +13,7 @@ import pytest
 
 from gossamer.spec.constants import HEADER_BYTES, SEAL_BYTES, TAG_BYTES, TALLY_HEAD_BYTES, MessageType, Trouble
 from tests.builds import both_builds
-from tests.fleet.sharing import House
+from tests.fleet.sharing import ASIDE, House
 from tests.fleet.test_bursts import MINUTE_MS, ROUNDS, TALLY_RECORD, assert_all_know, known, teach
 from tests.messages import mentions
 
@@ -291,6 +291,19 @@ def test_a_forgotten_board_in_a_restart_loop_keeps_what_it_is_taught_afterwards(
     house.run(3000)
     taught = teach(house, 0, [1])
     house.run(3 * MINUTE_MS)
+    assert sorted(house.samples(0)[0]) == sorted(taught)
+
+
+def test_a_board_that_forgets_itself_also_removes_the_samples_that_are_set_aside(house: House) -> None:
+    house.on(0)
+    teach(house, 0)
+    house.build('fleet.classes=["a", "misspelt", "c", "d"]')
+    house.on(0)
+    assert [label for label, _ in house.samples(0)[0]].count(ASIDE) == 3
+    assert house.say("forget", 0, 0) == ["0"]
+    taught = teach(house, 0, [2])
+    house.build()
+    house.on(0)
     assert sorted(house.samples(0)[0]) == sorted(taught)
 
 
