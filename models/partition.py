@@ -106,8 +106,14 @@ def draw(seed: int, node: int, pools: Sequence[Indices], counts: Sequence[int]) 
     for pool, count in zip(pools, counts, strict=True):
         if count:
             keys = rng.draws(seed, Stream.PARTITION, _Purpose.OVERLAPPING, node, pool)
-            parts.append(pool[np.argsort(keys, kind="stable")[:count]])
+            parts.append(pool[_lowest(keys, count)])
     return np.concatenate(parts)
+
+
+def _lowest(keys: NDArray[np.uint32], count: int) -> Indices:
+    """Return the first `count` indices of a stable sort, without sorting the other keys."""
+    chosen = np.flatnonzero(keys <= np.partition(keys, count - 1)[count - 1])
+    return chosen[np.argsort(keys[chosen], kind="stable")[:count]]
 
 
 def label_owners(

@@ -19,6 +19,7 @@ from gossamer.experiment import (
     FREE_CORRECTED,
     READING,
     STATISTICS_APART,
+    TESTS_DRAWN,
     DataSection,
     Experiment,
     Placement,
@@ -52,7 +53,6 @@ from gossamer.spec.nn import ordered_sum
 
 _SHARD_MAX = 65535  # SPEC.md 4.1
 _CLASSES_MAX = 256  # labels are bytes
-_TESTS_MAX = 20_000_000  # of all nodes in a round, if nothing is said: more would take longer than their training
 
 
 @dataclass(frozen=True, eq=False)
@@ -243,8 +243,16 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
         if len(common):
             mend += ", or lower data.common_validation"
         raise ExperimentError([Problem("", "data.partition", what, mend)])
-    most = len(test) if reading == 1 else data.test_max or max(1, _TESTS_MAX // experiment.experiment.nodes)
+    most = len(test) if reading == 1 else data.most_tests(experiment.experiment.nodes)
+    if len(test) > most and reading >= TESTS_DRAWN and _is_in_file_order(data, dataset):
+        test = partition.in_random_order(experiment.experiment.seed, test)
     return Dealt(dataset, test[:most], shards, tuple(short), 0 if data.test_max else max(0, len(test) - most), common)
+
+
+def _is_in_file_order(data: DataSection, dataset: Dataset) -> bool:
+    """Tell whether `_split` returns the test samples as the user ordered them. All others are shuffled already."""
+    is_own = dataset.test is not None and dataset.before_test is None
+    return is_own and data.score_on == "test" and data.kind != "fleet"
 
 
 def _noting_own_split(data: DataSection, dataset: Dataset) -> Dataset:

@@ -107,7 +107,7 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
         linear=Architecture(shape, len(fleet.own.classes)),
         train=_samples(train, windows, scaling),
         validation=_samples(validation, windows, scaling),
-        test=_samples(chosen[is_test], windows, scaling),
+        test=_samples(chosen[is_test][shuffled(seed, int(is_test.sum()))], windows, scaling),  # Only a part may count.
         split=split,
         independent=_independent(fleet, validation, windows),
         given=Given.of_fleet(fleet, scaling, np.zeros(0, np.float32)),

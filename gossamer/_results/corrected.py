@@ -11,6 +11,7 @@ from gossamer.experiment import (
     FREE_CORRECTED,
     METHODS_CORRECTED,
     STATISTICS_APART,
+    TESTS_DRAWN,
     Experiment,
     RulesPolicy,
     statistics_fault,
@@ -27,8 +28,11 @@ _WITHOUT_DECAY: Final = (
 )
 
 
-def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any]) -> list[str]:
-    """Say what went wrong in a run that began with a `reading`; `merged` counts the messages of each merge."""
+def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any], tested: int = 0) -> list[str]:
+    """Say what went wrong in a run that began with a `reading`.
+
+    `merged` counts the messages of each merge, and `tested` the test samples.
+    """
     policy, faults = experiment.policy, []
     name = policy.name.rpartition("/")[2]
     if reading < FREE_CORRECTED and experiment.experiment.pace == "free":
@@ -43,6 +47,10 @@ def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any]) 
             faults.append("Krum left out fewer models than policy.suspects")
     if reading < STATISTICS_APART and (fault := statistics_fault(experiment)):
         faults.append(fault)
+    data = experiment.data
+    is_in_file_order = bool(data.test_file or data.split) and data.score_on == "test"
+    if 1 < reading < TESTS_DRAWN and is_in_file_order and tested == data.most_tests(experiment.experiment.nodes):
+        faults.append("a limited test set held the first test samples instead of random ones")
     return faults
 
 

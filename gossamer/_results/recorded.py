@@ -250,7 +250,8 @@ class Recorded:
     def _record_warnings(self) -> Iterator[str]:
         if lost := self.info.get("facts", {}).get("lost"):
             yield f"the run lost node{'s' * (len(lost) > 1)} {', '.join(map(str, lost))}; events.jsonl says why"
-        if faults := corrected_since(self.experiment, self.info.get("reading", 1), self.columns["messages_merged"]):
+        merged, tested = self.columns["messages_merged"], int(self.columns["test_count"].max(initial=0))
+        if faults := corrected_since(self.experiment, self.info.get("reading", 1), merged, tested):
             yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
 
     @overload

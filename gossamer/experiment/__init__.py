@@ -13,6 +13,7 @@ from gossamer.experiment._data import (
     HEADERS_CORRECTED,
     METHODS_CORRECTED,
     READING,
+    TESTS_DRAWN,
     VIRTUAL_CHECKED,
     WHITE_BACKGROUND,
     DataSection,

@@ -38,7 +38,8 @@ CLASS_PARTITIONS: Final = ("dirichlet", "labels", "shards")
 _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
 _NAMED_LETTERS: Final = 60
-READING: Final = 6  # how an experiment and its files are read; a run notes it, and goes on as it began
+_TESTS_MAX: Final = 20_000_000  # More tests of all nodes in a round would take longer than their training.
+READING: Final = 7  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
@@ -47,6 +48,7 @@ STATISTICS_APART: Final = 5  # from this reading on, running statistics stay out
 HEADERS_CORRECTED: Final = 5  # from this reading on, a first row with a date or with fractions is a sample
 CYCLES_REFITTED: Final = 5  # from this reading on, the clock uses the second table of cycles
 CYCLES_OF_LISTS: Final = 6  # from this reading on, it uses the third
+TESTS_DRAWN: Final = 7  # from this reading on, a limited test set is a random sample, and not the first samples
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling", "hold_out"})
@@ -191,7 +193,8 @@ class DataSection(Section):
     """Whether the test samples are drawn at random, which is the default, or are the last part of each file and group.
     Choose `last` for a log in the order of time."""
     test_max: Annotated[int, Field(ge=1)] | None = None
-    """Maximum number of test samples. By default, all nodes together evaluate at most 20 million per round."""
+    """Maximum number of test samples, which the seed draws at random. By default, all nodes together evaluate at most
+    20 million per round."""
     validation: Annotated[float, Field(ge=0, lt=1)] = 0.2
     """Fraction of each node's samples that is held out for validation, in steps of 0.001."""
     common_validation: Annotated[int, Field(ge=1, le=65533)] | None = None
@@ -260,6 +263,10 @@ class DataSection(Section):
     def deals_classes(self) -> bool:
         """Tell whether the partition deals samples by their classes."""
         return self.partition in CLASS_PARTITIONS
+
+    def most_tests(self, nodes: int) -> int:
+        """Return the greatest number of samples on which each of so many nodes is tested."""
+        return self.test_max or max(1, _TESTS_MAX // nodes)
 
     def unused(self) -> tuple[str, ...]:
         """Name the options that have no meaning beside the others given."""

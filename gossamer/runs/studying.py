@@ -19,6 +19,7 @@ from gossamer.experiment import (
     COSTS_CORRECTED,
     HEADERS_CORRECTED,
     READING,
+    TESTS_DRAWN,
     WHITE_BACKGROUND,
     Experiment,
     idle_options,
@@ -161,10 +162,11 @@ def _forget_misread(study: Study, outcomes: list[Outcome | None], cache: Cache, 
     for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
         if outcome is None:
             continue
-        data = trial.experiment.data
-        if (samples := (data.file, data.test_file, data.features, data.label, outcome.reading)) not in faults:
-            faults[samples] = _misreading(trial.experiment, outcome.reading)
-        if faults[samples]:
+        data, tested = trial.experiment.data, int(outcome.tested.max())
+        samples = (data.file, data.test_file, data.features, data.label, data.split, data.score_on)
+        if (key := (*samples, tested, outcome.reading)) not in faults:
+            faults[key] = _misreading(trial.experiment, outcome.reading) or _first_tests(trial.experiment, outcome)
+        if faults[key]:
             cache.forget(trial)
             outcomes[number] = None
     for fault in sorted(set(filter(None, faults.values()))):
@@ -190,6 +192,20 @@ def _misreading(experiment: Experiment, reading: int) -> str | None:
     except GossamerError:  # the results can be summed up without the data, or the packages that read it
         pass
     return None
+
+
+def _first_tests(experiment: Experiment, outcome: Outcome) -> str | None:
+    """Say if an earlier version scored a trial on the first test samples, where a random sample is drawn now."""
+    from gossamer import models
+
+    is_limited = int(outcome.tested.max()) == experiment.data.most_tests(experiment.experiment.nodes)
+    if outcome.reading >= TESTS_DRAWN or experiment.data.set is not None or not is_limited:
+        return None
+    try:
+        then, now = (models.deal(experiment, reading=one).test for one in (TESTS_DRAWN - 1, TESTS_DRAWN))
+    except GossamerError:  # The results can be summed up without the data.
+        return None
+    return None if then.tolist() == now.tolist() else "were scored on only the first test samples"
 
 
 def kept_in(study: Study, out: Path | None, cache: Path | None) -> tuple[Path, Cache]:

@@ -10,6 +10,7 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.experiment import TESTS_DRAWN
 from gossamer.job import Job
 from gossamer.spec import Method
 from gossamer.spec.constants import (
@@ -90,7 +91,10 @@ class Costs:
         """The share of the features that are not zero, or None if the count does not depend on it."""
         if not self.is_tuned:
             return None
-        config, samples = self.job.config, self.job.test_x[:_SAMPLES_LOOKED_AT]
+        config, data, samples = self.job.config, self.job.experiment.data, self.job.test_x
+        if self.job.reading >= TESTS_DRAWN and (data.test_file or data.split):  # These may be sorted by class.
+            samples = samples[:: max(1, math.ceil(len(samples) / _SAMPLES_LOOKED_AT))]
+        samples = samples[:_SAMPLES_LOOKED_AT]
         if self._features is FeatureType.U8:
             samples = samples * np.float32(config["feature_scale"]) + np.float32(config["feature_offset"])
         return int(np.count_nonzero(samples)) / samples.size if samples.size else 1.0

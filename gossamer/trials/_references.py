@@ -22,7 +22,7 @@ REFERENCES_NOTE: Final = (
     "For comparison: the union of the nodes' samples trained in one place, nodes that share nothing, and the best "
     "answer that ignores the input. They use the data and the training settings of the best case."
 )
-_REVISION: Final = 1  # Raise it when references are trained differently, so that stored ones are not used.
+_REVISION: Final = 2  # Raise it when references are trained differently, so that stored ones are not used.
 
 
 def reference_key(trial: Trial) -> str:
