@@ -111,6 +111,20 @@ def test_an_older_folder_finds_its_arrays_after_a_move() -> None:
     assert gs.load("project/run").predict(X, node=0).tolist() == NAMES[Y].tolist()
 
 
+@pytest.mark.parametrize(("scaling", "axis"), [("sample", 1), ("standard", 0)])
+def test_predictions_scale_samples_as_the_training_did(scaling: str, axis: int) -> None:
+    data = {"x": X, "y": NAMES[Y], "test": (X, NAMES[Y]), "validation": 0.0, "scaling": scaling}
+    found = gs.load(run(SECTIONS | {"data": data, "model": {"layers": [4, 3]}}).folder)
+    weights = found.weights()
+    assert weights is not None
+    matrix, bias = np.split(weights[:, 0], [12])
+    spread = X.std(axis=axis, keepdims=True)
+    scaled = (X - X.mean(axis=axis, keepdims=True)) / np.where(spread > 0, spread, 1)
+    np.testing.assert_allclose(
+        found.predict(X, node=0, outputs=True), scaled @ matrix.reshape(3, 4).T + bias, atol=1e-4
+    )
+
+
 def test_the_folder_of_0_11_needs_no_data() -> None:
     unpack(Path(__file__).parent / "stored/run-model-1.tar.gz")
     samples = [[300, 0, 40, 5], [-100, 0, 360, 5]]

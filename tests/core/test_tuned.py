@@ -10,15 +10,20 @@ import pytest
 from gossamer.native import CHECKED, FIRMWARE, executable
 from tests.core.tuned import TUNED, Cases
 
-pytestmark = pytest.mark.long
+
+def test_tuned_training_equals_the_portable_code(tmp_path: Path) -> None:
+    cases = Cases(tmp_path)
+    assert not cases.differing(cases.run_here("-O0", *TUNED))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_skipping_zeros_keeps_every_bit(tmp_path: Path) -> None:
     cases = Cases(tmp_path)
     assert not cases.differing(cases.run_here(*CHECKED, *TUNED))
 
 
+@pytest.mark.long
 def test_division_and_square_root_are_correctly_rounded() -> None:
     sources = [Path(__file__).with_name("short_math.c"), FIRMWARE / "core" / "gs_math.c"]
     program = executable("short-math", sources, ("-O2", "-fno-math-errno", *TUNED))

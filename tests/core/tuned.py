@@ -20,7 +20,7 @@ from gossamer.spec.constants import CONFIG_WORDS
 from tests.core.naive_nn import Layer, Net, Shape, dense, model_words, perceptron
 from tests.core.nn_cases import AVERAGE, CASES, FLOAT, MAX, SAME, U8, Samples, conv, dropout, pool
 from tests.core.parts import LAYERS
-from tests.core.tuned_shapes import Drawn, drawn_model, listed_model
+from tests.core.tuned_shapes import Drawn, drawn_model, listed_model, long_filter_model
 
 HERE = Path(__file__).parent
 SOURCES = [HERE / "tuned_cases.c", *(FIRMWARE / "core" / f"gs_{name}.c" for name in (*LAYERS, "math", "model", "rng"))]
@@ -141,10 +141,11 @@ class Cases:
     def __init__(self, folder: Path, seeds: range = range(40)) -> None:
         drawn_models = [Case(f"random model {seed}", drawn_model(seed)) for seed in seeds]
         drawn_models += [Case(f"listed model {seed}", listed_model(seed)) for seed in seeds]
+        drawn_models += [Case(f"long filters {seed}", long_filter_model(seed)) for seed in range(6)]
         self.folder = folder
         self._cases = [*ordinary(), *special(), *drawn_models]
         write_cases(self._cases, folder)
-        self._expected = _words(self.run_here("-O1"))
+        self._expected = _words(self.run_here("-O0"))
         self._ends = np.cumsum([3 * len(case.samples.w) + 6 for case in self._cases])
         assert self._ends[-1] == len(self._expected)
         for case, first in zip(self._cases[1:], self._ends, strict=False):

@@ -111,6 +111,15 @@ def listed_model(seed: int) -> Drawn:
     )
 
 
+def long_filter_model(seed: int) -> Drawn:
+    """Draw a convolution with ReLU whose input is sparse, yet has too many terms in a window for one list."""
+    layer = {"kind": "conv", "filters": (8, 10, 16)[seed % 3], "kernel": 3, "padding": "same", "activation": "relu"}
+    drawn = _completed((4, 4, 64), [layer | {"bias": seed % 2 == 0}], 0, random.Random(seed))
+    numbers = np.random.default_rng(seed)
+    drawn.stored[:] = numbers.normal(0, 2, drawn.stored.shape) * (numbers.random(drawn.stored.shape) < 0.12)
+    return drawn
+
+
 def _completed(shape: Shape, layers: list[Table], seed: int, draw: random.Random) -> Drawn:
     """Add a head to the layers, and draw the weights and a batch."""
     numbers = np.random.default_rng(seed)

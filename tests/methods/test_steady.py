@@ -17,18 +17,22 @@ STARTER = Path(__file__).parents[2] / "examples/start/digits/experiment.toml"
 FULL = {"kind": "full"}
 
 
-def test_two_nodes_follow_the_update_rule(tmp_path: Path) -> None:
+@pytest.mark.parametrize("steps", [1, 2])
+def test_two_nodes_follow_the_update_rule(steps: int, tmp_path: Path) -> None:
     """The 12 parameters form three pieces, of which the first two take turns."""
     gain, fade, bound = 0.4, 0.1, 0.3
     options = {"pieces": 3, "sends": 1, "gain": gain, "fade": fade, "bound": bound, "bits": 32}
-    trace = run(tmp_path, "steady", experiment={"nodes": 2}, topology=FULL, policy=options)
+    trace = run(
+        tmp_path, "steady", experiment={"nodes": 2}, train={"local_steps": steps}, topology=FULL, policy=options
+    )
     x, drift, norms = trace.x[0], np.zeros((2, 12)), []
     for number, found in enumerate(trace.x[1:]):
-        corrected = trace.gradient(x) - drift
-        norms.append(np.linalg.norm(corrected, axis=1, keepdims=True))
-        x = x - RATE * corrected * np.minimum(1, bound / norms[-1])
+        for _ in range(steps):
+            corrected = trace.gradient(x) - drift
+            norms.append(np.linalg.norm(corrected, axis=1, keepdims=True))
+            x = x - RATE * corrected * np.minimum(1, bound / norms[-1])
         pull = (x[::-1] - x) / 2 * np.isin(np.arange(12) // 4, (number % 2, 2))
-        x, drift = x + pull, (1 - fade) * drift + gain * pull / RATE
+        x, drift = x + pull, (1 - fade) * drift + gain * pull / (RATE * steps)
         assert_close(found, x)
     assert np.min(norms) < bound < np.max(norms), "some steps were clipped, and others were not"
 
