@@ -59,7 +59,10 @@ class UsbBench:
         return find_ports(self._paths, self._wanted)
 
     def flash(self, contents: Mapping[Port, Contents]) -> None:
-        """Write to boards what they have not. Raises RunError, which names every board that failed, and why."""
+        """Write the program, the experiment and the identity to each board's flash.
+
+        Raises RunError, which names every board that failed and the reason.
+        """
         for port in contents:
             self._locks.take(port)
         flash_boards(contents, self._baud, self._stub, self._told, int(self.ticks_mhz))

@@ -94,12 +94,6 @@ def refuse_all(errors: Sequence[OperatorError]) -> None:
         parts.append(f"{kind[:_TEXT_MOST]} at {_indices(group)}{advice}")
         said.add(mend)
     parts += [f"{len(groups) - _GROUPS_MOST} more kinds"] if len(groups) > _GROUPS_MOST else []
-    raise (
-        OperatorError(first.operator, first.reason, f"{first.mend}. Also refused: {'; '.join(parts)}")
-        if parts
-        else first
-    )
-
     raise OperatorError(first.operator, first.reason, f"{first.mend}. Also refused: {'; '.join(parts)}")
 
 

@@ -96,16 +96,36 @@ def _of_step(step: Step, w: F32, b: F32) -> Iterator[tuple[Held | None, Any]]:
 
 
 def _unfolded(step: Step, w: F32, b: F32) -> Iterator[tuple[Held | None, Any]]:
-    """Divide folded weights between the layer and its last normalization, whose running mean takes up the bias."""
+    """Split trained weights w and b between a layer and the last of the normalizations that were folded into it.
+
+    For each channel, the framework computes
+
+        y = scale * (factor * (kernel . x) + shift - mean) + beta,    where scale = gamma / sqrt(variance + epsilon).
+
+    `factor` and `shift` stand for the layer's bias and the earlier normalizations, which stay as they are. Nodes
+    compute y = w . x + b, so the two agree if
+
+        kernel = w / (scale * factor)    and    mean = shift - (b - beta) / scale.
+    """
     *earlier, norm = step.folded
-    factor, shift = np.ones(len(w)), step.b.array if step.b else np.zeros(len(w))
+    factor = np.ones(len(w))
+    shift = step.b.array if step.b else np.zeros(len(w))
     for other in earlier:
-        factor, shift = factor * other.factor, shift * other.factor + other.shift
+        factor = factor * other.factor
+        shift = shift * other.factor + other.shift
     with np.errstate(divide="ignore", invalid="ignore"):
-        own = np.where(norm.factor != 0, norm.factor, 1 / norm.deviation) if step.w else w[:, 0] / factor
-    if not (np.isfinite(own) & (own * factor != 0)).all() or (norm.gamma is None and (own < 0).any()):
+        if step.w:  # The kernel takes up the change, so the scale stays. A scale of 0 is replaced as if gamma were 1.
+            scale = np.where(norm.factor != 0, norm.factor, 1 / norm.deviation)
+        else:  # A normalization that stands alone has a kernel of 1, so its scale must take up the change.
+            scale = w[:, 0] / factor
+    is_invertible = (np.isfinite(scale) & (scale * factor != 0)).all()
+    if not is_invertible or (norm.gamma is None and (scale < 0).any()):
         what = f"the batch normalization {norm.name!r} cannot hold the factors that nodes have learned in its place"
         raise GossamerError(what, "model", "give it a scale, or freeze it before the run")
-    yield step.w, w / (own * factor)[:, None]
-    yield (norm.gamma, own * norm.deviation) if norm.gamma else (norm.variance, own**-2.0 - norm.epsilon)
-    yield norm.mean, shift - (b - (norm.beta.array if norm.beta else 0)) / own
+    yield step.w, w / (scale * factor)[:, None]
+    if norm.gamma:
+        yield norm.gamma, scale * norm.deviation
+    else:
+        yield norm.variance, scale**-2.0 - norm.epsilon
+    beta = norm.beta.array if norm.beta else 0
+    yield norm.mean, shift - (b - beta) / scale

@@ -1,7 +1,8 @@
 """Run a fleet on emulated processors, beside the same fleet on this PC, and count instructions.
 
-The application runs here; what it and the sensor make a board do, its emulated double does, too. Doubles have their own
-flash and hear only each other.
+Each board runs on this PC with the user's application, and has a double on an emulated processor. The double receives
+the same sensor readings and the same calls from the application, so it must give the same results. Doubles have their
+own flash, and receive frames only from other doubles.
 """
 
 from __future__ import annotations

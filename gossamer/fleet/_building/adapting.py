@@ -68,8 +68,12 @@ def _sources(fleet: Fleet, given: Given, rewriter: Rewriter) -> NDArray[np.int64
         if len(axes) > 2:  # Boards and nodes both have a picture's channels last.
             return unmoved
         if not rewriter.is_dense and not np.array_equal(positions, unmoved):
-            fix = f'write front = {{ kind = "raw", channels = {given.network.input.channels}, ... }}'
-            raise RunError("convolves over channels and readings, which fleet.front does not have", None, fix)
+            channels = given.network.input.channels
+            what = (
+                f"is a convolutional model for a window of raw readings in {channels} channels, "
+                f"but fleet.front gives a flat list of {front.features} features"
+            )
+            raise RunError(what, None, f'write front = {{ kind = "raw", channels = {channels}, ... }}')
         return positions
     by_reading = unmoved.reshape(front.channels, front.window).T.ravel()
     slides = fleet.order != _BY_CHANNEL and rewriter.slides_over_readings(front.channels, front.window)
