@@ -36,6 +36,11 @@ def state_home() -> Path:
     return Path.home() / ".local" / "state"
 
 
+def documents() -> Path:
+    """Return the user's folder for documents."""
+    return Path.home() / "Documents"
+
+
 def temporary_cache() -> Path:
     """Return a folder for this user among the temporary files."""
     return Path(os.environ.get("TMPDIR") or "/tmp").absolute() / f"gossamer-{os.getuid()}"

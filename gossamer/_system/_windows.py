@@ -47,6 +47,10 @@ def state_home() -> Path:
     return platformdirs.user_state_path() / "gossamer-state"  # not in the cache's folder, which may be deleted
 
 
+def documents() -> Path:
+    return platformdirs.user_documents_path()  # OneDrive often moves it.
+
+
 def temporary_cache() -> Path:
     return Path(tempfile.gettempdir()) / "gossamer"  # each user has a temporary folder of their own
 

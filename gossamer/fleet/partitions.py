@@ -16,7 +16,7 @@ from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
 from gossamer.fleet._building.board_files import board_files, board_variables
 from gossamer.fleet._building.cautions import cautions, settle_bits
-from gossamer.fleet._building.changes import Cost, Harm, compare
+from gossamer.fleet._building.changes import Cost, Harm, check_feature_order, compare
 from gossamer.fleet._building.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
 from gossamer.fleet._building.fit import check_backbone, check_fit
 from gossamer.fleet._building.given import describe_start, image_of
@@ -183,6 +183,8 @@ def _write(
     if before is not None and not replace and before.image == without_class_names(image):
         image = before.image  # boards with the firmware of an earlier version go on running it
     if before is not None:
+        if not new_key:
+            check_feature_order(before, fleet, image)
         lines += _review(before, fleet, image, replace)
     key = new_secret() if new_key else _key_of(new, before)
     if not new_key and (doubt := doubt_about_key(out)) and not quiet:  # `fleet flash` asks about it instead

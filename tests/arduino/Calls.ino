@@ -5,13 +5,14 @@
 #include <string.h>
 
 static int call(const char *command, const char *argument) {
-  const float row[] = {10, 20}, broken[] = {10, NAN}, far[] = {1e9, 20}, wide[] = {1, 2, 3};
+  const float row[] = {10, 20}, other[] = {90, 5}, broken[] = {10, NAN}, far[] = {1e9, 20}, wide[] = {1, 2, 3};
   const int16_t readings[] = {1, 2};
   const int number = atoi(argument);
   const auto is = [command](const char *name) { return strcmp(command, name) == 0; };
   if (is("begin")) return Gossamer.begin();
   if (is("teach")) return Gossamer.teach(row, argument);
   if (is("teach-number")) return Gossamer.teach(row, number);
+  if (is("teach-other")) return Gossamer.teach(other, number);
   if (is("teach-nan")) return Gossamer.teach(broken, 0);
   if (is("teach-far")) return Gossamer.teach(far, 0);
   if (is("teach-wide")) return Gossamer.teach(wide, 0);
@@ -19,6 +20,8 @@ static int call(const char *command, const char *argument) {
   if (is("predict-nan")) return Gossamer.predict(broken).known;
   if (is("feed")) return Gossamer.feed(readings, 1);
   if (is("undo")) return Gossamer.undo();
+  if (is("forget")) return Gossamer.forget();
+  if (is("forget-board")) return Gossamer.forget(number);
   if (is("peers")) return Gossamer.peers();
   if (is("samples")) return Gossamer.samples();
   if (is("off")) return WiFi.mode(WIFI_MODE_NULL);

@@ -31,7 +31,8 @@ coredump, data, coredump, 0x3f0000, 0x10000,
 """
 PATIENCE_S: Final = 180
 _INCLUDES: Final = tuple(f"-I{folder}" for folder in HEADERS)
-_LINKING: Final = ("-Wl,--gc-sections", "-Wl,--wrap=xTaskCreatePinnedToCore", "-pthread", "-lmbedcrypto")
+_WRAPPED: Final = "-Wl,--wrap=xTaskCreatePinnedToCore,--wrap=esp_partition_erase_range"
+_LINKING: Final = ("-Wl,--gc-sections", _WRAPPED, "-pthread", "-lmbedcrypto")
 _BUILDER_FILES: Final = "/usr/share/arduino-builder"
 
 needs_builder = pytest.mark.skipif(
@@ -137,7 +138,7 @@ class Board:
         return self._answers()[before:]
 
     def _answers(self) -> list[str]:
-        return [line for line in self.said.split("\n")[:-1] if not line.startswith("Gossamer: ")]
+        return [line for line in self.said.split("\n")[:-1] if not line.startswith(("Gossamer: ", "stub: "))]
 
     def _runs(self) -> bool:
         return self._process is not None and self._process.poll() is None

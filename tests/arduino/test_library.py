@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._exporting.arduino.sketchbook import sketchbooks
 from gossamer._exporting.arduino.sources import PORT
 from gossamer.cli import main
 from gossamer.fleet.partitions import places_of, table_of
@@ -22,7 +24,8 @@ BUILD = ["fleet", "build", "plants.toml", "--package", "arduino"]
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(Path, "home", lambda: tmp_path / "home")
-    monkeypatch.delenv("ARDUINO_DIRECTORIES_USER", raising=False)
+    for variable in [name for name in os.environ if name.startswith("ARDUINO_")]:
+        monkeypatch.delenv(variable)
     (tmp_path / "plants.toml").write_text(PLANTS)
     return tmp_path
 
@@ -61,7 +64,9 @@ def test_git_sees_everything_but_the_key(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_the_library_goes_where_the_users_tools_look(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_library_goes_where_the_users_tools_look(
+    project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     def is_written_into(pattern: str) -> bool:
         return main(BUILD) == 0 and any(project.glob(f"{pattern}/plants_fleet/library.properties"))
 
@@ -73,7 +78,40 @@ def test_the_library_goes_where_the_users_tools_look(project: Path, monkeypatch:
     monkeypatch.setenv("ARDUINO_DIRECTORIES_USER", "cli")
     assert is_written_into("cli/libraries")
     (project / "platformio.ini").touch()
-    assert is_written_into("lib")
+    assert is_written_into("lib") and "pioarduino" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("files", "expected"),
+    [
+        ({".arduino15/arduino-cli.yaml": "directories: {user: '/cli # 1'}"}, ["/cli # 1"]),
+        ({".arduino15/preferences.txt": "a=b\nsketchbook.path=/old\n"}, ["/old"]),
+        ({".arduinoIDE/arduino-cli.yaml": "network:\n  user: me", ".arduino15/arduino-cli.yaml": "{}"}, ["Arduino"]),
+        (
+            {".arduinoIDE/arduino-cli.yaml": "", ".arduino15/arduino-cli.yaml": "directories: {user: /b}"},
+            ["Arduino", "/b"],
+        ),
+        ({".arduinoIDE/arduino-cli.yaml": "directories: ["}, ["Arduino"]),
+    ],
+)
+def test_each_tools_sketchbook_is_found(
+    project: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], expected: list[str]
+) -> None:
+    monkeypatch.setattr("sys.platform", "linux")
+    for name, text in files.items():
+        (project / "home" / name).parent.mkdir(parents=True, exist_ok=True)
+        (project / "home" / name).write_text(text)
+    assert sketchbooks() == [project / "home" / name for name in expected]
+
+
+@pytest.mark.long
+def test_an_old_core_gets_one_error() -> None:
+    words = ["gcc", "-E", "-x", "c", f"-I{FIRMWARE / 'port/pc/include'}", PORT / "gs_sketch_version.h"]
+    old, new = (
+        subprocess.run([*words, f"-DESP_IDF_VERSION={version}"], capture_output=True, text=True, timeout=300)
+        for version in (0x40407, 0x50302)
+    )
+    assert old.returncode and "pioarduino" in old.stderr and not new.returncode
 
 
 @pytest.mark.parametrize(
@@ -103,6 +141,48 @@ def test_a_lost_key_is_not_replaced_silently(project: Path, capsys: pytest.Captu
     write_library(project)
     (project / "out/fleet.key").unlink()
     assert main(BUILD) == 2 and "add --new-key and upload" in capsys.readouterr().err
+
+
+def test_a_lost_folder_is_restored_from_the_library(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    table = project / "data/rows.csv"
+    table.parent.mkdir()
+    table.write_text("moisture,celsius,label\n" + "1,2,dry\n30,4,fine\n70,9,wet\n" * 5)
+    sources = (
+        write_library(project, PLANTS.replace("ranges = [[0, 100], [0, 40]]", 'scaling = "data"')) / "src/gossamer"
+    )
+    before = [array_in(sources / name) for name in ("gs_sketch_key.h", "gs_sketch_fleet.c")]
+    shutil.rmtree("out")
+    table.write_text(table.read_text() + "90,30,wet\n")
+    build = [*BUILD, "-o", "libraries/plants_fleet"]
+    assert main(build) == 2 and "--replace" in capsys.readouterr().err and not Path("out").exists()
+    assert main([*build, "--replace", "--set", 'fleet.classes=["wet", "dry", "fine"]']) == 2
+    assert main([*build, "--replace"]) == 0 == main(build)
+    assert [array_in(sources / name) for name in ("gs_sketch_key.h", "gs_sketch_fleet.c")] == before
+
+
+def test_a_namesake_replaces_a_library_only_with_a_new_key(project: Path) -> None:
+    key = write_library(project) / "src/gossamer/gs_sketch_key.h"
+    before = array_in(key)
+    (project / "other").mkdir()
+    write_library(project / "other")
+    build = ["fleet", "build", "other/plants.toml", "--package=arduino", "-o", "libraries/plants_fleet"]
+    assert main([*build, "--replace"]) == 2 and array_in(key) == before
+    assert main([*build, "--new-key"]) == 0 and array_in(key) != before
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "word", "option"),
+    [('"a", "b"', '"b", "a"', "another place", "--new-key"), ('"3"]', '"3", "none"]', "other numbers", "--replace")],
+)
+def test_features_and_classes_do_not_move_in_silence(
+    project: Path, capsys: pytest.CaptureFixture[str], old: str, new: str, word: str, option: str
+) -> None:
+    text = 'name = "plants"\n[fleet]\nclasses = ["1", "2", "3"]\nfeatures = ["a", "b"]\nranges = [[0, 9]]\n'
+    write_library(project, text.replace('"a"', '"c"'))
+    write_library(project, text)  # Another name in the same place is harmless.
+    (project / "plants.toml").write_text(text.replace(old, new))
+    assert main(BUILD) == 2 and word in capsys.readouterr().err
+    assert main([*BUILD, option]) == 0
 
 
 def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:

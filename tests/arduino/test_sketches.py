@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import re
 import struct
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -115,6 +116,36 @@ def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
     board.wait_for('no class "5", dry"')
 
 
+def test_the_ide_pastes_a_table_as_one_line(build: Build, plug: Plug) -> None:
+    board = plug(build.example)
+    board.type([" ".join(["moisture,celsius,class", *LESSONS, '1, 2, "wet"', "3,4,room 1", "5,6,'=a", *QUESTIONS])])
+    until(lambda: board.said.count("peers:") == len(QUESTIONS), PATIENCE_S)
+    assert re.findall(r"taught (\w+)", board.said) == [*(line.split(",")[2] for line in LESSONS), "wet"]
+    assert re.findall(r'no class "(.*?)"', board.said) == ["room 1", "=a"] and board.said.count("is skipped") == 1
+
+
+def long_table(rows: int) -> list[str]:
+    return [f"{row % 97}.125,{row % 37}.25,{('dry', 'fine', 'wet')[row % 3]}" for row in range(rows)]
+
+
+def test_a_uart_loses_no_row_of_a_long_table_while_flash_is_erased(build: Build, plug: Plug) -> None:
+    board = plug(None)
+    board.upload(build.example, {"STUB_BAUD": "115200"})
+    board.wait_for("stored samples")
+    assert board.send(long_table(600)) == [f"taught {line.split(',')[2]}" for line in long_table(600)]
+    assert "stub: erasing" in board.said and "stub: lost" not in board.said
+
+
+def test_a_table_that_does_not_fit_the_memory_is_cut_at_a_stated_row(build: Build, plug: Plug) -> None:
+    board = plug(None)
+    board.upload(build.example, {"STUB_RAM": "100000"})
+    board.type(long_table(3000))
+    board.wait_for("fit the memory")
+    (count,) = map(int, re.findall(r"first (\d+) rows", board.said))
+    until(lambda: len(re.findall("^taught", board.said, re.MULTILINE)) == count, PATIENCE_S)
+    assert 100 < count < 3000 and "is skipped" not in board.said
+
+
 @pytest.mark.parametrize(
     ("call", "result", "fix"),
     [
@@ -152,11 +183,25 @@ def test_a_lesson_is_taken_back(calls: Path, plug: Plug) -> None:
     await_result(board, "samples", 1)
 
 
+def test_a_board_forgets_its_own_lessons_and_those_of_another(calls: Path, plug: Plug) -> None:
+    board, other = plug(calls), plug(calls, "f412fa000005")
+    for one in board, other:
+        assert one.send(["begin", "teach dry", "teach-other 2"]) == ["1"] * 3
+        await_result(one, "samples", 2)
+    await_result(other, "peers", 1)
+    assert other.send(["forget"]) == ["1"]
+    await_result(other, "samples", 0)
+    assert board.send(["samples"]) == ["2"] and other.send([f"forget-board {NUMBER}"]) == ["1"]
+    await_result(board, "samples", 0)
+
+
 def test_classes_that_are_named_by_numbers_have_those_numbers(build: Build, plug: Plug, tmp_path: Path) -> None:
     text = PLANTS.replace('"dry", "fine", "wet"', '"1", "2", "5"') + '[model]\nkind = "examples"\n'
     board = plug(build.link(HERE / "Calls.ino", tmp_path / "calls", write_library(tmp_path, text)))
     assert board.send(["begin", "teach-number 0", "teach-number 5", "teach-far"]) == ["1", "0", "1", "0"]
     assert "from 1 to 5" in board.said
+    assert board.send(["teach-other 1"]) == ["1"]
+    await_result(board, "predict", 5)
 
 
 @pytest.mark.parametrize("files", ["spiffs, data, spiffs, 0x3d0000, 0x20000,", ""])

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import re
-import sys
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._exporting.arduino.continuity import check_class_numbers, check_key
+from gossamer._exporting.arduino.sketchbook import sketchbooks
 from gossamer._exporting.arduino.sources import KEY_HEADER, PORT, key_header, needs_numbers, source_files
-from gossamer._exporting.arduino.texts import EXAMPLE, library_texts
+from gossamer._exporting.arduino.texts import EXAMPLE, PLATFORM, library_texts
+from gossamer._system import quoted
 from gossamer.codegen import Package, check_package_names, title_of, write_package, written_before
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
@@ -39,7 +39,7 @@ def write_fleet_library(
         fix = "build a fleet with a camera with `gossamer fleet flash`"
         raise RunError("an Arduino library learns rows and signals, but not pictures", str(fleet.path), fix)
     name = re.sub(r"\W", "_", fleet.name, flags=re.ASCII)[:_NAME_LENGTH_MAX] + "_fleet"
-    folder = out or _libraries_folder(fleet.path.parent) / name
+    folder, *others = [out] if out else [parent / name for parent in _libraries_folders(fleet.path.parent)]
     title = title_of(Package.ARDUINO, name)
     check_package_names(Package.ARDUINO, "fleet", folder)
     written_before(folder, title)
@@ -50,6 +50,9 @@ def write_fleet_library(
     if is_fleet_folder(built) and not new_key:
         fix = "restore it and owner.key, which git ignores, or add --new-key and upload to every board again"
         read_fleet_key(built, fix)
+    if not new_key:
+        yield from check_key(fleet, built, folder / _SOURCES, replace=replace)
+    yield from check_class_numbers(fleet, built, replace=replace)
     yield from build_folder(fleet, built, None, None, replace=replace, rescale=rescale, new_key=new_key, quiet=True)
     image = FleetFolder.read(built).image
     files = {path: text.encode() for path, text in library_texts(fleet, name).items()}
@@ -63,9 +66,14 @@ def write_fleet_library(
     yield from notes
     yield from _warnings(fleet, image)
     yield f"wrote the library {folder}"
-    if (folder.parent.parent / _PLATFORMIO).is_file():
+    for other in others:
+        yield f"another of your Arduino tools has its own sketchbook; for that one, add -o {quoted(other)}"
+    if (settings := folder.parent.parent / _PLATFORMIO).is_file():
+        if "pioarduino" not in settings.read_text("utf-8", "replace"):
+            yield f"warning: {PLATFORM}"
         yield f"copy its examples/{EXAMPLE}/{EXAMPLE}.ino into src, and upload that to every board"
     else:
+        yield "if the Arduino IDE is open, restart it so that it finds a new library"
         yield f"in the Arduino IDE, open File > Examples > {name} > {EXAMPLE}, and upload it to every board"
 
 
@@ -80,20 +88,9 @@ def _warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
         )
 
 
-def _libraries_folder(project: Path) -> Path:
+def _libraries_folders(project: Path) -> list[Path]:
     """Return `lib` of the PlatformIO project that holds the fleet file or is the working folder, or else Arduino's."""
     for folder in project, Path():
         if (folder / _PLATFORMIO).is_file():
-            return folder / "lib"
-    return _sketchbook() / "libraries"
-
-
-def _sketchbook() -> Path:
-    """Return the folder of the user's sketches, as arduino-cli's variable or the IDE's preferences name it."""
-    if named := os.environ.get("ARDUINO_DIRECTORIES_USER"):
-        return Path(named)
-    with suppress(OSError, UnicodeError):
-        preferences = (Path.home() / ".arduinoIDE/arduino-cli.yaml").read_text("utf-8")
-        if found := re.search(r"^ +user: *(.+)", preferences, re.MULTILINE):
-            return Path(found[1].strip().strip("'\""))
-    return Path.home() / ("Arduino" if sys.platform == "linux" else "Documents/Arduino")
+            return [folder / "lib"]
+    return [folder / "libraries" for folder in sketchbooks()]

@@ -10,11 +10,15 @@ from gossamer._exporting.arduino.sources import count_features
 from gossamer.experiment import Fleet
 
 EXAMPLE: Final = "Learn"
+PLATFORM: Final = (
+    "PlatformIO's own platform espressif32 has too old an Arduino core; in platformio.ini, write platform = "
+    "https://github.com/pioarduino/platform-espressif32/releases/download/stable/platform-espressif32.zip"
+)
 _COLUMNS: Final = 100
 _LESSON_MS: Final = 3000
 _ROWS: Final = """
 void setup() {
-  Serial.setRxBufferSize(4096);  // Pasted lines wait here.
+  Serial.setRxBufferSize(4096);  // Pasted lines wait here while loop() is busy.
   Serial.begin(115200);
   Gossamer.begin();
 }
@@ -148,6 +152,8 @@ In the Arduino IDE, open File > Examples > {name} > {EXAMPLE}, and upload it to 
 shows the answers, and the fix for any problem, at 115200 baud. If the cable is in the ESP32-S3's own USB socket, enable
 Tools > USB CDC On Boot before you upload, or the monitor stays empty. In PlatformIO, the same setting is
 `build_flags = -DARDUINO_USB_CDC_ON_BOOT=1`. `src/gossamer/GossamerClass.h` describes the calls.
+
+{PLATFORM}
 
 ## Sketches with files
 

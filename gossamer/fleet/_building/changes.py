@@ -108,6 +108,20 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     return Changes(changes.options, [*changes.costs, cost], keeps_weights=False, keeps_samples=False, notes=[])
 
 
+def check_feature_order(before: FleetFolder, fleet: Fleet, image: bytes) -> None:
+    """Raise RunError if features change places in a way that boards cannot notice, since the image has no names."""
+    old, new = before.fleet.own.features, fleet.own.features
+    if not (isinstance(old, tuple) and isinstance(new, tuple)):
+        return
+    moved = [name for place, name in enumerate(old) if name in new and new.index(name) != place]
+    if moved and np.array_equal(scaling_of(before.image), scaling_of(image)):
+        what = (
+            f"has the feature {moved[0]!r} in another place, so the boards' rows and weights would mean something else"
+        )
+        fix = f"write features = {as_toml(list(old))} again, or build with --new-key and erase the flash of every board"
+        raise RunError(what, str(before.path), fix)
+
+
 def _model_costs(old: Image, new: Image, has_weights: bool, is_same_model: bool) -> Iterator[Cost]:
     deaf = "do not hear boards with the old image"
     if not has_weights:

@@ -37,6 +37,10 @@ class String
             text_.replace(at, old.length(), with.text_);
         }
     }
+    void operator+=(char letter)
+    {
+        text_ += letter;
+    }
     void trim();
 
   private:
@@ -49,10 +53,9 @@ class Stream
     void begin(unsigned long)
     {
     }
-    void setRxBufferSize(size_t)
-    {
-    }
+    void setRxBufferSize(size_t bytes);
     int available();
+    int read();
     String readStringUntil(char end);
     size_t write(const uint8_t *bytes, size_t len);
     size_t println(const char *text)

@@ -1,7 +1,6 @@
 // The stand-in for arduino-esp32, on top of the stand-ins for ESP-IDF in tests/hil/idf/stubs.
 #include <Arduino.h>
 #include <WiFi.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -94,21 +93,6 @@ void String::trim()
 {
     text_.erase(text_.find_last_not_of(" \t\r\n") + 1);
     text_.erase(0, text_.find_first_not_of(" \t\r\n"));
-}
-
-int Stream::available()
-{
-    pollfd input = {STDIN_FILENO, POLLIN, 0};
-    return poll(&input, 1, 5); // It waits a little, so that an idle sketch leaves the processor to the other tests.
-}
-
-String Stream::readStringUntil(char end)
-{
-    std::string line;
-    for (char next; read(STDIN_FILENO, &next, 1) == 1 && next != end;) {
-        line += next;
-    }
-    return line.c_str();
 }
 
 size_t Stream::write(const uint8_t *bytes, size_t len)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "GossamerRows.h"
 #include "esp_mac.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/queue.h"
@@ -318,37 +319,10 @@ GossamerAnswer GossamerClass::predict(const float *row, size_t count)
 bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &name)
 {
     (void)runs(); // A serial monitor that was opened late still learns why the board has not started.
-    if (stream.available() <= 0) {
-        return false;
+    if (&stream == &Serial) {
+        return gossamer_rows::take_from_monitor(row, count, name);
     }
-    String line = stream.readStringUntil('\n');
-    line.trim();
-    const char *rest = line.c_str();
-    size_t found = 0;
-    for (char *end; found < count; ++found, rest = end + (*end == ',')) {
-        row[found] = strtof(rest, &end);
-        const bool is_number = end != rest;
-        end += strspn(end, " \t");
-        if (!is_number || (*end && *end != ',')) {
-            break;
-        }
-    }
-    const bool is_quoted = strlen(rest) > 1 && rest[0] == '"' && rest[strlen(rest) - 1] == '"';
-    if (found < count || (strchr(rest, ',') && !is_quoted)) {
-        if (line.length() > 0) {
-            gs_sketch_say(
-                "this line is skipped; send %u numbers with commas between them, and then a class to teach it",
-                static_cast<unsigned>(count));
-        }
-        return false;
-    }
-    name = rest;
-    name.trim();
-    if (is_quoted) {
-        name = name.substring(1, name.length() - 1);
-        name.replace("\"\"", "\"");
-    }
-    return true;
+    return stream.available() > 0 && gossamer_rows::parse(stream.readStringUntil('\n').c_str(), row, count, name);
 }
 
 bool GossamerClass::feed(const int16_t *readings, size_t count)
@@ -379,6 +353,16 @@ bool GossamerClass::nextAnswer(GossamerAnswer &answer)
 bool GossamerClass::undo()
 {
     return runs() && succeeded(gossamer_undo());
+}
+
+bool GossamerClass::forget()
+{
+    return forget(gs_sketch_number);
+}
+
+bool GossamerClass::forget(uint16_t number)
+{
+    return runs() && succeeded(gossamer_forget(number));
 }
 
 int GossamerClass::peers()

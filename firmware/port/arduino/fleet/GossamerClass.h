@@ -2,6 +2,8 @@
 // A call that fails returns false or an unknown answer, and prints the reason and its fix on Serial.
 #pragma once
 
+#include "gs_sketch_version.h"
+
 #include <Arduino.h>
 
 #include "gossamer.h"
@@ -55,6 +57,7 @@ class GossamerClass
     }
 
     // Read a line of numbers with commas between them, if one is waiting. `name` gets the class that may follow them.
+    // On Serial, a table may be pasted, even as one line. Its rows are returned when all have arrived.
     bool readRow(Stream &stream, float *row, size_t count, String &name);
     template <size_t N> bool readRow(Stream &stream, float (&row)[N], String &name)
     {
@@ -74,6 +77,11 @@ class GossamerClass
     // Take back this board's last lesson. Call it again for the one before. This happens in the background, so it returns
     // true even if there is none; Serial then says what was removed.
     bool undo();
+
+    // Remove all lessons of this board, or of the board with that number, from the fleet. This too happens in the
+    // background. The weights may keep a trace of the lessons.
+    bool forget();
+    bool forget(uint16_t number);
 
     // Count the other boards that this one hears, and the samples that it keeps.
     int peers();

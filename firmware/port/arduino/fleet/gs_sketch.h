@@ -37,6 +37,9 @@ void gs_sketch_say(const char *format, ...) __attribute__((format(printf, 1, 2))
 /* Write to Serial in one piece. */
 void gs_sketch_write(const char *text, size_t len);
 
+/* Wait while rows are being pasted, because an erase would lose some of their bytes. */
+void gs_sketch_await_pause(void);
+
 /* Find or claim the flash for the lessons. Returns NULL, or what is wrong and how to fix it. */
 const char *gs_sketch_open_flash(void);
 

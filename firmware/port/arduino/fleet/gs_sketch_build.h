@@ -3,6 +3,7 @@
 #ifndef GS_SKETCH_BUILD_H
 #define GS_SKETCH_BUILD_H
 
+#include "gs_sketch_version.h"
 #include "sdkconfig.h"
 
 #if defined(CONFIG_IDF_TARGET_ESP32S3) && defined(__XTENSA__)

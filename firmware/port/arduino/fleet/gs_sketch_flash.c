@@ -117,6 +117,7 @@ static gs_err_t on_read(void *ctx, uint32_t offset, uint8_t *data, size_t len)
 
 static gs_err_t on_erase(void *ctx, uint32_t offset)
 {
+    gs_sketch_await_pause();
     const bool is_erased =
         may_write() && esp_partition_erase_range(partition, (uintptr_t)ctx + offset, GS_FLASH_SECTOR_BYTES) == ESP_OK;
     return is_erased ? GS_OK : GS_ERR_CHECKPOINT;
