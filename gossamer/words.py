@@ -2,13 +2,27 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Container, Sequence
 from itertools import zip_longest
+from typing import Final
+
+_FORMULA: Final = re.compile(r"(?![-+][0-9.]+$)'*[-+=@]")
 
 
 def counted(number: int, noun: str, form: str = "") -> str:
     """Return "1 round" or "2 rounds"; `form` is the number's format."""
     return f"{number:{form}} {noun}{'' if number == 1 else 's'}"
+
+
+def as_cell(name: str) -> str:
+    """Put an apostrophe before a name that a spreadsheet would take for a formula. `from_cell` undoes this."""
+    return f"'{name}" if _FORMULA.match(name) else name
+
+
+def from_cell(cell: str) -> str:
+    """Return the name that `as_cell` wrote."""
+    return cell[1:] if cell.startswith("'") and _FORMULA.match(cell) else cell
 
 
 def aligned(

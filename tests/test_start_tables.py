@@ -6,6 +6,7 @@ import csv
 import re
 import runpy
 import shlex
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -13,6 +14,7 @@ import pytest
 
 from gossamer._start_tables import BoardTables, deal, read_tables
 from gossamer.cli import main
+from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet import check_fit
 from gossamer.fleet.image import build_fleet_image
@@ -60,6 +62,11 @@ def dealt(*names: str | Path, label: str | None = None) -> BoardTables:
         ("millis,a,b,label", "{row}00,{a},{b},{word}", "a b", "xyz"),
         ("a,b,sample_id,label", "{a},{b},9{id},{word}", "a b", "xyz"),
         ("", "{a},{b},{number}", "column_1 column_2", "012"),
+        ("Uhr,a,b,label", "{row}.5,{a},{b},{word}", "a b", "xyz"),
+        ("", "{row}{row}.5,{a},{b},{word}", "column_2 column_3", "xyz"),
+        ("room,a,b,code", "{word},{a},{b},{number}5.5", "a b", "xyz"),
+        ("a,b,x,y,z,label", "{a},{b},{hot},{word}", "a b", "xyz"),
+        ("Device,sessionId,a,b,label", "7,{id}00,{a},{b},{word}", "a b", "xyz"),
         ("", "{id},{a},{b},{hot}", "column_2 column_3", "012"),
     ],
 )
@@ -75,10 +82,64 @@ def test_a_clock_that_restarts_is_left_out_but_a_duration_is_not():
     assert dealt("log.csv").samples.features == ("seconds", "a")
 
 
-def test_a_column_that_only_rises_is_pointed_out():
-    samples = dealt(write("log.csv", "{row}.5,{a},{b},{word}", "zeit,a,b,label")).samples
-    assert samples.features == ("zeit", "a", "b")
-    assert [note.split()[0] for note in samples.notes if "never falls" in note] == ["zeit"]
+def test_a_feature_by_which_the_table_is_sorted_is_only_pointed_out():
+    rows = (f"{row**2}.5,{a},{'xyz'[label]}\n" for row, ((a, _), label) in enumerate(zip(VALUES, LABELS, strict=True)))
+    Path("sorted.csv").write_text("".join(["weight,a,label\n", *rows]))
+    samples = dealt("sorted.csv").samples
+    assert samples.features == ("weight", "a")
+    assert [note.split()[0] for note in samples.notes if "never falls" in note] == ["weight"]
+
+
+def test_the_option_keeps_or_drops_any_column():
+    table = write("table.csv", "{row},{row}00,{number},{a},{b},,{word}", "n,millis,code,a,b,empty,label")
+    assert read_tables([table], None).features == ("a", "b")
+    samples = read_tables([table], None, ["+n", "Millis", "+code", "-b"])
+    assert samples.features == ("n", "millis", "code", "a") and not any("keeps it" in note for note in samples.notes)
+    assert read_tables([write("bare.csv", "{a},{b},{word}")], None, ["-column_1"]).features == ("column_2",)
+
+
+@pytest.mark.parametrize(("names", "classes"), [("123", "{word}"), (["ann", "bo", "cy"], "{number}")])
+def test_a_column_of_persons_chooses_the_boards(names, classes):
+    lines = write("table.csv", "{a},{b}," + classes).read_text().splitlines()
+    Path("table.csv").write_text(
+        "\n".join(["a,b,kind,User ID", *(f"{line},{names[at % 3]}" for at, line in enumerate(lines))])
+    )
+    tables = dealt("table.csv")
+    assert tables.samples.features == ("a", "b") and tables.samples.y.tolist() == LABELS
+    assert [set(rows % 3) for rows in tables.boards] == [{0}, {1}, {2}]
+
+
+def test_the_files_of_classes_are_dealt_to_all_boards():
+    for name in "train/punch", "train/flex", "test/punch", "test/flex":
+        write(f"{name}.txt", "{a} {b}.5")
+    Path("train/README.txt").write_text("Recorded on Monday.")
+    tables = dealt(".")
+    assert tables.samples.classes == ("flex", "punch") and len(tables.tests) == 60
+    assert [np.bincount(tables.samples.y[rows]).tolist() for rows in tables.boards] == [[10, 10]] * 3
+
+
+def test_many_small_files_share_a_dozen_boards():
+    for number in range(40):
+        Path(f"{number}.csv").write_text(f"a,label\n{number * 7 % 13}.5,x\n{number * 5 % 11}.25,y\n")
+    tables = dealt(".")
+    assert len(tables.boards) == 12 and sorted(np.concatenate([*tables.boards, tables.tests])) == list(range(80))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs sparse files")
+def test_an_oversized_table_is_refused_unread():
+    with write("huge.csv", "{a},{b},{word}").open("r+b") as file:
+        file.truncate(1 << 40)  # Reading so much would take hours. It takes no room on the disk.
+    with pytest.raises(GossamerError, match="limit"):
+        dealt("huge.csv")
+
+
+def test_a_name_like_a_formula_is_written_as_text_and_read_back():
+    begin(Path("mine"), "arduino", tables=dealt(write("table.csv", "{a},{b},={word}", "=1+1,@b,label")))
+    rows = list(csv.reader(Path("mine/data/test.csv").read_text().splitlines()))
+    assert rows[0] == ["'=1+1", "'@b", "label"] and {row[2] for row in rows[1:]} == {"'=x", "'=y", "'=z"}
+    samples = dealt("mine/data").samples
+    assert (samples.features, samples.classes) == (("=1+1", "@b"), ("=x", "=y", "=z"))
+    assert build_fleet_image(load_fleet("mine/fleet.toml"))
 
 
 def test_a_sketch_is_not_told_to_renumber_its_classes():
@@ -166,6 +227,7 @@ def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
         (["--from=arduino", "measured.csv", "--label=kind"], ["kind"]),
         (["--from=arduino", "counted.csv"], ["last column", "measured", "--label"]),
         (["--from=arduino", "measured.csv", "counted.csv"], ["each file", "one class"]),
+        (["--from=arduino", "good.csv", "--column", "-z"], ["--column", "z"]),
         (["--from=arduino", "--label=a"], ["--label", "tables"]),
         (["--from=arduino", "--board=xiao-esp32s3-sense", "good.csv"], ["--board", "IDE"]),
         (["measured.csv"], ["measured.csv", "--from arduino"]),

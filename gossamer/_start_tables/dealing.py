@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._start_tables.reading import Samples, listed
+from gossamer._start_tables.samples import Samples
 from gossamer.errors import RunError
 from gossamer.words import counted
 
 _Places = NDArray[np.intp]
 
 _BOARDS: Final = 3  # A single table is dealt to so many.
+_BOARDS_MAX: Final = 12
 _TEST_SHARE: Final = 5
 _TESTS_MAX: Final = 2000  # `fleet try` scores no more.
 _ROWS_MAX: Final = 500  # A burst draws each of so many rows about eight times.
@@ -61,14 +62,17 @@ def deal(samples: Samples) -> BoardTables:
     is_test, told = _test_rows(samples)
     if not is_test.any():
         fix = f"give each class {_TEST_SHARE} rows or more, or add a file named test.csv"
-        raise RunError("has too few rows to test on", samples.sources[0], fix)
+        raise RunError("has too few rows to test on", samples.source, fix)
     boards = [np.flatnonzero(~is_test & (samples.groups == group)) for group in np.unique(samples.groups[~is_test])]
     if len(boards) == 1:
         by_class = boards[0][np.argsort(samples.y[boards[0]], kind="stable")]
         boards = [np.sort(by_class[board::_BOARDS]) for board in range(min(_BOARDS, len(by_class)))]
-        sentences = [f"The rows of {samples.sources[0]} are dealt evenly to {len(boards)} boards.", told]
+        sentences = [f"The rows of {samples.source} are dealt evenly to {len(boards)} boards.", told]
     else:
-        sentences = [f"The boards have the rows of {listed(samples.sources)}.", told]
+        sentences = [f"The boards have the rows of {samples.source}.", told]
+    if len(boards) > _BOARDS_MAX:
+        sentences.insert(1, f"These {len(boards):,} sources are shared out among {_BOARDS_MAX} boards.")
+        boards = [np.sort(np.concatenate(boards[board::_BOARDS_MAX])) for board in range(_BOARDS_MAX)]
     most = min(_ROWS_MAX, _ROWS_BYTES // len(samples.features))
     if (longest := max(map(len, boards))) > most:
         sentences.append(f"Each board gets an even sample of about {most} of its up to {counted(longest, 'row')}.")
@@ -86,7 +90,7 @@ def example_tables() -> BoardTables:
     is_test = rows % _TEST_SHARE == _TEST_SHARE - 1
     groups = (y + rows % 2) % _BOARDS
     samples = Samples(
-        iris.data.astype(np.float32), y, groups, is_test, features, tuple(map(str, iris.target_names)), ()
+        iris.data.astype(np.float32), y, groups, is_test, features, tuple(map(str, iris.target_names)), "iris"
     )
     boards = [np.flatnonzero(~is_test & (groups == board)) for board in range(_BOARDS)]
     return BoardTables(samples, boards, np.flatnonzero(is_test), _IRIS)
@@ -104,6 +108,8 @@ def _test_rows(samples: Samples) -> tuple[NDArray[np.bool_], str]:
                 is_test[own[len(own) - len(own) // _TEST_SHARE :]] = True
         else:
             is_test[np.concatenate(_by_class(rows, samples.y))[_TEST_SHARE - 1 :: _TEST_SHARE]] = True
+    if not is_test.any() and samples.groups.any():  # Each file is too short to give a share.
+        return _test_rows(replace(samples, groups=np.zeros_like(samples.groups)))
     which = (
         "the last fifth of each class, as the rows look like a log" if samples.is_log else "every fifth of each class"
     )

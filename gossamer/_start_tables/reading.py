@@ -2,156 +2,193 @@
 
 from __future__ import annotations
 
-import csv
 import re
-import zlib
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from itertools import accumulate
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-from numpy.typing import NDArray
 
+from gossamer._start_tables.columns import OWNER_NAME, without_unmeasurable
+from gossamer._start_tables.finding import find_tables, labels_beside
+from gossamer._start_tables.samples import Samples, listed
 from gossamer.errors import ExperimentError, Problem, RunError
-from gossamer.experiment import DataSection, complete_data, matching
+from gossamer.experiment import DataSection, complete_data
 from gossamer.models import Dataset
 from gossamer.models.files import (
+    FILENAME,
+    MISSING,
     Findings,
     Remedies,
-    UnreadableError,
     bare,
-    find_sheet,
-    find_text,
-    open_unpacked,
+    first_cells,
+    folded,
+    is_moment,
+    is_number,
+    meant,
     read_noting,
 )
 from gossamer.spec import ROW_FEATURES_MAX
 
-_TEST_NAME: Final = re.compile(r"(?<![a-z])test(s|ing|set|data)?(?![a-z])|evaluation|(?<![a-z])eval(?![a-z])")
 _CLASS_NAME: Final = re.compile(r"class(es)?|labels|target|category", re.IGNORECASE)
-_ID_NAME: Final = re.compile(r"(.*[ _])?id", re.IGNORECASE)
-_COUNTER_NAME: Final = re.compile(r"(.*[ _])?(id|index|idx|no|nr)\.?|#|row|sample", re.IGNORECASE)
-_TIME_NAME: Final = re.compile(
-    r"((unix|epoch|up|date)?[ _]?time(stamp)?|elapsed|millis|micros|seconds)([ _(\[].*)?|t|ts|ms|epoch|date",
-    re.IGNORECASE,
-)
-_ONE_WAY_SHARE: Final = 0.9  # A board's clock starts again with each recording.
-_ID_ROWS_MIN: Final = 10
 _CLASSES_MAX: Final = 255
-_LISTED_LETTERS: Final = 80
-_FORMATS: Final = ("csv", "parquet", "c")
-# This command has --label, but none of the options of an experiment.
-_REMEDIES: Final = Remedies(
+_OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
+_OPTIONS: Final = {"label": "--label", "features": "--column", "test_file": "the test files"}
+# This command has --label and --column, but none of the options of an experiment.
+_REMEDIES: Final = replace(
+    Remedies.for_classes(lambda key: _OPTIONS.get(key, "the tables")),
     label_place="with --label",
     named_by="",
     or_class_columns="",
-    or_name_classes="",
-    or_name_features="",
-    to_keep_column="",
-    for_fractional_labels="group the values into a few classes",
-    for_many_labels="",
+    or_name_features=", or leave the column out with --column -NAME",
+    or_file_names="",
+    to_keep_column="; --column +NAME keeps it",
     for_rare_labels="name the column of the classes with --label",
     for_decimal_mark="save the table with a point as its decimal mark, and without marks between thousands",
 )
 
 
-@dataclass(frozen=True, eq=False)
-class Samples:
-    """The rows of all files. `groups` numbers the file or folder that each came from."""
+@dataclass(frozen=True)
+class _Tables:
+    """The files, and for each column that the user has named, whether it is wanted."""
 
-    x: NDArray[np.float32]
-    y: NDArray[np.uint8]
-    groups: NDArray[np.int64]
-    is_test: NDArray[np.bool_]
-    features: tuple[str, ...]
-    classes: tuple[str, ...]
-    sources: tuple[str, ...]  # The name of each group.
-    is_log: bool = False
-    notes: tuple[str, ...] = ()
+    files: Sequence[Path]
+    tests: Sequence[Path]
+    choices: Mapping[str, bool]
+
+    def findings(self) -> Findings:
+        return Findings(str(self.files[0].absolute()), remedies=_REMEDIES, choices=self.choices)
+
+    def read(self, label: str | None, owner: str | None, findings: Findings) -> tuple[DataSection, Dataset]:
+        """Raises GossamerError."""
+        options: dict[str, Any] = {}
+        for key, labels_key, paths in (
+            ("file", "labels_file", self.files),
+            ("test_file", "test_labels_file", self.tests),
+        ):
+            if paths:
+                options[key] = tuple(str(path.absolute()) for path in paths)
+            if paths and all(partners := [labels_beside(path.absolute()) for path in paths]):
+                options[labels_key] = tuple(map(str, partners))
+        options["partition"] = "groups" if owner or len(self.files) > 1 else "iid"
+        data = DataSection(**options, label=label, group=owner, scaling="none")
+        data = data if data.kind else data.model_copy(update={"format": "csv"})
+        if data.table_format is None:
+            raise RunError("is not a table", str(self.files[0]), "save it as CSV, with one row per sample")
+        data, problems = complete_data(data, Path(), _REMEDIES.option)
+        dataset, problems = (None, problems) if problems else read_noting(findings, data)
+        if problems or dataset is None:
+            raise ExperimentError(replace(one, where=one.where or str(self.files[0])) for one in problems)
+        return data, dataset
 
 
-def read_tables(given: Sequence[Path], label: str | None) -> Samples:
-    """Read files, patterns or folders of tables; `label` is the column of the classes. Raises GossamerError."""
-    files = list(dict.fromkeys(file for path in given for file in _files_at(path)))
-    files = [file for file in files if file not in map(_labels_beside, files)]
-    tests = [file for file in files if _TEST_NAME.search(_words_of(file.stem))]
-    tests = tests if len(tests) < len(files) else []
-    files = [file for file in files if file not in tests]
+def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str] = ()) -> Samples:
+    """Read files, patterns or folders of tables. Raises GossamerError.
+
+    `label` is the column of the classes. Each of `columns` is +NAME to keep a column, or -NAME to leave it out.
+    """
+    files, tests = find_tables(given)
+    head = first_cells(files[0]) if DataSection(file=(files[0].name,)).kind in ("csv", None) else {}
+    tables = _Tables(files, tests, _choices(columns, list(head)))
     notes = [f"set aside for testing, because of the name: {listed([file.name for file in tests])}"] if tests else []
-    columns = () if label or _labels_beside(files[0]) else _column_names(files[0])
-    has_label = "label" in map(str.casefold, columns)
-    guess = None if has_label else next(filter(_CLASS_NAME.fullmatch, columns), None)
-    findings = Findings(str(files[0].absolute()), remedies=_REMEDIES)
-    try:
-        data, dataset = _read(files, tests, label or guess, findings)
-    except ExperimentError:
-        if not columns or "label" not in findings.missing_columns:
-            raise
-        guess = columns[-1]
-        findings = Findings(str(files[0].absolute()), remedies=_REMEDIES)
-        data, dataset = _read(files, tests, guess, findings, _doubt_about(guess, files))
-    if guess is not None:
+    owners = [name for name in head if OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
+    owner = next((name for name in owners if name not in tables.choices and _is_filled(head[name])), None)
+    open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *tables.choices)}
+    guesses = [label] if label or labels_beside(files[0]) else _label_guesses(open_cells, bool(owners))
+    guess, data, dataset, findings = _read_with_guess(tables, guesses, owner)
+    if guess != label:
         notes.append(f"the classes are taken from column {guess!r}; --label names another")
-    names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
-    groups = np.zeros(len(dataset.y), np.int64) if dataset.groups is None else dataset.groups
-    is_test = np.zeros(len(dataset.y), np.bool_) if dataset.test is None else dataset.test
-    samples = Samples(
+    if owner and not _has_few_owners(dataset):
+        findings = tables.findings()
+        findings.choices = {**tables.choices, owner: False}
+        data, dataset = tables.read(guess, None, findings)
+    elif owner:
+        notes.append(f"column {owner!r} names a person or a device, so it chooses the boards and is no feature")
+    if unknown := tables.choices.keys() - {bare(column.name) for column in dataset.columns}:
+        raise RunError(f"the tables have no column {min(unknown)!r}", "--column")
+    samples = _as_samples(data, dataset, files, notes)
+    samples = without_unmeasurable(samples, set(map(_feature_name, tables.choices)), findings.doubts)
+    if findings.has_named_classes and data.group is None:
+        source = listed([file.name for file in files])
+        samples = replace(samples, groups=np.zeros_like(samples.groups), source=source)
+    return _checked(samples, str(files[0]))
+
+
+def _choices(columns: Sequence[str], names: Sequence[str]) -> dict[str, bool]:
+    """Return whether each column that --column names is wanted. `names` are empty if unknown. Raises RunError."""
+    known = {folded(shown): name for name in names for shown in (name, _feature_name(name))}
+    choices = {}
+    for text in columns:
+        name = text[1:] if text.startswith(("+", "-")) else text
+        if names and folded(name) not in known:
+            raise RunError(f"the tables have no column {name!r}", "--column", meant(name, names))
+        choices[known.get(folded(name), name)] = not text.startswith("-")
+    return choices
+
+
+def _feature_name(column: str) -> str:
+    return f"column_{column}" if column.isdecimal() else column
+
+
+def _is_filled(cells: Sequence[str]) -> bool:
+    return not any(cell.strip().lower() in MISSING for cell in cells)
+
+
+def _has_few_owners(dataset: Dataset) -> bool:
+    assert dataset.groups is not None
+    owners = dataset.groups if dataset.test is None else dataset.groups[~dataset.test]
+    return 1 < len(np.unique(owners)) <= len(owners) / _OWNER_ROWS_MIN
+
+
+def _label_guesses(head: Mapping[str, Sequence[str]], has_owners: bool) -> list[str | None]:
+    """Return the columns to try for the classes, in order. None leaves the choice to the reader."""
+    if not head or "label" in map(str.casefold, head):
+        return [None]
+    if named := next(filter(_CLASS_NAME.fullmatch, head), None):
+        return [named]
+    texts = [
+        name
+        for name, cells in head.items()
+        if cells and _is_filled(cells[:1]) and not any(is_number(cell) or is_moment(cell) for cell in cells)
+    ]
+    last = texts[-1] if texts else list(head)[-1]
+    # The reader would take a text column of persons for the classes.
+    return [last] if has_owners else [None, last]
+
+
+def _read_with_guess(
+    tables: _Tables, guesses: Sequence[str | None], owner: str | None
+) -> tuple[str | None, DataSection, Dataset, Findings]:
+    """Read with the first guess at the column of the classes, or with the second if the reader finds none."""
+    findings = tables.findings()
+    try:
+        return guesses[0], *tables.read(guesses[0], owner, findings), findings
+    except ExperimentError:
+        if len(guesses) == 1 or "label" not in findings.missing_columns:
+            raise
+    findings = tables.findings()
+    try:
+        return guesses[1], *tables.read(guesses[1], owner, findings), findings
+    except ExperimentError as error:
+        what = f"has no column 'label', so its last column, {guesses[1]!r}, was tried"
+        fix = f"if each file holds one class, add --label {FILENAME}" if len(tables.files) > 1 else None
+        raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *error.problems]) from None
+
+
+def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], notes: Sequence[str]) -> Samples:
+    count = len(dataset.y)
+    return Samples(
         dataset.x.astype(np.float32),
         dataset.y,
-        groups,
-        is_test,
-        tuple(f"column_{name}" if name.isdecimal() else name for name in names),
+        np.zeros(count, np.int64) if dataset.groups is None else dataset.groups,
+        np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
+        tuple(_feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
         dataset.class_names,
-        _sources(files, data.groups_of_files),
+        f"each {data.group}" if data.group else listed(_sources(files, data.groups_of_files)),
         dataset.is_log,
         (*notes, *dataset.notes),
     )
-    return _checked(_with_order_noted(_without_ids(samples, findings.id_notes)), str(files[0]))
-
-
-def _doubt_about(last_column: str, files: Sequence[Path]) -> Problem:
-    """Return what to say first if the last column, which was taken for the classes, cannot be read."""
-    what = f"has no column 'label', so its last column, {last_column!r}, was tried"
-    fix = "if each file holds one class, add such a column with the name of that class" if len(files) > 1 else None
-    return Problem(str(files[0].absolute()), "", what, fix)
-
-
-def _files_at(path: Path) -> list[Path]:
-    """Return the tables that an argument stands for: those of a folder, or else those of its folders."""
-    if path.is_dir():
-        for pattern in "*", "*/*":
-            found = [file for file in matching(path, pattern, by_number=True) if _is_table(file)]
-            if found:
-                return found
-        raise RunError("has no tables", str(path), "name CSV files, or their folder")
-    found = matching(Path(), str(path), by_number=True)
-    if not found[0].is_file():
-        raise RunError("does not exist", str(path), "name CSV files, or their folder")
-    return found
-
-
-def _is_table(file: Path) -> bool:
-    return file.is_file() and not file.name.startswith(".") and DataSection(file=(file.name,)).kind in _FORMATS
-
-
-def _words_of(name: str) -> str:
-    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).casefold()
-
-
-def _labels_beside(file: Path) -> Path | None:
-    """Return y_train.csv for x_train.csv, if there is such a file."""
-    if re.match(r"[xX](?![a-zA-Z])", file.name):
-        return next(filter(Path.is_file, (file.with_name(letter + file.name[1:]) for letter in "yY")), None)
-    return None
-
-
-def listed(names: Sequence[str]) -> str:
-    """Join names, of which there may be too many for a line."""
-    shown = max(1, sum(length <= _LISTED_LETTERS for length in accumulate(len(name) + 2 for name in names)))
-    return ", ".join(names[:shown]) + (f" and {len(names) - shown} more" if shown < len(names) else "")
 
 
 def _sources(files: Sequence[Path], groups: Sequence[int]) -> tuple[str, ...]:
@@ -161,98 +198,19 @@ def _sources(files: Sequence[Path], groups: Sequence[int]) -> tuple[str, ...]:
     return tuple("/".join(first[group].parts[-parts:]) for group in sorted(first))
 
 
-def _read(
-    files: Sequence[Path], tests: Sequence[Path], label: str | None, findings: Findings, *doubts: Problem
-) -> tuple[DataSection, Dataset]:
-    options: dict[str, Any] = {}
-    for key, labels_key, paths in ("file", "labels_file", files), ("test_file", "test_labels_file", tests):
-        if paths:
-            options[key] = tuple(str(path.absolute()) for path in paths)
-        if paths and all(partners := [_labels_beside(path.absolute()) for path in paths]):
-            options[labels_key] = tuple(map(str, partners))
-    data = DataSection(**options, label=label, scaling="none", partition="groups" if len(files) > 1 else "iid")
-    if data.kind not in (None, *_FORMATS):
-        raise RunError("is not a table", str(files[0]), "save it as CSV, with one row per sample")
-    data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path())
-    dataset, problems = (None, problems) if problems else read_noting(findings, data)
-    if problems or dataset is None:
-        raise ExperimentError(replace(one, where=one.where or str(files[0])) for one in (*doubts, *problems))
-    return data, dataset
-
-
-def _column_names(file: Path) -> tuple[str, ...]:
-    """Return the names in a CSV file, or nothing if that fails. Reading the file then says why."""
-    if DataSection(file=(file.name,)).kind not in ("csv", None):
-        return ()
-    with suppress(OSError, EOFError, zlib.error, UnreadableError, csv.Error):
-        text = find_text(lambda: open_unpacked(file), Findings(str(file)))
-        return tuple(filter(None, find_sheet(text, frozenset()).names))
-    return ()
-
-
-def _without_ids(samples: Samples, id_notes: Mapping[str, str]) -> Samples:
-    """Leave out row numbers and times. They often tell the class within a file, but never on a board."""
-    ids = [place for place in range(len(samples.features)) if _is_id(samples, place)]
-    if not ids or len(ids) == len(samples.features):
-        return samples
-    names = [samples.features[place] for place in ids]
-    has_clock = any(map(_TIME_NAME.fullmatch, names))
-    # The reader only warns about what is decided here.
-    known = {id_notes.get(name) or id_notes.get(name.removeprefix("column_")) for name in names}
-    return replace(
-        samples,
-        x=np.delete(samples.x, ids, axis=1),
-        features=tuple(name for name in samples.features if name not in names),
-        is_log=samples.is_log or has_clock,
-        notes=(
-            *(note for note in samples.notes if note not in known),
-            *(f"{name} looks like an ID or a time, and is left out; to keep it, rename it" for name in names),
-        ),
-    )
-
-
-def _is_id(samples: Samples, place: int) -> bool:
-    name, column = samples.features[place], samples.x[:, place]
-    parts = _by_source(samples, place)
-    if _TIME_NAME.fullmatch(name):
-        return all(max(rises, falls) >= _ONE_WAY_SHARE * (rises + falls) for rises, falls in map(_steps, parts))
-    if (column != np.floor(column)).any():
-        return False
-    is_distinct = all(len(np.unique(part)) == len(part) for part in parts)
-    is_dense = place == 0 and len(column) >= _ID_ROWS_MIN and column.min() >= 0 and column.max() <= 2 * len(column)
-    # IDs may repeat: those of devices do, and long ones round to the same float.
-    return bool(_ID_NAME.fullmatch(name) or (is_distinct and (is_dense or _COUNTER_NAME.fullmatch(name))))
-
-
-def _by_source(samples: Samples, place: int) -> list[NDArray[np.float32]]:
-    """Return a column's values in each file or folder, without the test rows."""
-    taught = ~samples.is_test
-    return [samples.x[taught & (samples.groups == group), place] for group in np.unique(samples.groups[taught])]
-
-
-def _steps(values: NDArray[np.float32]) -> tuple[int, int]:
-    """Count how often the values rise, and how often they fall."""
-    return int((values[1:] > values[:-1]).sum()), int((values[1:] < values[:-1]).sum())
-
-
-def _with_order_noted(samples: Samples) -> Samples:
-    """Point out columns that only rise. They stay, because a table may be sorted by a real feature."""
-    notes = [
-        f"{name} never falls from one row to the next; if it is a time or a counter, remove that column, "
-        "or the accuracy will look better than it is"
-        for place, name in enumerate(samples.features)
-        if all(rises >= _ID_ROWS_MIN and not falls for rises, falls in map(_steps, _by_source(samples, place)))
-    ]
-    return replace(samples, notes=(*samples.notes, *notes))
-
-
 def _checked(samples: Samples, where: str) -> Samples:
     if len(samples.features) > ROW_FEATURES_MAX:
         raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {ROW_FEATURES_MAX:,}")
     if len(samples.classes) > _CLASSES_MAX:
         raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
+    notes = list(samples.notes)
     numbers = [name for name in samples.classes if name.removeprefix("-").isdecimal()]
     if 0 < len(numbers) < len(samples.classes):
-        note = f'only some classes are numbers, so a sketch must pass them as names, such as "{numbers[0]}" in quotes'
-        return replace(samples, notes=(*samples.notes, note))
-    return samples
+        notes.append(
+            f'only some classes are numbers, so a sketch must pass them as names, such as "{numbers[0]}" in quotes'
+        )
+    if samples.is_test.any():
+        taught = {row.tobytes() for row in samples.x[~samples.is_test]}
+        if all(row.tobytes() in taught for row in samples.x[samples.is_test]):
+            notes.append("every test row is also among the others, so the accuracy may look better than it is")
+    return replace(samples, notes=tuple(notes))

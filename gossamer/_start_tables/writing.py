@@ -9,6 +9,7 @@ from typing import Final
 
 from gossamer._start_tables.dealing import BoardTables
 from gossamer.experiment import as_toml
+from gossamer.words import as_cell
 
 DATA: Final = "data"
 TEST_FILE: Final = "test.csv"
@@ -33,9 +34,9 @@ def write_tables(fleet_file: Path, tables: BoardTables) -> None:
     for name, rows in files.items():
         with (folder / name).open("w", encoding="utf-8", newline="") as file:
             writer = csv.writer(file, lineterminator="\n")
-            writer.writerow([*samples.features, "label"])
+            writer.writerow([*map(as_cell, samples.features), "label"])
             # The text of a float32 is the shortest one that gives the same bits again.
-            writer.writerows([*map(str, samples.x[row]), samples.classes[samples.y[row]]] for row in rows)
+            writer.writerows([*map(str, samples.x[row]), as_cell(samples.classes[samples.y[row]])] for row in rows)
     for key, names in ("classes", samples.classes), ("features", samples.features):
         _replace(fleet_file, rf"(?<=^{key} = )\[.*?\]", f"[{', '.join(map(as_toml, names))}]")
     _replace(fleet_file, r"(?<=^keep = )\d+", str(tables.keep))

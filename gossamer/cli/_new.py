@@ -39,10 +39,15 @@ _MARGIN = 0.1  # The project's checks fail this far below the simulated accuracy
 
 
 def new(
-    folder: Path, kind: str, boards: Sequence[str] = (), files: Sequence[Path] = (), label: str | None = None
+    folder: Path,
+    kind: str,
+    boards: Sequence[str] = (),
+    files: Sequence[Path] = (),
+    label: str | None = None,
+    columns: Sequence[str] = (),
 ) -> None:
     """Write the folder and print what to do next."""
-    tables = _tables_for(kind, files, label)
+    tables = _tables_for(kind, files, label, columns)
     commands = begin(folder, kind, boards, tables)
     link_project(folder / STARTS[kind].file)
     for path in sorted(folder.iterdir()):
@@ -58,12 +63,12 @@ def new(
     print("next:", *(f"  {command}" for command in commands), sep="\n")
 
 
-def _tables_for(kind: str, files: Sequence[Path], label: str | None) -> BoardTables | None:
+def _tables_for(kind: str, files: Sequence[Path], label: str | None, columns: Sequence[str]) -> BoardTables | None:
     """Read the tables before anything is written. Raises GossamerError."""
-    if label is not None and not files:
-        raise RunError("needs tables", "--label", "name your CSV files after the folder")
+    if (label is not None or columns) and not files:
+        raise RunError("needs tables", "--column" if columns else "--label", "name your CSV files after the folder")
     if kind in STARTS and STARTS[kind].takes_tables:
-        return deal(read_tables(files, label)) if files else example_tables()
+        return deal(read_tables(files, label, columns)) if files else example_tables()
     if files:
         raise RunError("only the starter arduino takes tables", str(files[0]), "add --from arduino, or leave it out")
     return None

@@ -11,6 +11,7 @@ from gossamer.experiment._data import (
     COSTS_CORRECTED,
     FREE_CORRECTED,
     HEADERS_CORRECTED,
+    LOGS_CORRECTED,
     METHODS_CORRECTED,
     READING,
     TESTS_DRAWN,
@@ -19,8 +20,10 @@ from gossamer.experiment._data import (
     DataSection,
     digest,
     has_digest,
+    option_name,
 )
 from gossamer.experiment._data import complete as complete_data
+from gossamer.experiment._data_formats import is_table_name
 from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._energy import milliamperes
 from gossamer.experiment._experiment_file import load_data, load_experiment, place_problems

@@ -5,16 +5,17 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from fractions import Fraction
 from pathlib import Path
-from typing import Annotated, Any, Final, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
 
 from gossamer._git import LINE_ENDS
 from gossamer.errors import Problem
 from gossamer.experiment._annotations import BOX_FORMATS, list_images
+from gossamer.experiment._data_formats import FORMATS, Format, kind_of_all
 from gossamer.experiment._editors import checked_as
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._limits import FILE_BYTES_MAX
@@ -49,37 +50,15 @@ HEADERS_CORRECTED: Final = 5  # from this reading on, a first row with a date or
 CYCLES_REFITTED: Final = 5  # from this reading on, the clock uses the second table of cycles
 CYCLES_OF_LISTS: Final = 6  # from this reading on, it uses the third
 TESTS_DRAWN: Final = 7  # from this reading on, a limited test set is a random sample, and not the first samples
+LOGS_CORRECTED: Final = 7  # from this reading on, a monitor's timestamp hides no feature, and R's header is read
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
-_TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling", "hold_out"})
-FORMAT_OPTIONS: Final[dict[str, frozenset[str]]] = {
-    "csv": _TABLE | {"decimal", "test_file", "labels_file", "test_labels_file"},
-    "c": (_TABLE - {"split"}) | {"test_file"},
-    "parquet": _TABLE | {"test_file"},
-    "leaf": frozenset({"classes", "scaling", "test_file"}),
-    "npz": _TABLE | {"test_file"},
-    "idx": frozenset({"labels_file", "scaling", "test_file", "test_labels_file"}),
-    "cifar10": frozenset({"scaling", "test_file"}),
-    "cifar100": frozenset({"scaling", "test_file"}),
-    "fleet": frozenset(),
-    **dict.fromkeys(BOX_FORMATS, frozenset({"classes", "test_file"})),
-}
+FORMAT_OPTIONS: Final = {name: one.options for name, one in FORMATS.items()}
 _SEVERAL: Final = FORMAT_OPTIONS.keys() - {"idx", "fleet"}  # formats that may have several files
-_SUFFIXES: Final = {
-    ".csv": "csv",
-    ".tsv": "csv",
-    **dict.fromkeys((".h", ".hpp", ".c", ".cc", ".cpp"), "c"),
-    ".parquet": "parquet",
-    ".npz": "npz",
-    ".idx": "idx",
-    ".json": "leaf",
-    ".toml": "fleet",
-}
-_BOX_FILES: Final = {  # how their names end
-    "coco": ("coco.json",),
-    "yolo": (".yaml", ".yml", ".names", "classes.txt"),
-    "edge_impulse": (".labels",),
-}
+if TYPE_CHECKING:
+    _FormatName = str
+else:
+    _FormatName = Literal["auto", *FORMATS]
 _FROM_TRACES: Final = frozenset({"group", "test_fraction", "test_seed"})  # A fleet's traces decide these.
 FILE_OPTIONS: Final = frozenset({"format", "sha256"}).union(*FORMAT_OPTIONS.values())
 
@@ -126,21 +105,7 @@ class DataSection(Section):
     file: _OneOrMore = None
     """Your data file, relative to the experiment file. Except for IDX, it can be a list or a pattern with `*`.
     A fleet file gives each node the samples of one board, and the tables that the experiment leaves out."""
-    format: Literal[
-        "auto",
-        "csv",
-        "parquet",
-        "c",
-        "leaf",
-        "npz",
-        "idx",
-        "cifar10",
-        "cifar100",
-        "coco",
-        "yolo",
-        "edge_impulse",
-        "fleet",
-    ] = "auto"
+    format: _FormatName = "auto"
     """Format of the files. `auto` detects it from their names."""
     test_file: _OneOrMore = None
     """Files with the test samples. They replace `test_fraction`."""
@@ -150,7 +115,7 @@ class DataSection(Section):
     """The same for `test_file`."""
     label: Annotated[Word | Files | None, BeforeValidator(_label)] = None
     """Column or array with the labels, or a list for several targets or for one column per class.
-    The default is `label`, or `y` for `.npz`."""
+    The default is `label`, or `y` for `.npz`. With `filename`, each table holds the class that it is named after."""
     features: Annotated[tuple[Word, ...], Field(min_length=1)] | None = None
     """Columns with the features, or one array of an `.npz` file. The default is all other columns, or `x`."""
     classes: Annotated[tuple[Word, ...], Field(min_length=1, max_length=256)] | None = None
@@ -233,10 +198,18 @@ class DataSection(Section):
     @property
     def kind(self) -> str | None:
         """Return the format of the files; None where their names do not tell."""
-        if self.format != "auto":
-            return self.format
-        kinds = set(map(_kind, self.file or ()))
-        return kinds.pop() if len(kinds) == 1 else None
+        return kind_of_all(self.file or ()) if self.format == "auto" else self.format
+
+    @property
+    def table_format(self) -> Format | None:
+        """Return the format of the files if they are tables."""
+        found = FORMATS.get(self.kind or "")
+        return found if found and found.reader else None
+
+    @property
+    def has_columns(self) -> bool:
+        """Tell whether the files are tables with named columns."""
+        return self.table_format is not None and self.table_format.has_columns
 
     @property
     def owners(self) -> str | None:
@@ -286,17 +259,6 @@ class DataSection(Section):
         if self.hold_out == "last":
             unused |= {"test_seed"}
         return tuple(sorted(unused))
-
-
-def _kind(path: str) -> str | None:
-    name = Path(path).name.lower().removesuffix(".gz")
-    if name.endswith("ubyte"):
-        return "idx"  # as MNIST's files are called
-    if archive := re.fullmatch(r"cifar-(100?)-(python|binary)\.tar", name):
-        return f"cifar{archive[1]}"
-    if re.fullmatch(r"instances_.*\.json", name):
-        return "coco"
-    return next((kind for kind, ends in _BOX_FILES.items() if name.endswith(ends)), _SUFFIXES.get(Path(name).suffix))
 
 
 def check_data(data: DataSection) -> Iterator[Finding]:
@@ -362,7 +324,8 @@ def _check_files(data: DataSection) -> Iterator[Finding]:
     if data.file is None:
         return
     if data.kind is None:
-        mend = "name it here: csv, parquet, c, leaf, npz, idx, cifar10, cifar100, coco, yolo or edge_impulse"
+        *names, last = (name for name in FORMATS if name != "fleet")
+        mend = f"name it here: {', '.join(names)} or {last}"
         if not Path(data.file[0]).suffix:
             mend += f'; for a folder, give a pattern such as "{data.file[0].rstrip("/")}/*.csv"'
         yield ("data", "format"), f"the format of {data.called} cannot be inferred from its name", mend
@@ -406,8 +369,18 @@ def _with(key: str, options: dict[str, frozenset[str]]) -> str:
     return " or ".join(repr(name) for name, keys in options.items() if key in keys)
 
 
-def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem]]:
-    """Make paths absolute and note the digest of the files; a digest that is given is left for the reader to check."""
+def option_name(key: str) -> str:
+    """Name an option as an experiment file does."""
+    return f"data.{key}"
+
+
+def complete(
+    data: DataSection, folder: Path, option: Callable[[str], str] = option_name
+) -> tuple[DataSection, list[Problem]]:
+    """Make paths absolute and note the digest of the files; a digest that is given is left for the reader to check.
+
+    `option` gives the names under which the caller's user knows the options of [data].
+    """
     if data.file is None:
         return data, []
     update: dict[str, Any] = {"file": _found(folder, data.file, data)}
@@ -418,7 +391,7 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
                 Problem(
                     both[0],
                     "",
-                    "is in both data.file and data.test_file",
+                    f"is in both {option('file')} and {option('test_file')}",
                     "use separate files for training and testing",
                 )
             ]
@@ -427,7 +400,7 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
         update[key] = found[0] if len(found) == 1 else found
     if data.is_by_file and data.file_groups is None:  # They are noted, because copies may lie in other folders.
         update["file_groups"] = folder_numbers(_matches(folder, data.file, data)) or tuple(range(len(update["file"])))
-    if problems := list(_mismatches(data, data.model_copy(update=update), folder)):
+    if problems := list(_mismatches(data, data.model_copy(update=update), folder, option)):
         return data, problems
     if data.label is None and "label" in FORMAT_OPTIONS.get(data.kind or "", ()):
         update["label"] = "y" if data.kind == "npz" else "label"
@@ -443,7 +416,7 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
     try:
         return data.model_copy(update={"sha256": digest(files)}), []
     except OSError as error:
-        mend = "data.file is relative to the experiment file"
+        mend = f"{option('file')} is relative to the experiment file"
         if data.kind in ("cifar10", "cifar100") and isinstance(error, FileNotFoundError):
             archive = f"cifar-{data.kind.removeprefix('cifar')}-binary.tar.gz"
             mend = f"download {archive} from {_CIFAR_PAGE}, and unpack it if you name its batches ({mend})"
@@ -463,7 +436,9 @@ def _found(folder: Path, names: tuple[str, ...], data: DataSection) -> tuple[str
     return tuple(str(path.resolve()) for path in _matches(folder, names, data))
 
 
-def _mismatches(given: DataSection, found: DataSection, folder: Path) -> Iterator[Problem]:
+def _mismatches(
+    given: DataSection, found: DataSection, folder: Path, option: Callable[[str], str]
+) -> Iterator[Problem]:
     """Yield the lists that do not fit the files that were found, and the files that are too large to be read."""
     for path in map(Path, found.files):
         if path.is_file() and (size := path.stat().st_size) > FILE_BYTES_MAX:
@@ -476,15 +451,15 @@ def _mismatches(given: DataSection, found: DataSection, folder: Path) -> Iterato
     if found.file_groups is not None and len(found.file_groups) != len(found.file or ()):
         what = f"has {len(found.file_groups)} entries for {len(found.file or ())} files"
         yield Problem("", "data.file_groups", what, "give one per file, or remove it")
-    if found.kind != "csv" or not found.label_files:
+    if found.table_format is None or not found.label_files:
         return
     for key, labels_key in (("file", "labels_file"), ("test_file", "test_labels_file")):
         files, labels = (_one_or_more(getattr(found, name)) or () for name in (key, labels_key))
-        mend = f"give one file of labels for each data.{key}, in the same order"
+        mend = f"give one file of labels for each {option(key)}, in the same order"
         if len(files) != len(labels):
-            yield Problem("", f"data.{labels_key}", f"names {len(labels)} files, and data.{key} {len(files)}", mend)
+            yield Problem("", option(labels_key), f"names {len(labels)} files, and {option(key)} {len(files)}", mend)
         elif files and (alone := unpaired(folder, getattr(given, key), _one_or_more(getattr(given, labels_key)))):
-            yield Problem(str(alone), "", f"has no partner in data.{key} and data.{labels_key}", mend)
+            yield Problem(str(alone), "", f"has no partner in {option(key)} and {option(labels_key)}", mend)
 
 
 def has_digest(files: tuple[str, ...], sha256: str) -> bool:

@@ -18,6 +18,7 @@ from gossamer.experiment import (
     BOX_FORMATS,
     COSTS_CORRECTED,
     HEADERS_CORRECTED,
+    LOGS_CORRECTED,
     READING,
     TESTS_DRAWN,
     WHITE_BACKGROUND,
@@ -185,7 +186,11 @@ def _misreading(experiment: Experiment, reading: int) -> str | None:
             return "saw the hidden colours of transparent pictures" if is_affected else None
         if 1 < reading < HEADERS_CORRECTED and data.kind == "csv":
             then, now = (len(models.deal(experiment, reading=one).dataset.x) for one in (reading, READING))
-            return "took a table's first sample for its header" if then != now else None
+            if then != now:
+                return "took a table's first sample for its header"
+        if 1 < reading < LOGS_CORRECTED and data.kind == "csv":
+            then, now = (models.deal(experiment, reading=one).dataset.x.shape[1] for one in (reading, READING))
+            return "lost a log's first feature to its timestamps" if then != now else None
         if reading < HEADERS_CORRECTED and data.kind == "fleet":
             front = load_fleet(Path(data.files[0])).own.front
             return "may have given rows the labels of others" if (front.kind, front.window) == ("raw", 1) else None

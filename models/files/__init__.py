@@ -22,6 +22,8 @@ from gossamer.models.files._blocks import (
 from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
+from gossamer.models.files._class_files import FILENAME
+from gossamer.models.files._csv import first_cells
 from gossamer.models.files._dates import (
     day_order,
     is_ambiguous,
@@ -101,7 +103,7 @@ def read_noting(
         contents = read_bytes(data.files, data.sha256, findings)
         if room is not None and data.kind == "csv":
             room.check(contents[0], findings)
-        if data.kind in ("csv", "parquet", "c"):
+        if data.table_format is not None:
             raw = read_tables(contents, data, findings, reading, labels, inputs)
         else:
             raw = _parse(data, contents, findings, labels)

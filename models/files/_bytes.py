@@ -31,7 +31,8 @@ def read_bytes(files: Sequence[str], sha256: str | None, findings: Findings) -> 
             content = _bounded(file, findings)
         except OSError as error:
             findings.say(
-                f"{Path(file).name} cannot be read: {error.strerror}", "data.file is relative to the experiment file"
+                f"{Path(file).name} cannot be read: {error.strerror}",
+                f"{findings.remedies.option('file')} is relative to the experiment file",
             )
             continue
         total.update(content)

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
 from gossamer.models.files._findings import Findings, UnreadableError
-from gossamer.models.files._raw import Labels, Raw, label_names, meant
+from gossamer.models.files._raw import Labels, Raw, Request, label_names, meant
 
 _COMMENT: Final = re.compile(r"//[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
 _ARRAY: Final = re.compile(r"\b(\w+)\s*((?:\[[^\[\];]*\]\s*)+)(?:PROGMEM\s*)?=\s*(\{[^;=]*\})\s*;")
@@ -33,8 +33,9 @@ class _Pair:
     y: NDArray[np.float64]
 
 
-def read_c_arrays(content: bytes, data: DataSection, findings: Findings, labels: Labels, is_test: bool) -> Raw:
-    """Read pairs of arrays with equally many rows. `is_test` is set for a `data.test_file`. Raises: UnreadableError."""
+def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
+    """Read pairs of arrays with equally many rows. Raises: UnreadableError."""
+    data, labels, is_test = request.data, request.labels, request.is_test
     arrays = _arrays(_COMMENT.sub(" ", content.decode("utf-8", "replace")))
     pairs = _chosen(arrays, data, findings)
     tests = [pair for pair in pairs if "test" in pair.name.lower()]
@@ -47,7 +48,9 @@ def read_c_arrays(content: bytes, data: DataSection, findings: Findings, labels:
             used += tests
     if len(others) > 1 or len({(pair.x.shape[1], pair.y.shape[1:]) for pair in used}) > 1:
         what = f"has several arrays of samples: {', '.join(pair.name for pair in pairs)}"
-        findings.say(what, f"name one in data.features, and its labels {findings.remedies.label_place}")
+        findings.say(
+            what, f"name one in {findings.remedies.option('features')}, and its labels {findings.remedies.label_place}"
+        )
         raise UnreadableError
     for pair in pairs:
         use = "is not used" if pair not in used else f"has {'test ' if pair in tests else ''}samples"

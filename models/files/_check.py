@@ -43,7 +43,7 @@ def check(
             findings.say(f"has {count:,} rows of features for {len(values):,} {what}", "give the same number of both")
     if findings and not task and len(raw.y) != count:
         raise UnreadableError
-    is_table = (raw.guessed or data.kind in ("csv", "parquet")) and not raw.nested
+    is_table = (raw.guessed or data.has_columns) and not raw.nested
     if is_table and reading > 1:
         raw = without_counts(raw, findings)
     x = finite_features(raw, findings)

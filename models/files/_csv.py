@@ -4,32 +4,36 @@ from __future__ import annotations
 
 import csv
 import io
+import zlib
 from array import array
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import HEADERS_CORRECTED, READING, DataSection
+from gossamer.experiment import HEADERS_CORRECTED, LOGS_CORRECTED, READING, DataSection
+from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._dates import is_moment, time_direction
 from gossamer.models.files._findings import Findings, UnreadableError
-from gossamer.models.files._numerals import MISSING, Mark, number, numbers
-from gossamer.models.files._raw import Columns, Labels, Raw, find_column, label_names
-from gossamer.models.files._sheet import Sheet, find_sheet, plain_sheet
-from gossamer.models.files._text import find_text
+from gossamer.models.files._monitor import Capture, as_capture
+from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
+from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_column, label_names
+from gossamer.models.files._sheet import Row, Sheet, find_sheet, plain_sheet
+from gossamer.models.files._text import Text, find_text
+from gossamer.words import counted, from_cell
 
+_START_BYTES: Final = 1 << 20
+_CUT_ROWS_MIN: Final = 5  # Fewer rows do not show which width is the right one.
 _TRUTHS: Final = {"true": "1", "false": "0"}
 
 
-def read_csv(
-    content: bytes, data: DataSection, findings: Findings, reading: int = READING, labels: Labels = Labels.CLASSES
-) -> Raw:
-    """Read a table with commas, semicolons, tabs or bars between its cells.
-
-    `reading` is as of `models.files.read`. Raises: UnreadableError.
-    """
+def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
+    """Read a table with commas, semicolons, tabs, bars or spaces between its cells. Raises: UnreadableError."""
+    data, reading, labels = request.data, request.reading, request.labels
     text = find_text(lambda: io.BytesIO(content), findings)
     if all(chunk.isspace() for chunk in text.chunks()):
         findings.say("is empty", "write the column names in the first line, and one sample in each further line")
@@ -41,12 +45,7 @@ def read_csv(
         *(data.features or ()),
     }
     try:
-        if reading == 1:
-            sheet = plain_sheet(text)
-        else:
-            sheet = find_sheet(
-                text, frozenset(name.casefold() for name in wanted if name), reading >= HEADERS_CORRECTED
-            )
+        sheet, capture = _open(text, frozenset(name.casefold() for name in wanted if name), reading)
         if not any(sheet.names):
             findings.say("has no line of column names", "write the column names in the first line")
             raise UnreadableError
@@ -59,13 +58,62 @@ def read_csv(
         columns = Columns.of(sheet.names, data, findings, words, every=reading == 1, labels=labels, dates=dates)
         mark = "." if reading == 1 else _mark(sheet, columns, data, findings)
         table = _Table(sheet, columns, mark, findings)
-        for line, cells in sheet.rows():
+        for line, cells in _whole_rows(sheet, capture is not None, findings, len(data.files) > 1):
             table.add(cells, line)
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
         raise UnreadableError from error
-    direction = time_direction([sheet.head[name] for name in dates])
+    direction = 1 if capture and capture.has_stamps else time_direction([sheet.head[name] for name in dates])
     return replace(table.end(guessed=data.features is None), directions=(direction,))
+
+
+def first_cells(path: Path) -> dict[str, list[str]]:
+    """Return the cells of the first rows by column, or nothing if that fails. Reading the file then says why."""
+    with suppress(OSError, EOFError, zlib.error, UnreadableError, csv.Error):
+        with open_unpacked(path) as stream:
+            start = stream.read(_START_BYTES)
+        text = find_text(lambda: io.BytesIO(start), Findings(str(path)), is_noisy=len(start) == _START_BYTES)
+        if not all(chunk.isspace() for chunk in text.chunks()):
+            return {name: cells for name, cells in _open(text, frozenset(), READING)[0].head.items() if name}
+    return {}
+
+
+def _open(text: Text, wanted: frozenset[str], reading: int) -> tuple[Sheet, Capture | None]:
+    """Find the table in a text that is not empty. Raises: csv.Error."""
+    if reading == 1:
+        return plain_sheet(text), None
+    capture = as_capture(text) if reading >= LOGS_CORRECTED else None
+    sheet = find_sheet(
+        capture.text if capture else text, wanted, reading >= HEADERS_CORRECTED, reading >= LOGS_CORRECTED
+    )
+    if capture and not sheet.header and 0 < len(capture.names) in (len(sheet.names), len(sheet.names) - 1):
+        notes = tuple(note for note in sheet.notes if "column names" not in note)
+        sheet = replace(sheet, names=(*capture.names, "label")[: len(sheet.names)], notes=notes)
+    return sheet, capture
+
+
+def _whole_rows(sheet: Sheet, is_capture: bool, findings: Findings, names_file: bool) -> Iterator[Row]:
+    """Yield the rows without a last one that was cut off, and without a few other messages in a monitor's capture."""
+    width = len(sheet.names)
+    where = f"in {Path(findings.where).name}, " if names_file else ""
+    odd: list[Row] = []  # These are yielded after all, and so reported, unless they turn out to be harmless.
+    whole = 0
+    for line, cells in sheet.rows():
+        if len(cells) < width or (is_capture and (any(cells[width:]) or not any(map(is_number, cells)))):
+            odd.append((line, cells))
+            continue
+        if not is_capture:
+            yield from odd
+            odd.clear()
+        whole += 1
+        yield line, cells
+    if is_capture and 0 < len(odd) <= whole:
+        count = counted(len(odd), "line")
+        findings.note(f"left out {count} without a whole row of {width} cells; the first is {where}line {odd[0][0]}")
+    elif len(odd) == 1 and whole >= _CUT_ROWS_MIN:
+        findings.note(f"left out a last row that was cut off, which is {where}line {odd[0][0]}")
+    else:
+        yield from odd
 
 
 def _may_end_with_classes(sheet: Sheet, data: DataSection, words: Sequence[str], dates: Sequence[str]) -> bool:
@@ -91,7 +139,7 @@ def _mark(sheet: Sheet, columns: Columns, data: DataSection, findings: Findings)
     if data.decimal != "auto":
         return data.decimal
     places = [sheet.names.index(name) for name in (*columns.features, *columns.targets)]
-    return sheet.mark(places, "data.decimal", findings)
+    return sheet.mark(places, findings.remedies.option("decimal"), findings)
 
 
 class _Table:
@@ -103,6 +151,7 @@ class _Table:
         self._lines: list[int] = []
         findings.unit, findings.rows = "line", self._lines
         self._width = len(sheet.names)
+        self._previous: Sequence[str] = ["0"] * self._width
         self._features = [sheet.names.index(name) for name in columns.features]
         self._others = {name: sheet.names.index(name) for name in columns.others}
         self._words: dict[str, list[str | None]] = {name: [] for name in self._others}
@@ -115,13 +164,15 @@ class _Table:
         if len(cells) != self._width:
             wrong = f"{len(cells)} cells, the table has {self._width} columns,"
             self._findings.at("", [row], wrong, "write a cell for each column")
-            cells = [*cells, *["0"] * self._width][: self._width]  # told already: its cells are not
+            # Zeros and the previous row's label stand in, which avoids further complaints about this row.
+            cells = ["0" if place in self._features else cell for place, cell in enumerate(self._previous)]
+        self._previous = cells
         own = [cells[place] for place in self._features]
         named = zip(self._columns.features, own, strict=True)
         self._values.extend(numbers(own, self._mark) or [self._number(name, row, cell) for name, cell in named])
         for name, place in self._others.items():
             word = cells[place].strip()
-            self._words[name].append(None if word.lower() in MISSING else word)
+            self._words[name].append(None if word.lower() in MISSING else from_cell(word))
 
     def _number(self, column: str, row: int, cell: str) -> float:
         value = number(cell, self._mark)
@@ -150,6 +201,7 @@ class _Table:
             parts=words[part] if part is not None else None,
             groups=words[group] if group is not None else None,
             guessed=guessed,
+            lines=self._lines,
             left=self._columns.left,
             targets={name: self._targets(name) for name in self._columns.targets},
         )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from gossamer.errors import Problem
@@ -25,7 +25,9 @@ class Findings:
     notes: list[str] = field(default_factory=list)  # what is not wrong, but good to know
     remedies: Remedies = field(default_factory=Remedies)
     missing_columns: set[str] = field(default_factory=set)
-    id_notes: dict[str, str] = field(default_factory=dict)  # The notes that a column may be an ID, by its name.
+    doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
+    choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
+    has_named_classes: bool = False  # The classes were taken from the files' names.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
 
@@ -36,7 +38,9 @@ class Findings:
     def say_missing(self, column: str, option: str, mend: str) -> None:
         """Note that the file lacks the column that an option of [data] names."""
         self.missing_columns.add(column)
-        self.say(f"there is no column {column!r}{self.remedies.named_by.format(option=option)}", mend)
+        self.say(
+            f"there is no column {column!r}{self.remedies.named_by.format(option=self.remedies.option(option))}", mend
+        )
 
     def at(self, column: str, rows: Iterable[int], what: str, mend: str | None = None) -> None:
         """Note what is wrong in rows, counted from 0, of a column; nothing without rows."""
@@ -47,6 +51,14 @@ class Findings:
         """Keep what the user should know of how the file was read."""
         if what not in self.notes:
             self.notes.append(what)
+
+    def anew(self) -> Findings:
+        """Return empty findings for another try at the same files."""
+        return Findings(self.where, remedies=self.remedies, choices=self.choices)
+
+    def adopt(self, other: Findings) -> None:
+        """Replace everything by the findings of a better try."""
+        vars(self).update(vars(other))
 
     def __bool__(self) -> bool:
         """Tell whether anything is wrong."""

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
+from itertools import compress
 from typing import Any, Final
 from unicodedata import normalize
 
@@ -16,6 +18,7 @@ from gossamer.models.files._raw import Raw
 
 CLASSES_MAX: Final = 256  # a label is a byte
 CLASS_MIN: Final = 2  # a sample to learn from and one to test with
+_STRAY_SHARE: Final = 0.025
 _NAMED: Final = 8
 _WHOLE: Final = re.compile(r"([+-]?\d{1,9})(?:[.,]0*)?", re.ASCII)
 _EXPONENTIAL: Final = re.compile(r"[+-]?\d\.\d+[eE][+-]\d+", re.ASCII)
@@ -64,6 +67,17 @@ def _plain(value: Any) -> int | str:
         return int(value) if value == int(value) else str(value)
     except (TypeError, ValueError, OverflowError):
         return str(value)
+
+
+def stray_rows(labels: Sequence[Any], is_complete: NDArray[np.bool_]) -> list[int]:
+    """Return the complete rows whose label no other has, if they are so few that they look like slips."""
+    plain = {value: _plain(value) for value in set(compress(labels, is_complete))}
+    counts = Counter(plain[value] for value in compress(labels, is_complete))
+    single = {label for label, count in counts.items() if count < CLASS_MIN}
+    is_measured = len(single) > _NAMED and all(_NUMBER.fullmatch(str(label)) for label in single)
+    if is_measured or not 0 < len(single) <= _STRAY_SHARE * counts.total() or len(counts) - len(single) < 2:
+        return []
+    return [row for row in np.flatnonzero(is_complete).tolist() if plain[labels[row]] in single]
 
 
 def _ordered(held: set[int | str], column: str, values: Sequence[Any], findings: Findings) -> list[Any]:

@@ -20,7 +20,7 @@ def with_named_classes(raw: Raw, data: DataSection, findings: Findings) -> Raw:
         findings.say("has lists of numbers in the columns of its labels", "give one number per column")
         raise UnreadableError
     wrong = np.flatnonzero(~_is_one_hot(marks) & ~np.isnan(marks).any(axis=1)).tolist()
-    mend = 'a row has one class; otherwise set train.task to "multi_label" or "regression"'
+    mend = f"a row has one class{findings.remedies.for_several_classes}"
     findings.at(f"labels {columns[0]!r} to {columns[-1]!r}", wrong, "not a single 1 among zeros", mend)
     if wrong:
         raise UnreadableError

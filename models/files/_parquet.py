@@ -10,18 +10,16 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import READING, DataSection
 from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, Table
 from gossamer.models.files._bytes import BYTES_MAX
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._nested import feature_names, is_nested, nested_values, with_nested
-from gossamer.models.files._raw import Columns, Labels, Raw
+from gossamer.models.files._raw import Columns, Raw, Request
 
 
-def read_parquet(
-    content: bytes, data: DataSection, findings: Findings, reading: int = READING, labels: Labels = Labels.CLASSES
-) -> Raw:
-    """Read a table; null is a missing value. `reading` is as of `models.files.read`. Raises: UnreadableError."""
+def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
+    """Read a table; null is a missing value. Raises: UnreadableError."""
+    data, reading, labels = request.data, request.reading, request.labels
     with _pyarrow(findings) as (pa, parquet):
         file = parquet.ParquetFile(pa.BufferReader(content))
         texts = [field.name for field in file.schema_arrow if not _is_number(pa, field.type)]

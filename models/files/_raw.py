@@ -20,7 +20,7 @@ from gossamer.experiment import DataSection
 from gossamer.models.files._findings import Findings, UnreadableError
 
 _LABEL: Final = "label"  # what data.label is if nothing is said
-_WORDS: Final = "holds no numbers"
+WORDS: Final = "holds no numbers"
 _ESCAPED: Final = re.compile(r""" '.*\\.*' | ".*" """, re.VERBOSE)  # This is the `repr` of an unusual name.
 NAMELESS: Final = re.compile(r"|Unnamed: \d+|__index_level_\d+__")  # the latter are pandas' names for it
 
@@ -37,6 +37,16 @@ class Labels(Enum):
 def label_names(data: DataSection) -> tuple[str, ...]:
     """Return the columns or arrays that `data.label` names."""
     return data.label if isinstance(data.label, tuple) else (data.label or _LABEL,)
+
+
+@dataclass(frozen=True)
+class Request:
+    """How a format's `read_table` should read one file. `reading` is as in `models.files.read`."""
+
+    data: DataSection
+    reading: int
+    labels: Labels
+    is_test: bool  # The file is one of `data.test_file`.
 
 
 @dataclass(frozen=True, eq=False)
@@ -63,6 +73,7 @@ class Raw:
     axes: tuple[int, ...] = ()  # of one sample's features, likewise
     class_names: tuple[str, ...] = ()  # in order, if the labels had one column per class
     files: NDArray[np.int64] | None = None  # [n]: the number of each row's file, if there are several
+    lines: Sequence[int] = ()  # [n]: where each row is in its file, if the format has lines
     directions: tuple[int, ...] = ()  # by file: 1 if its dates run forwards, -1 if backwards, and otherwise 0
     before_test: NDArray[np.bool_] | None = None  # as in `Dataset`
 
@@ -125,7 +136,9 @@ class Columns:
                     f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
                 )
                 return texts[0]
-            findings.say_missing(asked, option, meant(asked, names))
+            is_several = (option, asked, labels) == ("label", _LABEL, Labels.CLASSES) and len(data.file or ()) > 1
+            hint = findings.remedies.or_file_names if is_several else ""
+            findings.say_missing(asked, option, f"{meant(asked, names)}{hint}".replace("?; if", "? If"))
             return None
 
         wanted = () if labels is Labels.ELSEWHERE else label_names(data)
@@ -138,13 +151,16 @@ class Columns:
                 findings.say_missing(asked, "features", meant(asked, names))
             elif column in taken:
                 findings.say(
-                    f"column {asked!r} is a feature, but also the label, group or split", "take it out of data.features"
+                    f"column {asked!r} is a feature, but also the label, group or split",
+                    f"take it out of {findings.remedies.option('features')}",
                 )
         rest = [name for name in names if name not in (*taken, *chosen)]
-        left = [(name, "" if every and data.features is None else _reason(name, data, words)) for name in rest]
+        left = [
+            (name, "" if every and data.features is None else _reason(name, data, words, findings)) for name in rest
+        ]
         features = [name for name in chosen if name is not None]
         if data.features is None:
-            features = [name for name, why in left if not why] or [name for name, why in left if why == _WORDS]
+            features = [name for name, why in left if not why] or [name for name, why in left if why == WORDS]
             left = [(name, why) for name, why in left if name not in features]
         if not features:
             findings.say("there are no feature columns", "add columns of numbers")
@@ -173,13 +189,15 @@ def folded(name: str) -> str:
     return " ".join(normalize("NFKC", name).casefold().split())
 
 
-def _reason(name: str, data: DataSection, words: Sequence[str]) -> str:
+def _reason(name: str, data: DataSection, words: Sequence[str], findings: Findings) -> str:
     """Tell why a column that has no other use is no feature; nothing if it is one."""
     if data.features is not None:
         return "data.features does not name it"
+    if name in findings.choices:
+        return "" if findings.choices[name] else "is not wanted"
     if NAMELESS.fullmatch(name):
         return "has no name, like the row index that pandas saves"
-    return _WORDS if name in words else ""
+    return WORDS if name in words else ""
 
 
 def bare(column: str) -> str:

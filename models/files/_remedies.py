@@ -2,20 +2,43 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Self
+
+from gossamer.experiment import option_name
 
 
 @dataclass(frozen=True)
 class Remedies:
     """The defaults name the options of an experiment. A clause with leading punctuation may be left empty."""
 
+    option: Callable[[str], str] = option_name  # It returns the caller's name for an option of [data].
     label_place: str = "in data.label"
-    named_by: str = ", which data.{option} names"
+    named_by: str = ", which {option} names"
     or_class_columns: str = ", or list one column for each class"
     or_name_classes: str = ", or name the classes in data.classes"
     or_name_features: str = ", or name the columns to use in data.features"
+    or_file_names: str = '; if each file holds one class, set data.label = "filename"'
     to_keep_column: str = "; to use it, name it in data.features"
     for_fractional_labels: str = 'set train.task = "regression"'
     for_many_labels: str = ' For measured values, set train.task = "regression"'
     for_rare_labels: str = 'set train.task = "regression"'
+    for_several_classes: str = '; otherwise set train.task to "multi_label" or "regression"'
     for_decimal_mark: str = "set {option} = {first} for the former, or {second} for the latter"
+
+    @classmethod
+    def for_classes(cls, option: Callable[[str], str]) -> Self:
+        """Return the remedies of a caller that has the options of [data] under other names, and only classifies."""
+        return cls(
+            option,
+            label_place=f"in {option('label')}",
+            or_name_classes="",
+            or_name_features=f", or name the columns to use in {option('features')}",
+            or_file_names=f'; if each file holds one class, set {option("label")} = "filename"',
+            to_keep_column=f"; to use it, name it in {option('features')}",
+            for_fractional_labels="group the values into a few classes",
+            for_many_labels="",
+            for_rare_labels=f"name the column of the classes in {option('label')}",
+            for_several_classes="",
+        )

@@ -36,7 +36,7 @@ def read_several(
             findings.say(
                 f"only one of this file and {Path(first).name} has test samples", "give them in all or in none"
             )
-        if data.kind == "csv":  # Only now can a missing value be named by its file and line.
+        if len(raws[-1].lines):  # Only now can a missing value be named by its file and line.
             finite_features(raws[-1], findings)
         if findings:
             raise UnreadableError
@@ -55,6 +55,7 @@ def read_several(
         parts=chained("parts") if data.test_file is None else held_back,
         groups=chained("groups"),
         files=np.repeat(np.arange(len(raws)), counts),
+        lines=[line for raw in raws for line in raw.lines],
         directions=tuple(raw.directions[0] if raw.directions else 0 for raw in raws),
         targets={name: np.concatenate([raw.targets[name] for raw in raws]) for name in raws[0].targets},
     )

@@ -19,6 +19,7 @@ from gossamer.models.files._dates import is_moment
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks
 from gossamer.models.files._text import Text
+from gossamer.words import from_cell
 
 Row = tuple[int, list[str]]  # its last line in the file, its cells
 
@@ -27,6 +28,7 @@ _LOOKED_AT: Final = 200  # rows that decide what the file looks like
 _SAID_BY_EXCEL: Final = re.compile(r'"?sep=([,;|\t])"?;*,*\r?\n', re.IGNORECASE)
 _RULE: Final = re.compile(r"[-=_*+~. ]*|```\w*")  # a line drawn between rows, or the fence of a code block
 _WITH_COMMA: Final = re.compile(r"\d,\d")
+_COUNTER_NAME: Final = re.compile(r"id|i|n|no|nr|#|index|count(er)?|row|sample|t|time|s|seconds", re.IGNORECASE)
 _HEAD_LETTERS: Final = 1 << 16
 _UNITS_WIDTH: Final = 12  # letters; a unit is short
 
@@ -76,7 +78,7 @@ class Sheet:
         if len(proven) == 2:
             findings.say(
                 f"has decimals with a point ({proven['.']}) and with a comma ({proven[',']})",
-                "use one decimal separator throughout, or leave out non-numeric columns with data.features",
+                f"use one decimal separator throughout{findings.remedies.or_name_features}",
             )
             raise UnreadableError
         if proven:
@@ -100,10 +102,11 @@ def _quoted(chunks: Iterator[str]) -> Iterator[str]:
         is_open ^= len(parts) % 2 == 0
 
 
-def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True) -> Sheet:
+def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True, knows_r: bool = False) -> Sheet:
     """Look at the beginning of a text and tell how to read it; `wanted` are names of columns that are asked for.
 
     Without `knows_samples`, a first row with a date or with fractions may be taken for names, as earlier releases did.
+    With `knows_r`, the header may lack a cell above the row numbers, as R writes it.
     Raises: csv.Error.
     """
     with text.open() as stream:
@@ -116,6 +119,8 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True) -
     width = Counter(len(cells) for _, cells in head).most_common(1)[0][0]
     if knows_samples and not any(map(str.isdecimal, wanted)):
         head = _with_even_header(head, width)
+        if knows_r and _lacks_first_name(head, width):
+            head[0] = (head[0][0], ["", *head[0][1]])
     above = _above(head, width)
     above += _captions([cells for _, cells in head[above:]], wanted)
     body, notes, skipped = head[above:], [], {line for line, _ in head[:above]}
@@ -123,7 +128,7 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True) -
         notes.append(f"{_lines([line for line, _ in head[:above]])} above the table: skipped")
     header = body[0][1]
     units: tuple[str, ...] = ()
-    names = [cell.strip() for cell in header]
+    names = [from_cell(cell.strip()) for cell in header]
     names[0] = names[0].removeprefix("#").strip()  # as numpy saves them
     below = [cells for _, cells in body[1:]]
     is_sample = knows_samples and _is_sample(names, below)
@@ -195,6 +200,17 @@ def _with_even_header(rows: list[Row], width: int) -> list[Row]:
     if len(cells) == width or not 1 < len(names) == filled or any(not name or is_number(name) for name in names[1:]):
         return rows
     return [(line, names + [""] * (width - filled)), *rows[1:]]
+
+
+def _lacks_first_name(rows: Sequence[Row], width: int) -> bool:
+    """Tell whether the first row names all columns but the first, which numbers the rows."""
+    names = rows[0][1]
+    numbers = [cells[0].strip() for _, cells in rows[1:]]
+    if not 1 < len(names) == width - 1 or any(not name.strip() or is_number(name) for name in names):
+        return False
+    if len(numbers) < 2 or not all(map(str.isdecimal, numbers)) or _COUNTER_NAME.fullmatch(names[0].strip()):
+        return False
+    return 2 * sum(int(after) == int(before) + 1 for before, after in pairwise(numbers)) >= len(numbers)
 
 
 def _trimmed(cells: list[str]) -> list[str]:

@@ -24,6 +24,7 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
     Those that the user named stay, with a warning.
     """
     counts = [place for place in range(raw.x.shape[1]) if len(raw.x) >= _ROWS_MIN and _counts(raw.x[:, place])]
+    counts = [place for place in counts if not findings.choices.get(bare(raw.columns[place]))]
     if not counts or len(counts) == raw.x.shape[1]:
         return raw
     for place in counts:
@@ -87,13 +88,15 @@ def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8] | None, find
         if _is_id(values, raw.file_numbers) and not _counts(values):
             note = f"{name} has a different integer in every row; if it is an ID, leave it out"
             findings.note(note)
-            findings.id_notes[bare(name)] = note
+            findings.doubts[bare(name)] = note
         if y is None or (values[0] != np.floor(values[0]) and values[-1] != np.floor(values[-1])):
             continue  # most columns of fractions, at no cost
         held, numbers = np.unique(values, return_inverse=True)
         pairs = len(np.unique(numbers.astype(np.int64) * 256 + y))
         if 1 < len(held) == len(np.unique(y)) == pairs:
-            findings.note(f"{name} determines the label of every row; if it is derived from the label, leave it out")
+            note = f"{name} determines the label of every row; if it is derived from the label, leave it out"
+            findings.note(note)
+            findings.doubts[bare(name)] = note
 
 
 def _counts(values: NDArray[Any]) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from importlib import import_module
 from itertools import compress
 from pathlib import Path
 from typing import Any, Final
@@ -12,13 +13,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
-from gossamer.models.files._c_arrays import read_c_arrays
-from gossamer.models.files._csv import read_csv
-from gossamer.models.files._findings import Findings
+from gossamer.models.files._class_files import FILENAME, class_names, may_have_labels
+from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
+from gossamer.models.files._labels import stray_rows
 from gossamer.models.files._one_hot import with_named_classes, with_trailing_classes
-from gossamer.models.files._parquet import read_parquet
-from gossamer.models.files._raw import Labels, Raw
+from gossamer.models.files._raw import Labels, Raw, Request, label_names
 from gossamer.models.files._several import read_several
 from gossamer.models.files._suspects import without_counts, without_ids
 from gossamer.words import counted
@@ -39,18 +39,55 @@ def read_tables(
     contents: Sequence[bytes], data: DataSection, findings: Findings, reading: int, labels: Labels, inputs: int | None
 ) -> Raw:
     """Read and join the tables of [data], for a model with so many `inputs` if known. Raises: UnreadableError."""
+    is_asked = label_names(data) == (FILENAME,)
+    try:
+        return _read(contents, data, findings, reading, labels, inputs)
+    except UnreadableError:
+        if labels is not Labels.CLASSES or data.label_files or not findings.missing_columns & {"label", FILENAME}:
+            raise
+        names, again = class_names(data.files, is_asked), findings.anew()
+        if names is None and is_asked:
+            again.say("the files' names give only one class", "name each file, or its folder, after its class")
+            findings.adopt(again)
+        if names is None:
+            raise
+    again.where = data.files[0]
+    try:
+        raw = _read(contents, data, again, reading, labels, inputs, names)
+    except UnreadableError:
+        if is_asked:
+            findings.adopt(again)
+        raise
+    if not is_asked and may_have_labels(raw):
+        raise UnreadableError
+    again.note("the tables have no labels, so the classes are taken from the names of their files or folders")
+    again.has_named_classes = True
+    findings.adopt(again)
+    return raw
+
+
+def _read(
+    contents: Sequence[bytes],
+    data: DataSection,
+    findings: Findings,
+    reading: int,
+    labels: Labels,
+    inputs: int | None,
+    names: Sequence[str] = (),
+) -> Raw:
+    """Do as `read_tables` says. If there are `names`, they are the class of each file."""
+    assert data.table_format is not None
+    reader = import_module(f"{__package__}.{data.table_format.reader}")
     count = len(data.file or ()) + len(data.test_file or ())
+    has_partner = len(contents) > count
     gaps: list[_Gaps] = []
 
     def read(place: int) -> Raw:
-        has_partner = len(contents) > count
-        own_labels = Labels.ELSEWHERE if has_partner else labels
-        if data.kind == "c":
-            raw = read_c_arrays(contents[place], data, findings, labels, is_test=place >= len(data.file or ()))
-        else:
-            raw = (read_csv if data.kind == "csv" else read_parquet)(
-                contents[place], data, findings, reading, own_labels
-            )
+        is_test = place >= len(data.file or ())
+        request = Request(data, reading, Labels.ELSEWHERE if has_partner or names else labels, is_test)
+        raw: Raw = reader.read_table(contents[place], request, findings)
+        if names:
+            raw = replace(raw, y=[names[place]] * len(raw.x))
         if has_partner:
             raw = with_label_file(raw, contents[count + place], data.files[count + place], data, findings, labels)
         if labels is Labels.CLASSES and raw.targets:
@@ -67,9 +104,16 @@ def read_tables(
         findings.note(f"the labels have one column per class, for {len(raw.class_names)} classes")
     if raw.guessed and not raw.nested and inputs is not None:
         raw = without_ids(raw, inputs, findings)
-    if is_complete.all() or findings:
+    if findings:
         return raw
-    _note_gaps(gaps, data, findings)
+    if not is_complete.all():
+        _note_gaps(gaps, _place(raw, int(is_complete.argmin()), data, findings), findings)
+    if len(raw.y) == len(raw.x) and not (data.classes or raw.class_names or raw.nested):
+        strays = stray_rows(raw.y, is_complete)
+        _note_strays(strays, raw, data, findings)
+        is_complete[strays] = False
+    if is_complete.all():
+        return raw
     findings.rows = list(compress(findings.rows, is_complete))
     return _only(raw if raw.nested else without_counts(raw, findings), is_complete)
 
@@ -91,7 +135,7 @@ def _with_gaps_filled(raw: Raw) -> tuple[Raw, _Gaps]:
     return replace(raw, x=x), _Gaps(rows, {name: int(own.sum()) for name, own in lacking.items() if own.any()})
 
 
-def _note_gaps(gaps: Sequence[_Gaps], data: DataSection, findings: Findings) -> None:
+def _note_gaps(gaps: Sequence[_Gaps], first: str, findings: Findings) -> None:
     totals: dict[str, int] = {}
     for own in gaps:
         for name, count in own.by_column.items():
@@ -101,13 +145,27 @@ def _note_gaps(gaps: Sequence[_Gaps], data: DataSection, findings: Findings) -> 
     if len(worst) > _NAMED:
         columns += f", and {counted(len(worst) - _NAMED, 'more column')}"
     rows = np.concatenate([own.rows for own in gaps])
-    if len(gaps) == 1:
-        first = f"{findings.unit} {findings.rows[int(rows.argmax())]}"
-    else:
-        first = "in " + next(Path(path).name for path, own in zip(data.files, gaps, strict=False) if own.rows.any())
     findings.note(
         f"left out {rows.sum():,} of {len(rows):,} rows because they lack a value ({columns}); the first is {first}"
     )
+
+
+def _note_strays(rows: Sequence[int], raw: Raw, data: DataSection, findings: Findings) -> None:
+    for row in rows[:_NAMED]:
+        findings.note(
+            f"left out the only row with the label {raw.y[row]!r}, which is {_place(raw, row, data, findings)}"
+        )
+    if len(rows) > _NAMED:
+        findings.note(f"left out {counted(len(rows) - _NAMED, 'more row')} whose label occurs only once")
+
+
+def _place(raw: Raw, row: int, data: DataSection, findings: Findings) -> str:
+    """Say where a row is, as in "line 7" or "in b.csv, line 7"."""
+    if raw.files is None:
+        return f"{findings.unit} {findings.rows[row]}"
+    file = int(raw.files[row])
+    within = f"line {raw.lines[row]}" if len(raw.lines) else f"row {row - np.searchsorted(raw.files, file)}"
+    return f"in {Path(data.files[file]).name}, {within}"
 
 
 def _only(raw: Raw, is_kept: NDArray[np.bool_]) -> Raw:
@@ -122,4 +180,5 @@ def _only(raw: Raw, is_kept: NDArray[np.bool_]) -> Raw:
         groups=kept(raw.groups),
         targets={name: values[is_kept] for name, values in raw.targets.items()},
         files=raw.file_numbers[is_kept],
+        lines=kept(raw.lines) or (),
     )

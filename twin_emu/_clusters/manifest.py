@@ -89,7 +89,8 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str, flags: Se
     texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags)))
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
-    extras = ["emu", "parquet"] if experiment.data.kind == "parquet" else ["emu"]
+    table = experiment.data.table_format
+    extras = ["emu", table.extra] if table and table.extra else ["emu"]
     texts |= {REQUIREMENTS: "".join(f"{line}\n" for line in requirements(extras))}
     texts = {**ignored_files(secret), **texts, _KEY_FILE: f"{key}\n"}  # no key is written before .gitignore
     try:

@@ -15,7 +15,7 @@ from gossamer.fleet import fingerprint_of, fingerprints_by_folder, image_of
 from gossamer.fleet.folder import KEY, FleetFolder, is_fleet_folder
 from gossamer.fleet.image import fleet_words, scaling_of
 from gossamer.fleet.partitions import write_partitions
-from gossamer.keys import KEY_BYTES, guarding
+from gossamer.keys import guarding
 from gossamer.spec.errors import MalformedError
 
 _DEFINITION: Final = "gs_sketch_fleet.c"
@@ -30,7 +30,7 @@ def check_key(fleet: Fleet, built: Path, sources: Path, *, replace: bool) -> Ite
     With `replace`, a folder that was lost is restored from the library's `sources` instead.
     """
     key = _array_in(sources / KEY_HEADER)
-    if len(key) != KEY_BYTES or any(fingerprint_of(key) in known for known in fingerprints_by_folder(built)):
+    if not key or any(fingerprint_of(key) in known for known in fingerprints_by_folder(built)):
         return
     library = str(sources.parents[1])
     if is_fleet_folder(built) or (built / KEY).exists():

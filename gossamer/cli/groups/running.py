@@ -65,8 +65,8 @@ def new(
         list[Path] | None,
         typer.Argument(
             metavar="[TABLES]...",
-            help="For arduino: your CSV files, one per board or one for all, or their folder. A file with `test` in its"
-            " name is only tested on. [default: a small example]",
+            help="For arduino: your CSV files, one per board, one per class or one for all, or their folder. A file"
+            " with `test` in its name is only tested on. [default: a small example]",
             show_default=False,
         ),
     ] = None,
@@ -74,7 +74,16 @@ def new(
         str | None,
         typer.Option(
             metavar="COLUMN",
-            help="The tables' column of classes, by name or number. [default: detected]",
+            help="The tables' column of classes, by name or number, or `filename` if each file is named after its"
+            " class. [default: detected]",
+            show_default=False,
+        ),
+    ] = None,
+    column: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="+NAME|-NAME",
+            help="Keep a column that would be left out, or leave one out. Can be repeated.",
             show_default=False,
         ),
     ] = None,
@@ -85,7 +94,7 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind, board or [], tables or [], label)
+    begin(name, kind, board or [], tables or [], label, column or [])
 
 
 def run(

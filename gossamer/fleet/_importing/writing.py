@@ -21,6 +21,7 @@ from gossamer.fleet._traces.lessons import SAID_MS, SETTLE_MS
 from gossamer.fleet._traces.pictures import COLUMNS, INDEX, write_picture
 from gossamer.fleet._traces.sounds import TOLD, TRUTH
 from gossamer.fleet._traces.tracks import Span, format_track
+from gossamer.words import as_cell
 
 if TYPE_CHECKING:
     from _csv import Writer
@@ -110,7 +111,7 @@ class _Pictures(_Writer):
             for number, (ms, example, is_taught) in enumerate(placed):
                 write_picture(path / f"{number:04}.png", example.values[0].astype(np.uint8))
                 label = example.name if is_taught and not self.target.learn_s else ""
-                index.writerow((ms, f"{number:04}.png", label, example.name))
+                index.writerow((ms, f"{number:04}.png", as_cell(label or ""), as_cell(example.name or "")))
 
 
 class _Readings(_Writer):
@@ -158,13 +159,14 @@ class _Readings(_Writer):
             for (start, example, is_taught), following in zip_longest(placed, placed[1:]):
                 values, own = self._played(example, is_taught)
                 times_ms = (start + 1000 * np.arange(len(values), dtype=np.int64) // rate_hz).tolist()
-                truths = [example.name if at in own else "" for at in range(len(values))]
+                name = as_cell(example.name or "")
+                truths = [name if at in own else "" for at in range(len(values))]
                 table.writerows(zip(times_ms, *values.T.tolist(), [""] * len(values), truths, strict=True))
-                label = example.name if is_taught and not self.target.learn_s else ""
+                label = name if is_taught and not self.target.learn_s else ""
                 # One answer may be about several short recordings of a state, so its truth goes on through their gaps.
                 is_short = len(values) < self.target.window + (self.target.mean_of - 1) * self.target.step
                 goes_on = is_short and following and (following[1].name, following[2]) == (example.name, is_taught)
-                table.writerow((start + 1000 * len(values) // rate_hz, *blank, label, example.name if goes_on else ""))
+                table.writerow((start + 1000 * len(values) // rate_hz, *blank, label, name if goes_on else ""))
 
 
 _WRITERS: Final = {Sense.SOUND: _Sound, Sense.PICTURES: _Pictures, Sense.READINGS: _Readings}

@@ -14,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.models.files import MISSING, Block, IntegerCells, Mark, folded, is_number, number, numbers
+from gossamer.words import from_cell
 
 NO_STATE: Final = ("unavailable", "unknown")  # as Home Assistant has a sensor without a value
 _PLAIN_INTEGER: Final = re.compile("0|-?[1-9][0-9]{0,5}")
@@ -85,6 +86,7 @@ def find_class(word: str, classes: Sequence[str]) -> int | None:
     """Return the place of the class with this name, else of the only one that differs in case or spaces alone."""
     if word in classes:
         return classes.index(word)
+    word = from_cell(word)
     alike = [place for place, name in enumerate(classes) if word and folded(name) == folded(word)]
     return alike[0] if len(alike) == 1 else None
 

@@ -14,23 +14,21 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import Problem, RunError
-from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line, complete_data, matching
+from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line, complete_data, is_table_name, matching
 from gossamer.fleet._traces.by_row import SampleTable
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.columns import ColumnsError, Reference
 from gossamer.fleet._traces.folders import in_order
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.models import Dataset
-from gossamer.models.files import bare, read
+from gossamer.models.files import Findings, Remedies, bare, read_noting
 from gossamer.spec import row_readings
 
 _HEADER_LETTERS: Final = 1 << 16
 _COUNTS_MAX: Final = 32767
 _SPREAD_MIN: Final = 8  # A column with a smaller deviation in counts loses much of its signal to rounding.
 _FILE_OPTIONS: Final = ("test_file", "labels_file", "test_labels_file")
-_OWN_NAMES: Final = {"data.features": "fleet.traces.channels", "data.file": "fleet.traces.files"} | {
-    f"data.{key}": f"fleet.traces.{key}" for key in ("label", "decimal", *_FILE_OPTIONS)
-}
+_OWN_NAMES: Final = {"features": "channels", "file": "files"}
 
 
 @dataclass(frozen=True)
@@ -107,10 +105,11 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
     given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
-    data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path())
-    dataset, problems = (None, problems) if problems else read(data, inputs=channels)
+    data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path(), _option)
+    findings = Findings(data.files[0], remedies=Remedies.for_classes(_option))
+    dataset, problems = (None, problems) if problems else read_noting(findings, data, inputs=channels)
     if problems or dataset is None:
-        raise _in_own_words(problems[0], folder)
+        raise _as_error(problems[0], folder)
     if (width := dataset.x.shape[1]) != channels:
         fix = f"set {option} = {width}, or choose columns with fleet.traces.channels"
         has = f"the fleet has {channels}" if fleet.own.features else f"the fleet has {channels} channels"
@@ -128,7 +127,7 @@ def _has_only_tests(fleet: Fleet, folder: Path) -> bool:
 
 def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset, names: tuple[str, ...]) -> SampleFiles:
     """Convert the samples to a board's counts and classes. Raises RunError."""
-    rows, notes = blank_rows(len(dataset.x), fleet.own.front.channels), [_reworded(note) for note in dataset.notes]
+    rows, notes = blank_rows(len(dataset.x), fleet.own.front.channels), list(dataset.notes)
     if fleet.own.features:
         rows["readings"] = row_readings(dataset.x.astype(np.float32))
     else:
@@ -154,7 +153,7 @@ def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | N
     def within(parent: Path) -> list[Path]:
         paths = in_order(path for path in parent.iterdir() if path.is_file() and path not in (others or ()))
         if pattern is None:
-            return [path for path in paths if DataSection(file=(path.name,)).kind in ("csv", "parquet", "c")]
+            return [path for path in paths if is_table_name(path.name)]
         return [path for path in paths if fnmatchcase(path.name.casefold(), pattern.casefold())]
 
     try:
@@ -173,16 +172,14 @@ def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | N
     return found
 
 
-def _reworded(text: str) -> str:
-    """Name the options of [data] as a fleet file has them."""
-    for name, own in _OWN_NAMES.items():
-        text = text.replace(name, own)
-    return text
+def _option(key: str) -> str:
+    """Name an option of [data] as a fleet file has it."""
+    return f"fleet.traces.{_OWN_NAMES.get(key, key)}"
 
 
-def _in_own_words(problem: Problem, folder: Path) -> RunError:
+def _as_error(problem: Problem, folder: Path) -> RunError:
     what = f"{problem.key}: {problem.what}" if problem.key else problem.what
-    return RunError(_reworded(what), problem.where or str(folder), _reworded(problem.mend) if problem.mend else None)
+    return RunError(what, problem.where or str(folder), problem.mend)
 
 
 def _classes(names: Sequence[str], classes: Sequence[str], where: str) -> NDArray[np.uint8]:

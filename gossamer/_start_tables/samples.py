@@ -1,0 +1,34 @@
+"""The rows from which a project is made."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import accumulate
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+_LISTED_LETTERS: Final = 80
+
+
+@dataclass(frozen=True, eq=False)
+class Samples:
+    """The rows of all files. `groups` numbers the file, folder, person or device that each came from."""
+
+    x: NDArray[np.float32]
+    y: NDArray[np.uint8]
+    groups: NDArray[np.int64]
+    is_test: NDArray[np.bool_]
+    features: tuple[str, ...]
+    classes: tuple[str, ...]
+    source: str  # It names the groups, as in "a.csv, b.csv".
+    is_log: bool = False
+    notes: tuple[str, ...] = ()
+
+
+def listed(names: Sequence[str]) -> str:
+    """Join names, of which there may be too many for a line."""
+    shown = max(1, sum(length <= _LISTED_LETTERS for length in accumulate(len(name) + 2 for name in names)))
+    return ", ".join(names[:shown]) + (f" and {len(names) - shown} more" if shown < len(names) else "")

@@ -1,0 +1,117 @@
+"""Logs are read as makers keep them, and each row that is dropped is named."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+from gossamer.experiment import READING, DataSection, _data_formats, complete_data
+from gossamer.models.files import Raw, bare, read
+from tests.messages import mentions
+
+X = [[-60.5 - row * 7 % 11, 40 + row * 5 % 13 + 20 * (row // 30)] for row in range(60)]
+NAMES = ["hall"] * 30 + ["porch"] * 30
+
+
+def lines(form: str = "{a},{b},{name}") -> list[str]:
+    return [
+        form.format(a=a, b=b, name=name, row=row + 1, s=f"{row:02}")
+        for row, ((a, b), name) in enumerate(zip(X, NAMES, strict=True))
+    ]
+
+
+def reading_of(folder: Path, files: dict[str, list[str]], reading: int = READING, **options):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text("\r\n".join(text), newline="")
+    data, problems = complete_data(DataSection(file=tuple(files), scaling="none", **options), folder)
+    assert not problems
+    return read(data, reading)
+
+
+def assert_all_rows(dataset, problems) -> None:
+    assert not problems and dataset.x.tolist() == X
+    assert [dataset.class_names[label] for label in dataset.y] == NAMES
+
+
+@pytest.mark.parametrize(
+    "form",
+    [
+        "{a} {b} {name}",
+        "  {a}    {b}  {name} ",
+        "10:00:{s}.123 -> {a},{b},{name}",
+        "10:00:{s}.123 > {a}\t{b}\t{name}",
+        "[2026-01-31 10:00:{s}.123] {a} {b} {name}",
+        "I ({row}) main: {a};{b};{name}",
+        "10:00:{s}.123 -> x:{a},y:{b},{name}",
+        "x={a} y={b} label={name}",
+    ],
+)
+def test_a_capture_is_read_without_the_boards_other_messages(tmp_path, form):
+    text = lines(form)
+    dataset, problems = reading_of(tmp_path, {"log.txt": [*text[:20], "rst:0x1 (POWERON)", "Wi-Fi is up", *text[20:]]})
+    assert_all_rows(dataset, problems)
+    assert any(mentions(note, "2 lines", "line 21") for note in dataset.notes)
+
+
+def test_a_run_that_began_without_the_first_feature_goes_on_without_it(tmp_path):
+    files = {"log.csv": lines("10:00:{s}.123 -> {a},{b},{name}")}
+    assert reading_of(tmp_path, files, 6, label="3")[0].x.tolist() == [[b] for _, b in X]
+
+
+def test_the_header_of_r_names_all_columns_but_the_first(tmp_path):
+    dataset, problems = reading_of(tmp_path, {"r.csv": ['"x","y","label"', *lines('"{row}",{a},{b},{name}')]})
+    assert_all_rows(dataset, problems)
+    assert [bare(column.name) for column in dataset.columns[:2]] == ["x", "y"]
+
+
+@pytest.mark.parametrize("last", ["-61.5", "-61.5,44", "-61.5,44,", "-61.5,44,ha"])
+def test_a_last_line_that_was_cut_off_is_named_and_left_out(tmp_path, last):
+    text = lines()
+    dataset, problems = reading_of(
+        tmp_path, {"a.csv": ["x,y,label", *text[:40]], "b.csv": ["x,y,label", *text[40:], last]}
+    )
+    assert_all_rows(dataset, problems)
+    assert any(mentions(note, "b.csv", "line 22") for note in dataset.notes)
+
+
+def test_a_short_line_elsewhere_is_still_an_error(tmp_path):
+    _, problems = reading_of(tmp_path, {"a.csv": ["x,y,label", *lines(), "1,2", "1,2,hall"]})
+    assert "line 62" in problems[0].what
+
+
+@pytest.mark.parametrize(
+    ("names", "options"),
+    [
+        (["hall.csv", "porch.csv"], {}),
+        (["hall_train_01.csv", "porch.2.csv"], {}),
+        (["hall/1.csv", "porch/1.csv"], {}),
+        (["hall.csv", "porch.csv"], {"label": "filename"}),
+    ],
+)
+def test_a_file_may_be_named_after_its_class(tmp_path, names, options):
+    text = lines("{a},{b}")
+    assert_all_rows(*reading_of(tmp_path, {names[0]: ["x,y", *text[:30]], names[1]: ["x,y", *text[30:]]}, **options))
+
+
+@pytest.mark.parametrize(("names", "last"), [(["board_0.csv", "board_1.csv"], "0.5"), (["ann.csv", "bo.csv"], "{}")])
+def test_the_files_of_boards_are_not_taken_for_classes(tmp_path, names, last):
+    text = ["x,y,state", *(f"{line},{last.format(row % 3)}" for row, line in enumerate(lines("{a},{b}")))]
+    _, problems = reading_of(tmp_path, dict.fromkeys(names, text))
+    assert mentions(str(problems[0]), "no column 'label'", "filename")
+
+
+def test_a_format_needs_only_its_reader_and_a_line(tmp_path, monkeypatch):
+    def read_table(content, request, findings):
+        rows = [line.split("/") for line in content.decode().split()]
+        return Raw(np.array([row[:2] for row in rows], float), ["x", "y"], [row[2] for row in rows])
+
+    monkeypatch.setitem(sys.modules, "gossamer.models.files._slashes", SimpleNamespace(read_table=read_table))
+    monkeypatch.setitem(_data_formats.FORMATS, "slashes", _data_formats.Format(frozenset(), (".sl",), "_slashes"))
+    text = lines("{a}/{b}/{name}")
+    assert_all_rows(*reading_of(tmp_path, {"a.sl": text[:9], "b.sl": text[9:]}))
+    assert _data_formats.is_table_name("a.sl") and not _data_formats.is_table_name("notes.txt")
