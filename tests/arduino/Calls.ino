@@ -27,6 +27,7 @@ static int call(const char *command, const char *argument) {
   if (is("off")) return WiFi.mode(WIFI_MODE_NULL);
   if (is("number")) Gossamer.setNumber(number);
   if (is("channel")) Gossamer.setChannel(number);
+  if (is("power")) Gossamer.setPower(number);
   if (is("join")) WiFi.begin("home", "secret");
   return 1;
 }

@@ -263,6 +263,22 @@ def test_a_sketch_may_join_a_network(calls: Path, plug: Plug, order: list[str]) 
     await_result(board, "peers", 1)
 
 
+def test_the_transmit_power_can_be_lowered(calls: Path, plug: Plug) -> None:
+    board = plug(calls)
+    assert board.send(["power 72", "begin", "power 8", "begin"]) == ["1", "0", "1", "1"]
+    assert "2 to 20 dBm" in board.said and re.findall(r"(\d+) quarters", board.said) == ["32"]
+
+
+def test_a_radio_that_cannot_send_says_so_once(calls: Path, plug: Plug) -> None:
+    mute, other = plug(None), plug(calls, "f412fa000005")
+    mute.upload(calls, {"STUB_SEND_FAILS": "1"})
+    assert mute.send(["begin"]) == ["1"] and other.send(["begin", "teach dry", "teach-other 2"]) == ["1"] * 3
+    mute.wait_for("ESP-NOW cannot send")
+    assert mute.send(["teach dry", "teach-other 2"]) == ["1", "1"]
+    await_result(mute, "predict", 0)
+    assert mute.said.count("cannot send") == 1 and "cannot send" not in other.said
+
+
 def test_a_board_with_another_fleet_file_is_reported(build: Build, calls: Path, plug: Plug, tmp_path: Path) -> None:
     other = write_library(tmp_path, PLANTS.replace('"wet"', '"soaked"'))
     boards = plug(calls), plug(build.link(HERE / "Calls.ino", tmp_path / "other", other), "f412fa000005")

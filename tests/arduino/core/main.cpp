@@ -8,6 +8,7 @@
 #include "esp_mac.h"
 
 extern "C" {
+#include "esp_wifi.h"
 #include "stub.h"
 }
 
@@ -87,6 +88,12 @@ esp_err_t esp_read_mac(uint8_t *mac, esp_mac_type_t)
         mac[i] = static_cast<uint8_t>(address >> (40 - 8 * i));
     }
     return ESP_OK;
+}
+
+esp_err_t esp_wifi_set_max_tx_power(int8_t power)
+{
+    dprintf(STDERR_FILENO, "stub: %d quarters of a dBm\n", power);
+    return radio_mode == WIFI_MODE_NULL ? ESP_FAIL : ESP_OK;
 }
 
 void String::trim()

@@ -43,7 +43,7 @@ FOLDERS: Final = tuple(
 
 SERIAL: Final = {"GOSSAMER_WAY_MQTT": "n", "GOSSAMER_NETWORK_WIFI": "n", "GOSSAMER_WAY_UART": "y"}
 ETHERNET: Final = {"GOSSAMER_NETWORK_WIFI": "n", "GOSSAMER_NETWORK_OPENETH": "y"}
-RADIO: Final = {"GOSSAMER_RADIO": "y", "GOSSAMER_RADIO_CHANNEL": "6"}
+RADIO: Final = {"GOSSAMER_RADIO": "y", "GOSSAMER_RADIO_CHANNEL": "6", "GOSSAMER_POWER_DBM": "8"}
 
 
 def kconfig() -> dict[str, str]:

@@ -11,6 +11,10 @@
 #include "freertos/queue.h"
 #include "gs_sketch.h"
 
+extern "C" {
+#include "esp_wifi.h"
+}
+
 GossamerClass Gossamer;
 
 extern "C" void gs_sketch_write(const char *text, size_t len)
@@ -34,6 +38,8 @@ constexpr uint32_t COMPLAIN_AGAIN_MS = 5000;
 constexpr uint32_t START_MS = 30000; // Repairing a damaged store erases all of it.
 constexpr uint32_t ANNOUNCE_MS = 100;
 constexpr uint32_t POLL_MS = 10;
+constexpr int POWER_DBM_MIN = 2;
+constexpr int POWER_DBM_MAX = 20;
 constexpr uint16_t NUMBER_MAX = 65533;
 
 class Pace
@@ -62,6 +68,8 @@ bool (*read_sensor)(int16_t *channels);
 QueueHandle_t newest_guess;
 bool has_number;
 uint8_t channel = 1;
+bool has_power;
+int power_dbm;
 
 // --- classes ---------------------------------------------------------------------------------------------------------
 
@@ -196,6 +204,10 @@ const char *start_radio()
     if (!WiFi.enableSTA(true)) {
         return "Wi-Fi cannot be started; call Gossamer.begin() before the sketch takes much memory";
     }
+    if (has_power && (power_dbm < POWER_DBM_MIN || power_dbm > POWER_DBM_MAX ||
+                      esp_wifi_set_max_tx_power(static_cast<int8_t>(4 * power_dbm)) != ESP_OK)) {
+        return "the radio refuses the power; give Gossamer.setPower() 2 to 20 dBm";
+    }
     const bool has_network = WiFi.isConnected() || (WiFi.getMode() & WIFI_MODE_AP);
     if (!has_network && WiFi.setChannel(channel) != ESP_OK && !is_in_use) { // It also fails while the sketch joins.
         return "the radio refuses the channel; give Gossamer.setChannel() one from 1 to 11";
@@ -266,7 +278,8 @@ bool await_start()
 bool is_before_begin()
 {
     if (!obstacle) {
-        COMPLAIN("the number and the channel cannot change while the board runs; set them before Gossamer.begin()");
+        COMPLAIN("the number, the channel and the power cannot change while the board runs; set them before "
+                 "Gossamer.begin()");
     }
     return obstacle;
 }
@@ -380,6 +393,14 @@ void GossamerClass::setNumber(uint16_t number)
     if (is_before_begin()) {
         gs_sketch_number = number;
         has_number = true;
+    }
+}
+
+void GossamerClass::setPower(int dbm)
+{
+    if (is_before_begin()) {
+        power_dbm = dbm;
+        has_power = true;
     }
 }
 

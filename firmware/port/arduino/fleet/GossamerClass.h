@@ -92,6 +92,9 @@ class GossamerClass
 
     // Before begin(): choose the Wi-Fi channel, which is 1 by default. A board that joins a network uses that one's.
     void setChannel(uint8_t channel);
+
+    // Before begin(): limit the transmit power to 2 to 20 dBm. Some small boards are heard only at about 8.
+    void setPower(int dbm);
 };
 
 extern GossamerClass Gossamer;

@@ -149,6 +149,9 @@ esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len
 {
     in_the_air_t message;
     static const uint8_t everybody[6] = {0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF};
+    if (getenv("STUB_SEND_FAILS")) {
+        return ESP_FAIL;
+    }
     if (find(peer_addr) == n_peers || len > sizeof message.data) {
         return ESP_ERR_ESPNOW_NOT_FOUND;
     }

@@ -129,6 +129,11 @@ esp_err_t esp_wifi_set_config(wifi_interface_t interface, wifi_config_t *conf)
     return interface == WIFI_IF_STA ? ESP_OK : ESP_FAIL;
 }
 
+esp_err_t esp_wifi_set_max_tx_power(int8_t power)
+{
+    return power >= 8 && power <= 84 ? ESP_OK : ESP_FAIL;
+}
+
 esp_err_t esp_wifi_start(void)
 {
     post_later(WIFI_EVENT, WIFI_EVENT_STA_START);

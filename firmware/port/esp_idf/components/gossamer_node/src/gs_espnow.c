@@ -1,5 +1,6 @@
 #include "gs_espnow.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
 #include "esp_heap_caps.h"
@@ -15,6 +16,7 @@
 #ifdef CONFIG_GOSSAMER_RADIO
 
 #define SENT_MS 200u                            /* that one message may take */
+#define FAILURES_TOLD 2u                        /* A single failure may be a moment without buffers. */
 #define KNOWN (ESP_NOW_MAX_TOTAL_PEER_NUM - 1u) /* one place is everybody's */
 
 typedef struct {
@@ -32,6 +34,7 @@ static uint32_t next_known;
 static uint16_t own;
 static uint16_t number;
 static TaskHandle_t node_task;
+static atomic_bool was_delivered; /* the last message */
 
 /* --- in the radio's task ---------------------------------------------------------------------------------------- */
 
@@ -59,7 +62,7 @@ static void on_sent(const uint8_t *info, esp_now_send_status_t status)
 #endif
 {
     (void)info;
-    (void)status;
+    was_delivered = status == ESP_NOW_SEND_SUCCESS;
     (void)xTaskNotifyGive(node_task);
 }
 
@@ -103,6 +106,35 @@ static const known_t *find(uint16_t node)
     return NULL;
 }
 
+/* Report once that the radio itself keeps failing. */
+static void note_outcome(esp_err_t err)
+{
+    static uint32_t failures;
+    static bool has_told;
+    failures = err == ESP_OK ? 0 : failures + 1;
+    if (failures == FAILURES_TOLD && !has_told) {
+        has_told = true;
+        ESP_LOGW("gossamer",
+                 "ESP-NOW cannot send (%s), so no board hears this one; keep the Wi-Fi station on and awake, leave the "
+                 "radio some free heap, and check the power supply",
+                 esp_err_to_name(err));
+    }
+}
+
+static esp_err_t send_message(const known_t *peer, const uint8_t *message, size_t len)
+{
+    (void)ulTaskNotifyTake(pdTRUE, 0); /* A notice may have come too late to be waited for. */
+    const esp_err_t err = esp_now_send(peer ? peer->mac : everybody, message, len);
+    if (err != ESP_OK) {
+        return err;
+    }
+    if (ulTaskNotifyTake(pdTRUE, pdMS_TO_TICKS(SENT_MS)) == 0) {
+        return ESP_ERR_TIMEOUT;
+    }
+    /* A peer that does not acknowledge may just be gone, but a broadcast needs no acknowledgement. */
+    return was_delivered || peer ? ESP_OK : ESP_FAIL;
+}
+
 void gs_espnow_send(uint16_t to, const uint8_t *frame, size_t len)
 {
     uint8_t message[GS_RADIO_MESSAGE_BYTES];
@@ -111,10 +143,10 @@ void gs_espnow_send(uint16_t to, const uint8_t *frame, size_t len)
     ++number;
     for (uint32_t at = 0; at < fragments; ++at) {
         const size_t count = gs_radio_cut(message, own, number, frame, len, at);
-        (void)ulTaskNotifyTake(pdTRUE, 0); /* of a message that came too late to be waited for */
-        if (esp_now_send(peer ? peer->mac : everybody, message, count) != ESP_OK ||
-            ulTaskNotifyTake(pdTRUE, pdMS_TO_TICKS(SENT_MS)) == 0) {
-            return; /* without this fragment the others are nothing */
+        const esp_err_t err = send_message(peer, message, count);
+        note_outcome(err);
+        if (err != ESP_OK) {
+            return; /* The other fragments are useless without this one. */
         }
     }
 }

@@ -24,11 +24,18 @@
 #define GS_HEAP_RESERVE_BYTES GS_HEAP_LEAST_RESERVE_BYTES
 #endif
 
+/* Without this capability, a small block may come from RTC RAM, which is unfit for 128-bit accesses. */
+#if defined(MALLOC_CAP_SIMD) && defined(CONFIG_IDF_TARGET_ESP32S3) /* Chips without a vector unit have no such heap. */
+#define GS_HEAP_VECTORS MALLOC_CAP_SIMD
+#else
+#define GS_HEAP_VECTORS 0
+#endif
+
 /* Allocate for good, aligned to 16. NULL: there is not so much, or `bytes` is 0. */
 static inline void *gs_heap_take(size_t bytes, bool is_external)
 {
-    const uint32_t where = is_external ? MALLOC_CAP_SPIRAM : MALLOC_CAP_INTERNAL;
-    return bytes ? heap_caps_aligned_alloc(16, bytes, where | MALLOC_CAP_8BIT) : NULL;
+    const uint32_t caps = (is_external ? MALLOC_CAP_SPIRAM : MALLOC_CAP_INTERNAL) | MALLOC_CAP_8BIT;
+    return bytes ? heap_caps_aligned_alloc(16, bytes, is_external ? caps : caps | GS_HEAP_VECTORS) : NULL;
 }
 
 /* Allocate the memory of a node or board; NULL: there is not so much. Internal RAM is several times as fast as PSRAM, but

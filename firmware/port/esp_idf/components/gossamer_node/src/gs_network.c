@@ -65,6 +65,9 @@ static void start_radio(wifi_config_t *config)
     }
     gs_require(esp_wifi_start(), "Wi-Fi cannot be started");
     gs_require(esp_wifi_set_ps(WIFI_PS_NONE), "Wi-Fi: power saving"); /* it would delay every frame */
+#if CONFIG_GOSSAMER_POWER_DBM < 20
+    gs_require(esp_wifi_set_max_tx_power(4 * CONFIG_GOSSAMER_POWER_DBM), "Wi-Fi: transmit power"); /* in quarters */
+#endif
 }
 
 void gs_network_listen(uint8_t channel)
