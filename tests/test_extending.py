@@ -1,6 +1,6 @@
 """Add the loss and the front end of docs/contributing/extending.md to a copy of the tree, and use them in numpy and C.
 
-Each takes one Python file, one C file and a line or two. So does the learner below.
+Each takes one Python file, one C file and one line. So does the learner below.
 The second half of this file runs inside the copy.
 """
 
@@ -44,12 +44,11 @@ class Loud(FleetLearner):
         return self.level.to_bytes(4, "little")
 ```
 
-`firmware/fleet/gs_learner_loud.c`:
+`firmware/fleet_runtime/learners/loud/gs_learner_loud.c`:
 
 ```c
-#include "gs_fleet_internal.h"
+#include "../../gs_fleet_internal.h"
 
-#ifdef GS_PARTS
 static size_t loud_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     return config && learning->options_bytes == 4 ? 16 : 0;
@@ -72,17 +71,13 @@ static float loud_guess(const gs_fleet_t *fleet, const uint8_t *features, gossam
     guess->round = 1;
     return guess->probability = 1.0f;
 }
-static const gs_learner_t learner_loud = {
+const gs_learner_t gs_learner_loud = {
     .bytes = loud_bytes, .open = loud_open, .work = loud_work, .guess = loud_guess};
-#endif
 ```
 
 --- gossamer/spec/constants.py
      ANOMALY = 2
 +    LOUD = 3
---- firmware/fleet/gs_pilot.c
- #include "gs_learner_examples.c"
-+#include "gs_learner_loud.c"
 """
 
 
@@ -90,6 +85,7 @@ def apply_page(page: str, copy: Path) -> list[str]:
     """Write the page's files and insert its lines; return the path of each edit."""
     edits = []
     for name, text in re.findall(r"^`(\S+)`:\n\n```\w+\n(.*?)```", page, re.DOTALL | re.MULTILINE):
+        (copy / name).parent.mkdir(exist_ok=True)
         (copy / name).write_text(text, "utf-8")
         edits.append(name)
     for name, before, added in re.findall(r"^--- (\S+)\n (.*\n)\+(.*\n)", page, re.MULTILINE):
@@ -105,13 +101,14 @@ def apply_page(page: str, copy: Path) -> list[str]:
 def test_the_examples_of_the_page_work(tmp_path: Path) -> None:
     for folder in FOLDERS:
         shutil.copytree(ROOT / folder, tmp_path / folder, symlinks=True)
-    assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 3 + 4
-    assert len(apply_page(LEARNER, tmp_path)) == 2 + 2
+    assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 3 + 3
+    assert len(apply_page(LEARNER, tmp_path)) == 2 + 1
     compiler = tmp_path / "quick-cc"  # the whole core is compiled again, and optimization changes no result
     compiler.write_text(f'#!/bin/sh\nexec {native.find_compiler()} "$@" -O0\n')
     compiler.chmod(0o755)
     environment = os.environ | {"PYTHONPATH": os.pathsep.join([str(tmp_path), str(ROOT)]), "CC": str(compiler)}
-    for module in ("gossamer.codegen._tools.spec_headers", "tests.test_extending"):
+    tools = (f"gossamer.codegen._tools.{name}" for name in ("spec_headers", "fleet_sources"))
+    for module in (*tools, "tests.test_extending"):
         subprocess.run([sys.executable, "-m", module], cwd=tmp_path, env=environment, check=True)
 
 

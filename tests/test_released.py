@@ -47,6 +47,7 @@ RELEASED = (
     "d16849e0",
     "b40e1d6f",
     "5272d93a",
+    "dfd4dec9",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent

@@ -28,7 +28,7 @@ _POLICIES = {
     "segmented": policies.SegmentedGossip,
     "topk": policies.TopK,
 }
-# These are listed by the name of their header. firmware/fleet already has a gs_cosine.h.
+# These are listed by the name of their header. A fleet already has a gs_cosine.h.
 _SCHEDULES = {"adastair": AdaStair, "adaloss": AdaLoss, "cosine_rate": Cosine}
 _RATES_TEXT = """\
 /* The learning-rate schedules are in gs_adastair.h, gs_adaloss.h and gs_cosine_rate.h, and gs_lr.c calls them.

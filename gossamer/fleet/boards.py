@@ -29,7 +29,7 @@ from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.keys import keep_out_of_git
 from gossamer.link.lines import NodeLog
-from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, core_sources, executable
+from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, core_sources, executable, fleet_sources
 from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
@@ -77,7 +77,7 @@ def build_board(
     own = sorted(app.glob("*.c")) if app.is_dir() else [app]
     if not own or not own[0].exists():
         raise RunError("has no .c file with app_main()", str(app), "name the main/ of an ESP-IDF project")
-    parts = [*(FIRMWARE / "fleet").glob("*.c"), *(FIRMWARE / "port/pc").glob("*.c")]
+    parts = [*fleet_sources(), *(FIRMWARE / "port/pc").glob("*.c")]
     parts.append(FIRMWARE / "port/pc/digests/gs_digests.c")
     core = [source for source in core_sources() if source.name not in ("gs_crc.c", "gs_sha256.c")]
     sources = [*core, *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]

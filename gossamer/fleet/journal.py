@@ -22,7 +22,10 @@ _KINDS: Final = frozenset(Note)
 _FIRST, _LAST = 1, 2
 _MAGIC: Final = b"GJNL"
 _RECORD: Final = struct.Struct("<4sIQH")  # magic, CRC of all that follows, ms, bytes of the piece
-_SECTOR, _LOGGED = struct.Struct("<4sII"), struct.Struct("<HBBI")  # as firmware/fleet/gs_log.c writes them
+_SECTOR, _LOGGED = (
+    struct.Struct("<4sII"),
+    struct.Struct("<HBBI"),
+)  # as gs_log.c writes them
 _JOURNAL_RECORD: Final = 0
 
 

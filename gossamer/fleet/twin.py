@@ -20,13 +20,15 @@ from gossamer.spec.nn import Model
 
 KEY: Final = bytes(KEY_BYTES)  # of the frames of twins: nobody needs the fleet's
 _PORT: Final = FIRMWARE / "port" / "replay"
+_COACH: Final = FIRMWARE / "fleet_runtime/learners/network/gs_coach.c"
 
 
 @cache
 def _library(rules: tuple[Path, ...]) -> tuple[Any, Any]:
     folders = [f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare")]
     cdef = declarations(_PORT / "gs_replay.h")
-    return shared_library("replay", [*core_sources(), _PORT / "gs_replay.c", *rules], cdef, (*FAST, *folders))
+    sources = [*core_sources(), _COACH, _PORT / "gs_replay.c", *rules]
+    return shared_library("replay", sources, cdef, (*FAST, *folders))
 
 
 def tensor_crcs(model: Model, weights: F32) -> list[int]:

@@ -1,4 +1,4 @@
-"""Choose the window of a lesson of sound, or refuse it (SPEC.md 15.3, 15.19); the C is firmware/fleet/gs_lesson.c."""
+"""Choose the window of a lesson of sound, or refuse it (SPEC.md 15.3, 15.19); the C is gs_lesson.c."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Train one dense layer from the classes' means (SPEC.md 16.3); the C is firmware/fleet/gs_coach.c."""
+"""Train one dense layer from the classes' means (SPEC.md 16.3); the C is gs_coach.c."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Turn the guesses of overlapping windows into one event each (SPEC.md 15.15); the C is firmware/fleet/gs_spot.h."""
+"""Turn the guesses of overlapping windows into one event each (SPEC.md 15.15); the C is gs_spot.h."""
 
 from __future__ import annotations
 

@@ -1,6 +1,5 @@
 /* The arithmetic of gs_coach.c, for test_coach.py. */
-#define GS_PARTS
-#include "gs_coach.c"
+#include "../../firmware/fleet_runtime/learners/network/gs_coach.c"
 
 /* `shape` has the classes, the features and the samples of the batch. `memory` has room for two floats per feature. */
 float coach_run(const uint32_t shape[3], uint32_t *counts, uint8_t *means, const float *x, const uint8_t *labels,

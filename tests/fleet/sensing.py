@@ -18,7 +18,7 @@ from gossamer.codegen.ir import ConvOptions, DenseOptions, Graph
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet.image import build_fleet_image
-from gossamer.native import FAST, FIRMWARE, core_sources, shared_library
+from gossamer.native import FAST, FIRMWARE, core_sources, fleet_sources, shared_library
 from gossamer.spec._fronts import F32, I8, FrontEnd
 from gossamer.spec.front import to_bytes
 from tests.tflite.single import int8, int32, one_operator
@@ -120,7 +120,7 @@ def beep(hz: float, seconds: float = 0.4, height: float = 6000) -> I16:
 
 @cache
 def _library(backbone: tuple[Path, ...]) -> tuple[Any, Any]:
-    own = [*sorted((FIRMWARE / "fleet").glob("gs_*.c")), FIRMWARE / "port/bare/gs_flash.c"]
+    own = [*fleet_sources(with_api=False), FIRMWARE / "port/bare/gs_flash.c"]
     sources = [*core_sources(), *own, Path(__file__).with_name("sense_probe.c"), *backbone]
     return shared_library("sensing", sources, _CDEF, (*FAST, f"-I{FIRMWARE / 'fleet/include'}"))
 

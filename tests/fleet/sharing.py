@@ -16,7 +16,7 @@ import numpy as np
 
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet.image import build_fleet_image
-from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable
+from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable, fleet_sources
 from gossamer.spec import GivenRows
 from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Trouble
@@ -50,7 +50,7 @@ ERASED, RANDOM = 255, 256  # values for House.damage
 @cache
 def _program(sanitize: bool) -> Path:
     """Build the boards. Without sanitizers, the firmware's objects are those of `fleet try`."""
-    parts = [path for path in sorted((FIRMWARE / "fleet").glob("*.c")) if path.name != "gossamer.c"]
+    parts = fleet_sources(with_api=False)
     folders = [f"-I{HERE.parent}", *(f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare"))]
     sources = [*core_sources(), *parts, FIRMWARE / "port/bare/gs_flash.c", HERE / "sharing.c"]
     return executable("sharing", sources, (*(CHECKED if sanitize else FAST), *folders))

@@ -393,7 +393,11 @@ def start(monkeypatch: pytest.MonkeyPatch, *logs: list[str]) -> None:
         ("examples/start/camera/main/main.c", "E (500) camera", "the camera does not start"),
         ("examples/start/camera/main/main.c", "E (500) camera", "the model does not read RGB pictures"),
         ("examples/start/words/main/main.c", "E (500) words", "the microphone does not start"),
-        ("firmware/fleet/gossamer.c", "W (500) gossamer", "the sensor cannot be opened"),  # accelerometers and the ADC
+        (
+            "firmware/fleet_runtime/gossamer.c",
+            "W (500) gossamer",
+            "the sensor cannot be opened",
+        ),
     ],
 )
 def test_a_board_without_its_sensor_does_not_count_as_running(

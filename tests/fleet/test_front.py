@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet.image import build_fleet_image
-from gossamer.native import FIRMWARE, shared_library
+from gossamer.native import FIRMWARE, core_sources, shared_library
 from gossamer.spec.constants import CORE_ERRORS, FLEET_WORDS, Front
 from gossamer.spec.front import Tables, feature_count, features, to_bytes
 from tests.core.probe import reseal
@@ -52,7 +52,7 @@ def test_both_forms_give_the_same_bytes(kind: str, window: int, channels: int) -
     expected = to_bytes(found, mean, gain)
     assert len(np.unique(expected)) > 50
 
-    sources = [FIRMWARE / "fleet/gs_front.c", FIRMWARE / "core/gs_math.c"]
+    sources = [*core_sources(), *FIRMWARE.glob("fleet_runtime/sensing/*.c")]
     ffi, lib = shared_library("front", sources, CDEF, ("-O2",))
     tables = Tables.of(window)
     joined = np.concatenate([tables.hann, tables.cosine, tables.sine])

@@ -143,7 +143,7 @@ def test_a_fleet_can_be_taught_anew_after_tallies_with_any_marks(home: Home, see
         home.start(board, for_ms=draw.choice((500, 40_000)))
         home.teach(board, draw.randrange(4))
     home.run(10 * MINUTE_MS)
-    assert mentions(home.logs[0] + home.logs[1], "has forgotten this one"), "such tallies pass as valid"
+    assert mentions(home.logs[0] + home.logs[1], "withdrawn by `forget` on another board"), "such tallies pass as valid"
     for board in 0, 1, 2, 64:
         home.say("forget", 0, board)
         home.run(10_000)

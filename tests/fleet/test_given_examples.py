@@ -110,7 +110,7 @@ def test_a_new_wording_is_heard_beside_the_lessons_of_the_old_one(house):
     start(house, GivenRows(wordings=[(0, house.make(3))]), boards=[1])
     taught.append(teach_as(house, 0, 2, sounds_like=2))
     house.agree([0, 1], taught)
-    assert "the 1st class also answers to lessons that sound nothing like its text" in house.logs[1]
+    assert any("the 1st class has lessons that sound unlike its text" in line for line in house.logs[1])
     assert [house.show(1, house.make(sound)).label for sound in (3, 0)] == [0, 0]
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import toolchain
+from gossamer import native, toolchain
 from gossamer.cli import main
 from gossamer.fleet.partitions import table_of
 from gossamer.native import FIRMWARE, shared_object
@@ -56,7 +56,7 @@ def test_the_fleet_compiles_for_xtensa_with_the_options_of_its_component(tmp_pat
     command = [xtensa_compiler(), *IDF_FLAGS, *XTENSA_FLAGS, *options, *folders, "-S"]
     processor = shared_object("xtensa-config", [FIRMWARE / "toolchain/core_config.c"])
     environment = {} if toolchain.find().knows_chip else {"XTENSA_GNU_CONFIG": str(processor)}
-    subprocess.run([*command, *FIRMWARE.glob("fleet/*.c")], cwd=tmp_path, env=os.environ | environment, check=True)
+    subprocess.run([*command, *native.fleet_sources()], cwd=tmp_path, env=os.environ | environment, check=True)
 
 
 @pytest.mark.parametrize("flash_mb", [4, 8])

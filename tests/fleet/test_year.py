@@ -9,7 +9,7 @@ import pytest
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet.image import build_fleet_image
-from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable
+from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable, fleet_sources
 from tests.fleet.sensors import write_fleet
 
 pytestmark = pytest.mark.long
@@ -26,7 +26,7 @@ def test_everybody_is_heard_for_as_long_as_it_goes_on(rounds: int, policy: str, 
     sets = ["fleet.round_every_s=900", f"policy.name={policy}", "policy.bits=8", "train.local_steps=4"]
     fleet = load_fleet(write_fleet(tmp_path / "fleet", 10, ()), sets)
     (tmp_path / "image").write_bytes(build_fleet_image(fleet))
-    parts = [path for path in sorted((FIRMWARE / "fleet").glob("*.c")) if path.name != "gossamer.c"]
+    parts = fleet_sources(with_api=False)
     sources = [*core_sources(), *parts, FIRMWARE / "port/bare/gs_flash.c", HERE / "year.c"]
     program = executable("year", sources, (*(CHECKED if checked else FAST), *FOLDERS))
     done = subprocess.run([program, tmp_path / "image", str(rounds)], capture_output=True, text=True, timeout=600)

@@ -17,7 +17,9 @@ TABLE = [
     if re.match(r"\| \d", line)
 ]
 C = "\n".join(
-    path.read_text("utf-8") for room in ("core", "fleet") for path in sorted((ROOT / "firmware" / room).rglob("*.[ch]"))
+    path.read_text("utf-8")
+    for room in ("core", "fleet_runtime")
+    for path in sorted((ROOT / "firmware" / room).rglob("*.[ch]"))
 )
 
 
@@ -54,7 +56,7 @@ def test_what_the_table_names_is_there(row):
             assert (ROOT / "firmware" / "core" / name).is_file()
         else:
             assert re.search(rf"^[a-z][\w ]*[ *]{name}\(", C, re.MULTILINE), (
-                f"no function {name} in firmware/core or firmware/fleet"
+                f"no function {name} in firmware/core or firmware/fleet_runtime"
             )
 
 

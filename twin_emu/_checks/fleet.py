@@ -22,7 +22,7 @@ from gossamer.fleet import Line
 from gossamer.fleet.boards import Air, Board, Event, Message
 from gossamer.fleet.trace import Trace
 from gossamer.link.processes import die_with
-from gossamer.native import FIRMWARE, core_sources
+from gossamer.native import FIRMWARE, core_sources, fleet_sources
 from gossamer.spec import RATE_HZ
 from gossamer.spec.constants import PHASES
 from gossamer.toolchain import BARE, COUNTED, INSTRUCTIONS_A_CYCLE, MACHINE, Image, find_emulator
@@ -45,7 +45,7 @@ def board_image(rules: Sequence[Path] = ()) -> Image:
 
     `rules` are the generated files of the fleet's rules and backbone. Raises ToolchainError.
     """
-    own = [*sorted((FIRMWARE / "fleet").glob("gs_*.c")), BARE / "gs_flash.c", FIRMWARE / "port/xtensa_fleet/main.c"]
+    own = [*fleet_sources(with_api=False), BARE / "gs_flash.c", FIRMWARE / "port/xtensa_fleet/main.c"]
     include = [BARE, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/pc"))]
     sources = [*RUN_TIME, *core_sources(), *own, *rules]  # The vectors jump into RUN_TIME, and a jump reaches 128 KB.
     symbols = {"GS_CODE_BYTES": (336 if rules else 240) * 1024}  # under ESP-IDF it runs from flash

@@ -1,11 +1,11 @@
 #include "gs_replay.h"
 
 #include "gs_bytes.h"
+#include "gs_coach.h"
 #include "gs_fleet.h"
 #include "gs_frugal.h"
-
-#define GS_PARTS
-#include "gs_coach.c"
+#include "gs_node_internal.h"
+#include "gs_own_rules.h"
 
 enum { ID, IMAGE_CRC, ROUNDS, CONTROL_SEQ, AGE, CHAPTER_WORDS };
 

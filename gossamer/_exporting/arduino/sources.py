@@ -15,7 +15,7 @@ from gossamer._bundling import with_includes
 from gossamer.codegen import c_string
 from gossamer.experiment import Fleet
 from gossamer.fleet import export_backbone, rules_text
-from gossamer.native import FIRMWARE, core_sources
+from gossamer.native import FIRMWARE, core_sources, fleet_sources
 from gossamer.spec import Backbone
 
 PORT: Final = FIRMWARE / "port/arduino/fleet"
@@ -49,8 +49,8 @@ def needs_numbers(fleet: Fleet) -> bool:
 
 def source_files(fleet: Fleet, image: bytes) -> dict[str, bytes]:
     """Return the sources and headers by name, without the key. Raises RunError, ModelError."""
-    fronts = sorted((FIRMWARE / "fleet").glob("gs_front*.c"))
-    others = [*sorted((FIRMWARE / "fleet").glob("*.c")), FIRMWARE / "port/bare/gs_flash.c", *sorted(PORT.glob("*.c"))]
+    fronts = [path for path in fleet_sources() if path.parent.name == "sensing"]
+    others = [*fleet_sources(), FIRMWARE / "port/bare/gs_flash.c", *sorted(PORT.glob("*.c"))]
     files = _read(others, _SMALL) | _read([*core_sources(), *fronts], _FAST) | _read(_IDF_SOURCES, _LOGGING)
     files |= _read(PORT.glob("*.cpp"), b"") | {"gs_sketch_fleet.c": _SMALL + _definition(fleet, image).encode()}
     parts = [f"#define GS_LAYERS_ROOM {fleet.rules.network.layers_room}u"]

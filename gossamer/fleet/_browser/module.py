@@ -8,7 +8,7 @@ from typing import Final
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.front import front_sources
-from gossamer.native import FIRMWARE, BuildError, Compiler, core_sources, executable, find_zig
+from gossamer.native import FIRMWARE, BuildError, Compiler, core_sources, executable, find_zig, fleet_sources
 
 PORT: Final = FIRMWARE / "port" / "browser"
 _FOLDERS: Final = ("fleet", "fleet/include", "port/bare", "toolchain/include")
@@ -41,7 +41,7 @@ def board_module(fleet: Fleet) -> Path:
     """Return the module of a fleet's boards, which contains their backbone. Raises BuildError, ModelError."""
     sources = [
         *core_sources(),
-        *sorted((FIRMWARE / "fleet").glob("gs_*.c")),
+        *fleet_sources(with_api=False),
         FIRMWARE / "port/bare/gs_flash.c",
         PORT / "gs_browser.c",
         PORT / "gs_cipher.zig",

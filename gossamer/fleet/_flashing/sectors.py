@@ -1,6 +1,6 @@
 """Tell from the first bytes of each sector which parts of a board's stores still hold what it has learned.
 
-The formats are those of firmware/fleet/gs_log.c, for the samples and the journal, and of gs_flash.c for checkpoints.
+The formats are those of gs_log.c, for the samples and the journal, and of gs_flash.c for checkpoints.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ from gossamer.fleet.watch import Watcher
 from gossamer.report import TRACE_ENDED
 
 _MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
-_SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet/gs_owner.c
+_SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet_runtime/gs_owner.c
 _BLAMES_SIZE: Final = "change SIDE in main.c"  # The starter `camera` logs this for any picture that is refused.
 
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer import native
 from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_object
 
 HERE: Final = Path(__file__).parent
@@ -94,7 +95,7 @@ def command(
 
 def fleet_sources() -> list[Path]:
     """List what is built of the component for fleets, as its CMakeLists.txt does."""
-    return [*sorted((FIRMWARE / "fleet").glob("*.c")), *sorted(FLEET.glob("src/*.c"))]
+    return [*native.fleet_sources(), *sorted(FLEET.glob("src/*.c"))]
 
 
 FLEET_FOLDERS: Final = tuple(

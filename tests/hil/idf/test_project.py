@@ -146,7 +146,7 @@ def test_what_is_required_does_not_hang_on_the_configuration() -> None:
 
 @needs_cmake
 @pytest.mark.parametrize(
-    ("name", "folder"), [("gossamer_node", "core"), ("gossamer_fleet", "fleet"), ("gossamer_fleet", "q8")]
+    ("name", "folder"), [("gossamer_node", "core"), ("gossamer_fleet", "fleet_runtime"), ("gossamer_fleet", "q8")]
 )
 def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder: str, tmp_path: Path) -> None:
     component = tmp_path / "firmware/port/esp_idf/components" / name
@@ -154,6 +154,9 @@ def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder
     shutil.copy(NODE.with_name(name) / "CMakeLists.txt", component)
     added = tmp_path / "firmware" / folder / "gs_added.c"
     added.parent.mkdir()
+    listed = tmp_path / "firmware/fleet_runtime/sources.txt"
+    listed.parent.mkdir(exist_ok=True)
+    listed.write_text("# The sources.\n")
     (tmp_path / "CMakeLists.txt").write_text(
         f'cmake_minimum_required(VERSION 3.16)\nproject(owner NONE)\ninclude("{STUBS / "component.cmake"}")\n'
     )
@@ -161,6 +164,8 @@ def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder
     run(["cmake", f"-DCOMPONENT={component}", "-DGOSSAMER_BACKBONE=out/backbone.c", "-B", "build"])
     assert "SRCS=" not in run(["cmake", "--build", "build"])
     added.touch()
+    if added.parent == listed.parent:
+        listed.write_text(f"{added.name}\n")
     assert str(added) in run(["cmake", "--build", "build"])
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.native import FIRMWARE
+from gossamer.native import FIRMWARE, fleet_sources
 from tests.hil.idf.project import FLEET, FLEET_FOLDERS, command, kconfig
 
 pytestmark = pytest.mark.long
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.long
 SYSTEM_BYTES = 640
 # The sources of the deepest calls: those that read an image.
 SOURCES = (
-    *(FIRMWARE / "fleet" / name for name in ("gossamer.c", "gs_pilot.c", "gs_here.c")),
+    *(path for path in fleet_sources() if path.parent.name in ("fleet_runtime", "learners", "network", "updates")),
     *(FIRMWARE / "core" / name for name in ("gs_config.c", "gs_model.c")),
     FLEET / "src" / "gs_os_idf.c",
 )

@@ -9,7 +9,12 @@ if(NOT CMAKE_SCRIPT_MODE_FILE)
     set(recheck CONFIGURE_DEPENDS)
 endif()
 
-file(GLOB fleet ${recheck} "${firmware}/fleet/*.c")
+set(source_list "${firmware}/fleet_runtime/sources.txt")
+file(STRINGS "${source_list}" fleet REGEX "^[^#]")
+list(TRANSFORM fleet PREPEND "${firmware}/fleet_runtime/")
+if(recheck)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${source_list}")
+endif()
 
 # The backbone of the front end, as `gossamer fleet build` writes it. fleet.cmake sets GOSSAMER_BACKBONE to its backbone.c.
 # The linker leaves out the kernels that it does not call.

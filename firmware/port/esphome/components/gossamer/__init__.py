@@ -30,7 +30,7 @@ from ..gossamer_base import _inputs, check_platform
 from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bundle
 from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA, CONF_RANGE
-from ..gossamer_base._sources import FIRMWARE, add_sources
+from ..gossamer_base._sources import FIRMWARE, add_sources, fleet_sources
 from . import _actions, _camera, _commands, _image, _machine, _plan
 from ._actions import BOARD_NUMBER, CONF_BOARD, CONF_CLASS, Fleet, class_name, namespace
 from ._machine import CONF_ACCELEROMETER
@@ -388,7 +388,7 @@ def _partitions(config: ConfigType) -> dict[str, int]:
 def _add_firmware(config: ConfigType) -> None:
     ports = FIRMWARE / "port" / "esp_idf" / "components"
     files = [path for path in (FIRMWARE / "core").glob("*.c") if not path.name.startswith("gs_q8")]
-    files += [*(FIRMWARE / "fleet").glob("gs_*.c"), *Path(__file__).with_name("board").glob("*.[ch]")]
+    files += [*fleet_sources(), *Path(__file__).with_name("board").glob("*.[ch]")]
     files += [FIRMWARE / "port/bare/gs_flash.c", ports / "gossamer_fleet/src/gs_psa.h"]
     if CORE.is_host:
         cg.add_build_flag("-lmbedcrypto")

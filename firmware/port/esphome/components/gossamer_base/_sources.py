@@ -42,11 +42,22 @@ def _folder() -> Path:
     return folder
 
 
-def _with_includes(files: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Add what the files include of the firmware. Importing the package `gossamer` for this would need numpy."""
+def _bundling() -> ModuleType:
+    """Load gossamer/_bundling.py by its path. Importing the package `gossamer` would need numpy."""
     bundling = ModuleType("_gossamer_bundling")
     SourceFileLoader(bundling.__name__, str(FIRMWARE.parent / "gossamer/_bundling.py")).exec_module(bundling)
-    found: dict[str, bytes] = bundling.with_includes(files, FIRMWARE)
+    return bundling
+
+
+def fleet_sources() -> list[Path]:
+    """List the C files that a fleet's board adds to the core. The component takes the place of gossamer.h."""
+    found: list[Path] = _bundling().runtime_sources(FIRMWARE, with_api=False)
+    return found
+
+
+def _with_includes(files: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Add what the files include of the firmware."""
+    found: dict[str, bytes] = _bundling().with_includes(files, FIRMWARE)
     return found
 
 

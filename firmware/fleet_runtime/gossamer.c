@@ -1,0 +1,497 @@
+/* gossamer.h, for one board a program. */
+#include "gossamer.h"
+
+#include <stdatomic.h>
+
+#include "gs_bytes.h"
+#include "gs_crc.h"
+#include "gs_fleet_internal.h"
+#include "gs_os.h"
+#include "gs_row.h"
+#include "learners/network/gs_asking.h"
+#include "sensing/gs_interest.h"
+#include "updates/gs_release_transfer.h"
+#include "updates/gs_release_trial.h"
+
+#define AGAIN_US 10000000u /* between attempts to open the sensor, and between repeats of an error */
+#define FOR_GOOD_US 3600000000u
+#define UNFED_S 60u
+#define DRAIN_US 20000u /* between two visits of a sensor's FIFO */
+#define DRAIN_VALUES 128u
+#define DRAIN_IDLE_MAX 50u        /* After so many visits without a reading, the sensor has stopped. */
+#define PULSE_WAIT_MS 60000u      /* the longest sleep between two looks at the pulses */
+#define ROW_PATIENCE_US 30000000u /* for the start of the board, or for room in its queue */
+#define ROW_POLL_US 10000u
+
+/* Where the build has no rules of an author. A linker takes nothing from a library for a weak symbol, so a build that has them
+   in one defines GS_HAS_RULES. */
+#ifndef GS_HAS_RULES
+__attribute__((weak)) const gs_rules_t gs_rules = {0};
+#endif
+#ifndef GS_HAS_BACKBONE /* likewise */
+__attribute__((weak)) const gs_backbone_t gs_backbone = {0};
+#endif
+
+static gs_fleet_t fleet;
+static gs_os_board_t board;
+static const gossamer_app_t *app;
+static atomic_bool runs;         /* all is open */
+static atomic_bool knows_region; /* the application has asked for it */
+static _Atomic uint32_t fed_s;   /* when the application last fed the board */
+static uint64_t started_us;
+static atomic_bool had_early_row; /* before gossamer_start, when there is no log yet */
+
+static void on_round(void *ctx, uint32_t round, float accuracy)
+{
+    (void)ctx;
+    gs_os_on_round(round, accuracy);
+    if (app->on_round) {
+        app->on_round(app->ctx, round, accuracy);
+    }
+}
+
+static void on_window(const gossamer_guess_t *guess)
+{
+    gs_os_on_window(guess);
+    if (app->on_window) {
+        app->on_window(app->ctx, guess);
+    }
+    if (board.after_window) {
+        board.after_window();
+    }
+}
+
+static void take(gs_os_block_t block)
+{
+    gossamer_guess_t guess;
+    if (!block.readings && gs_fleet_look(&fleet, block.pixels, &guess)) { /* with NULL it is a gap in any fleet */
+        on_window(&guess);
+    }
+    while (block.readings && block.count > 0) {
+        size_t taken = block.count;
+        if (gs_fleet_feed(&fleet, block.readings, &taken, &guess)) {
+            on_window(&guess);
+        }
+        block.readings += taken * fleet.fleet.channels;
+        block.count -= taken;
+    }
+}
+
+/* Take a block that comes from the application. */
+static void deliver(gs_os_block_t block)
+{
+    if ((!board.on_block || board.on_block(&block)) && !board.has_trace) {
+        take(block);
+    }
+}
+
+static void play(void *arg)
+{
+    (void)arg;
+    for (;;) {
+        take(board.play());
+    }
+}
+
+/* Take readings at the pace of the sensor's own clock. */
+static void drain(void)
+{
+    static int16_t narrow[DRAIN_VALUES];
+    int16_t *const wide = gs_sense_wide_reading(&fleet.sense);
+    int16_t *const readings = wide ? wide : narrow;
+    const size_t most = wide ? 1 : DRAIN_VALUES / fleet.fleet.channels;
+    const uint32_t idle_max = DRAIN_IDLE_MAX + 1000000u / DRAIN_US / fleet.fleet.rate_hz;
+    for (uint32_t idle = 0;; ++idle) {
+        int count;
+        while ((count = app->read_block(app->ctx, readings, most)) > 0) {
+            deliver((gs_os_block_t){.readings = readings, .count = (size_t)count});
+            idle = 0;
+        }
+        if (count < 0 || idle > idle_max) {
+            deliver((gs_os_block_t){0});
+        }
+        gs_os_sleep_until_us(gs_os_now_us() + DRAIN_US);
+    }
+}
+
+static void sense(void *arg)
+{
+    const uint32_t rate_hz = fleet.fleet.rate_hz;
+    int16_t narrow[GS_FLEET_CHANNELS_MAX] = {0};
+    int16_t *const wide = gs_sense_wide_reading(&fleet.sense);
+    int16_t *const channels = wide ? wide : narrow;
+    gossamer_guess_t guess;
+    (void)arg;
+    while (!gs_os_open_sensor(app)) {
+        fleet.port.log(fleet.port.ctx, "the sensor cannot be opened; check its wiring");
+        (void)gs_fleet_sense(&fleet, NULL, &guess); /* after a minute of this, the owner hears of it too */
+        gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
+    }
+    if (app->read_block && !board.has_trace) {
+        drain();
+    }
+    const uint64_t start_us = gs_os_now_us();
+    for (uint64_t number = 1;; ++number) {
+        if (gs_fleet_sense(&fleet, gs_os_read(app, channels) ? channels : NULL, &guess)) {
+            on_window(&guess);
+        }
+        gs_os_sleep_until_us(start_us + number * 1000000u / rate_hz);
+    }
+}
+
+/* A task of its own, because neither the sensor's pace nor a piece of learning may delay an answer. */
+static void pass_answers(void *arg)
+{
+    gossamer_guess_t guess;
+    uint32_t waited_ms;
+    (void)arg;
+    for (;;) {
+        while (gs_asking_close(&fleet, &guess, &waited_ms)) {
+            if (board.on_answer) {
+                board.on_answer(&guess, waited_ms);
+            }
+            if (app->on_answer) {
+                app->on_answer(app->ctx, &guess);
+            }
+        }
+        gs_os_sleep_until_us(gs_os_now_us() + 1000 * GS_ASKING_POLL_MS);
+    }
+}
+
+/* Likewise, because a relay must not stay on while the board learns. */
+static void end_pulses(void *arg)
+{
+    (void)arg;
+    for (;;) {
+        const uint32_t wait_ms = gs_fleet_end_pulses(&fleet);
+        gs_os_sleep_until_us(gs_os_now_us() + 1000 * (uint64_t)(wait_ms < PULSE_WAIT_MS ? wait_ms : PULSE_WAIT_MS));
+    }
+}
+
+/* Why a board does not start although its image is valid; NULL: there is no such reason. */
+static const char *refusal(void)
+{
+    if (!fleet.config) {
+        return NULL;
+    }
+    if ((app->read || app->read_block) && (fleet.sense.plan.is_sound || fleet.sense.plan.look)) {
+        return "`read` cannot deliver sound or pictures; leave it NULL, and call gossamer_feed or "
+               "gossamer_feed_picture";
+    }
+    if ((app->read || app->read_block) && fleet.rows) {
+        return "a fleet with fleet.features has no sensor; leave `read` NULL, and call gossamer_add_row";
+    }
+    return gs_front_refusal(&fleet.fleet, fleet.port.backbone);
+}
+
+/* The learning task copies these for gossamer_status. */
+static _Atomic uint32_t peers;
+static _Atomic uint32_t samples;
+
+static void copy_status(void)
+{
+    atomic_store_explicit(&peers, gs_fleet_count_peers(&fleet), memory_order_relaxed);
+    atomic_store_explicit(&samples, fleet.samples, memory_order_relaxed);
+}
+
+static bool open(void)
+{
+    uint32_t bad_word = 0;
+    if (!gs_os_open(&board)) {
+        return false;
+    }
+    board.port.on_round = on_round;
+    board.port.rules = &gs_rules;
+    if (board.releases) {
+        gs_release_hold_trial(&board, &fleet, refusal);
+        gs_release_open_transfer(board.releases, board.key);
+        board.port.release = &board.releases->running->number;
+    }
+    board.port.backbone = gs_release_backbone(board.releases ? board.releases->running : NULL);
+    const size_t bytes = gs_fleet_bytes_of(board.id, board.image, board.image_len, &bad_word);
+    void *memory = bytes ? gs_os_memory(bytes) : NULL;
+    const gs_err_t err =
+        memory ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image, board.image_len, memory, bytes)
+               : GS_ERR_CONFIG;
+    const char *const text =
+        bytes && !memory
+            ? "there is not enough free RAM; choose a smaller backbone, model or fleet.keep, or enable PSRAM"
+            : gs_err_text(err);
+    while (err || refusal()) { /* repeated, because a console is often attached long after the start */
+        board.port.log(board.port.ctx, refusal() ? refusal() : text);
+        gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
+    }
+    copy_status();
+    return true;
+}
+
+static uint32_t now_s(void)
+{
+    return (uint32_t)(gs_os_now_us() / 1000000u);
+}
+
+/* A microphone's task that has ended, or never began, reports no gaps. */
+static void watch_feeding(void)
+{
+    if (fleet.sense.plan.is_sound && !board.has_trace && (int32_t)(now_s() - fed_s) > (int32_t)UNFED_S) {
+        gs_fleet_set_trouble(&fleet, GS_TROUBLE_SENSOR, true);
+    }
+}
+
+static void learn(void *arg)
+{
+    (void)arg;
+    atomic_store(&runs, open()); /* here, as this task's stack is large enough for it */
+    while (!runs) {
+        gs_os_sleep_until_us(gs_os_now_us() + FOR_GOOD_US);
+    }
+    if (had_early_row) {
+        gs_fleet_log(&fleet, "rows that came before gossamer_start were refused; call it first");
+    }
+    fed_s = now_s();
+    if (gs_os_has_sensor(app) || app->read_block) {
+        gs_os_start(board.play ? play : sense, false);
+    }
+    if (fleet.asking) {
+        gs_os_start(pass_answers, false);
+    }
+    if (gs_fleet_end_pulses(&fleet) != UINT32_MAX) {
+        gs_os_start(end_pulses, false);
+    }
+    for (;;) {
+        gs_os_item_t item;
+        while (gs_os_receive(&item)) {
+            if (item.kind == GS_OS_GONE) {
+                gs_fleet_lose(&fleet, item.board);
+            } else if (item.kind == GS_OS_OPEN) {
+                gs_fleet_greet(&fleet);
+            } else if (board.releases && gs_release_hear(board.releases, &fleet, item.frame, item.len)) {
+                continue;
+            } else if (gs_fleet_on_frame(&fleet, item.frame, item.len)) {
+                gs_os_trust();
+            }
+        }
+        watch_feeding();
+        copy_status();
+        const bool is_updating = board.releases && gs_release_work(board.releases, &fleet);
+        gs_os_rest(gs_fleet_work(&fleet) || is_updating);
+    }
+}
+
+void gossamer_start(const gossamer_app_t *given)
+{
+    started_us = gs_os_now_us();
+    app = given;
+    gs_os_start(learn, true);
+}
+
+gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms)
+{
+    const gossamer_err_t err = runs ? gs_fleet_label(&fleet, label, last_ms) : GOSSAMER_NO_SAMPLE;
+    gs_os_on_label(label, last_ms, err);
+    return err;
+}
+
+gossamer_err_t gossamer_cue(uint32_t for_ms)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_cue) {
+        board.on_cue(for_ms);
+    }
+    return gs_fleet_cue(&fleet, for_ms);
+}
+
+gossamer_light_t gossamer_light(void)
+{
+    return runs ? gs_fleet_light(&fleet) : (gossamer_light_t){0};
+}
+
+gossamer_err_t gossamer_status(gossamer_status_t *status)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    *status = (gossamer_status_t){.peers = peers, .samples = samples};
+    return GOSSAMER_OK;
+}
+
+uint8_t gossamer_class(const char *name)
+{
+    size_t bytes = 0;
+    uint32_t crc = 0;
+    const uint8_t *crcs = runs ? gs_config_block(fleet.config, GS_BLOCK_CLASSES, &bytes) : NULL;
+    for (; *name; ++name) {
+        crc = gs_crc32(crc, (const uint8_t *)name, 1);
+    }
+    for (uint8_t label = 0; crcs && label < bytes / 4; ++label) {
+        if (gs_load_u32(crcs + 4 * label) == crc) {
+            return label > 0 && fleet.learner->normal ? GOSSAMER_UNKNOWN : label;
+        }
+    }
+    return GOSSAMER_UNKNOWN;
+}
+
+static gossamer_err_t feed(gs_os_block_t block)
+{
+    if (app->read || app->read_block) {
+        return GOSSAMER_NO_USE; /* the board's own task senses */
+    }
+    fed_s = now_s();
+    deliver(block);
+    return GOSSAMER_OK;
+}
+
+gossamer_err_t gossamer_feed(const int16_t *readings, size_t count)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (readings && fleet.sense.plan.look) {
+        return GOSSAMER_BAD_INPUT;
+    }
+    return feed((gs_os_block_t){.readings = readings, .count = count});
+}
+
+gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (!fleet.sense.plan.look || (pixels && bytes != fleet.fleet.channels)) {
+        return GOSSAMER_BAD_INPUT;
+    }
+    if (pixels && fleet.sense.plan.region[2] > 0 && !knows_region) {
+        gs_fleet_log(&fleet,
+                     "the program ignores fleet.front.region; call gossamer_region, as camera.c of a new starter does");
+        if (board.on_uncropped) {
+            board.on_uncropped();
+        }
+        return GOSSAMER_BAD_INPUT;
+    }
+    return feed((gs_os_block_t){.pixels = pixels});
+}
+
+gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4])
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (fleet.sense.plan.region[2] == 0) {
+        return GOSSAMER_NO_USE;
+    }
+    gs_interest_pixels(fleet.sense.plan.region, frame_width, frame_height, region);
+    knows_region = true;
+    return GOSSAMER_OK;
+}
+
+/* Wait until the queue of a fleet of rows has room; returns false if it has none in time. */
+static bool await_room(uint64_t since_us)
+{
+    while (!gs_row_has_room(&fleet)) {
+        if (gs_os_now_us() - since_us >= ROW_PATIENCE_US) {
+            gs_fleet_log(&fleet, "a call is refused, because the board has stored no row for 30 s; add no rows in "
+                                 "on_round, and let other tasks sleep now and then");
+            return false;
+        }
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+    }
+    return true;
+}
+
+gossamer_err_t gossamer_undo(void)
+{
+    if (!runs || (fleet.rows && !await_room(gs_os_now_us()))) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_undo) {
+        board.on_undo();
+    }
+    return gs_fleet_undo(&fleet);
+}
+
+gossamer_err_t gossamer_forget(uint16_t id)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_forget) {
+        board.on_forget(id);
+    }
+    return gs_fleet_forget(&fleet, id);
+}
+
+gossamer_err_t gossamer_normal(uint32_t for_ms)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_normal) {
+        board.on_normal(for_ms);
+    }
+    return gs_fleet_normal(&fleet, for_ms);
+}
+
+gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    const gossamer_err_t err = gs_fleet_add(&fleet, features, label);
+    if (err == GOSSAMER_OK) {
+        gs_os_on_add(features, fleet.config->row_bytes, label);
+    }
+    return err;
+}
+
+gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    gs_fleet_guess(&fleet, features, guess);
+    return GOSSAMER_OK;
+}
+
+/* Wait for a board that is starting. One that cannot start says why in its log, and then delays no further call. */
+static gossamer_err_t await_rows(void)
+{
+    static atomic_bool has_refused;
+    if (!app) {
+        had_early_row = true;
+        return GOSSAMER_BUSY;
+    }
+    while (!runs && gs_os_now_us() - started_us < ROW_PATIENCE_US) {
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+    }
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (!fleet.rows && !has_refused) {
+        has_refused = true;
+        gs_fleet_log(&fleet,
+                     "rows are refused, because this fleet has a front end; replace fleet.front by fleet.features");
+    }
+    return fleet.rows ? GOSSAMER_OK : GOSSAMER_NO_USE;
+}
+
+gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label)
+{
+    gossamer_err_t err = await_rows();
+    if (err) {
+        return err;
+    }
+    const uint64_t since_us = gs_os_now_us();
+    do {
+        err = gs_row_add(&fleet, row, count, label, gs_os_on_add);
+    } while (err == GOSSAMER_BUSY && await_room(since_us));
+    return err;
+}
+
+gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)
+{
+    const gossamer_err_t err = await_rows();
+    *guess = (gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN};
+    return err ? err : gs_row_predict(&fleet, row, count, guess);
+}

@@ -1,0 +1,167 @@
+/* What the files of a board share with each other and with nobody else. */
+#ifndef GS_FLEET_INTERNAL_H
+#define GS_FLEET_INTERNAL_H
+
+#include "gs_bytes.h"
+#include "gs_fleet.h"
+
+#define GS_HERE_MS GS_GOSSIP_REST_MS /* from one HERE to the next */
+#define GS_GONE_MS (5u * GS_HERE_MS) /* after which a silent board has left */
+#define GS_NEW_ROUNDS 3u             /* that a newcomer only takes, where others are ahead */
+
+static inline uint32_t gs_fleet_now(const gs_fleet_t *fleet)
+{
+    return fleet->port.now_ms(fleet->port.ctx);
+}
+
+static inline void gs_fleet_log(const gs_fleet_t *fleet, const char *text)
+{
+    if (fleet->port.log) {
+        fleet->port.log(fleet->port.ctx, text);
+    }
+}
+
+/* Round the bytes of each part of a memory up to a multiple of 16; returns their sum. */
+static inline size_t gs_parts_align(size_t *parts, uint32_t count)
+{
+    size_t sum = 0;
+    for (uint32_t i = 0; i < count; ++i) {
+        parts[i] = (parts[i] + 15) / 16 * 16;
+        sum += parts[i];
+    }
+    return sum;
+}
+
+/* Write where each of those parts begins. */
+static inline void gs_parts_place(const size_t *parts, uint32_t count, void *memory, void **at)
+{
+    uint8_t *next = memory;
+    for (uint32_t i = 0; i < count; next += parts[i++]) {
+        at[i] = next;
+    }
+}
+
+/* --- gs_pilot.c ------------------------------------------------------------------------------------------------- */
+
+/* Read the oldest label that waits for the learner; returns whether there is one. It stays valid until it is ended. */
+bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample);
+void gs_fleet_end_wish(gs_fleet_t *fleet);
+
+/* Return the log in which the learner stores its samples. */
+const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet);
+
+/* Count the samples of this board that have the label and the features of this one. */
+uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample);
+
+/* Between two pieces of the learner's work: add a record to that log, and return whether it is stored. */
+bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+
+#define GS_WISH_REMOVAL 255u    /* the label of a wish whose number is a board to forget */
+#define GS_WISH_UNDO UINT32_MAX /* or else this number, to undo the last lesson */
+
+/* Behind the guard: queue such a wish. It waits among the labels, so it takes those before it and leaves those after it. */
+gossamer_err_t gs_fleet_wish_removal(gs_fleet_t *fleet, uint32_t number);
+gossamer_err_t gs_fleet_wish_undo(gs_fleet_t *fleet);
+
+/* --- gs_learner_network.c --------------------------------------------------------------------------------------- */
+
+/* Say something to the node as its coordinator. */
+gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len);
+
+/* --- gs_answers.c ----------------------------------------------------------------------------------------------- */
+
+/* Bytes of the copy that answers during a round; 0: none is needed. */
+size_t gs_answers_copy_bytes(const gs_config_t *config);
+
+/* Answer with what the node has gone on from. */
+uint32_t gs_answers_crc(const gs_fleet_t *fleet); /* of the node's weights; `first_crc` is that of the initial ones */
+void gs_answers_open(gs_fleet_t *fleet, float *copy, uint32_t first_crc);
+
+/* A round has begun, and no step is made yet: hold on to the weights as they are. */
+void gs_answers_hold(gs_fleet_t *fleet);
+
+/* Make the node's step that merges, and answer with what comes of it. */
+void gs_answers_merge(gs_fleet_t *fleet);
+
+/* --- gs_here.c -------------------------------------------------------------------------------------------------- */
+
+/* Send a frame that is for no board in particular: HERE, or one for the owner. `len` is that of a sealed piece at most. */
+void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len);
+
+/* Set up fleet->gossip, before any topic. */
+void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip);
+
+/* Say that this board is there, if it is time to; returns whether it was. */
+bool gs_fleet_say_here(gs_fleet_t *fleet);
+
+/* Take a HERE whose tag is true; returns whether it is well formed. */
+bool gs_fleet_hear_here(gs_fleet_t *fleet, const gs_frame_t *here);
+
+/* Give a data frame to the node; returns whether it was taken. */
+bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+
+/* Whether a board is a neighbour now. */
+bool gs_fleet_is_neighbour(gs_fleet_t *fleet, uint16_t id);
+
+/* Write the neighbours as they are now, ascending; returns how many. */
+uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX]);
+
+/* Tell the node who its neighbours are, where that has changed. */
+void gs_fleet_update_peers(gs_fleet_t *fleet);
+void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count);
+
+/* --- gs_notes.c ------------------------------------------------------------------------------------------------- */
+
+/* Add a note to the journal; tell the owner one. `kind` is GS_NOTE_... */
+void gs_notes_add(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len);
+void gs_notes_tell(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len);
+
+/* Note the sample at a place, or that the place is free. */
+void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place);
+
+/* For a learner that solves one dense layer: note the report of fleet->learned in the form of a network's, and tell it too. */
+void gs_notes_report_solution(gs_fleet_t *fleet, bool tells);
+
+/* Note CHAPTER, if one is due; returns whether it was. The learner notes its state next, and resets `chapter_bytes`. */
+bool gs_notes_begin_chapter(gs_fleet_t *fleet);
+
+/* For a network, between rounds: write the next part of a chapter's begin, if one is due; returns whether there was any. */
+bool gs_notes_work(gs_fleet_t *fleet);
+
+/* --- gs_update.c ------------------------------------------------------------------------------------------------ */
+
+/* Open the samples, which may have been stored under another image; `features` and `memory` are as gs_keep_open takes them. */
+gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory, gs_keep_guest_t guest);
+
+/* For a learner without a node: open fleet->keep, say what a new image kept, and report trouble. `memory` has
+   gs_update_store_bytes, aligned to 4. */
+size_t gs_update_store_bytes(const gs_config_t *config);
+void gs_update_open_store(gs_fleet_t *fleet, void *memory);
+
+/* For a learner with a store of its own: a CRC of all that decides what features mean; say what a new image cost, given as
+   GS_KEEP_... bits, and whether fleet->samples are left. */
+uint32_t gs_update_front_crc(const gs_fleet_t *fleet);
+void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes);
+
+/* Report damage to the stored samples, if there is any. `is_shared` tells whether the neighbours have them too. */
+void gs_update_tell_damage(gs_fleet_t *fleet, const gs_log_t *log, bool is_damaged, bool is_shared);
+
+/* After WELCOME: take over the weights of the previous image if they fit, say what was kept, and stamp the flash. */
+gs_err_t gs_update_finish(gs_fleet_t *fleet);
+
+/* --- gs_owner.c ------------------------------------------------------------------------------------------------- */
+
+/* Log a text with a number in the place of each '#', or an ordinal such as "2nd" in that of each '@'. */
+void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second);
+
+/* Take an ASK whose tag is true. */
+void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask);
+
+/* Tell the report of the last round, or the weights; the samples have been measured for it. */
+void gs_owner_tell_round(gs_fleet_t *fleet);
+void gs_owner_tell_weights(gs_fleet_t *fleet, const uint8_t *labels);
+
+/* Say HERE, troubles and the status, as far as they are due. */
+void gs_owner_show(gs_fleet_t *fleet);
+
+#endif

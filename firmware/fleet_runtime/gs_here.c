@@ -1,0 +1,236 @@
+/* The other boards: who says that it is there, and what comes from them (SPEC.md 15.5). */
+#include "gs_crc.h"
+#include "gs_fleet_internal.h"
+
+/* The words of HERE. The start's nonce follows, and then what the board has of: its release, the digests, the learner's
+   words, and a cue. */
+enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
+#define HERE_BYTES (4u * HERE_WORDS + GS_NONCE_BYTES)
+#define HERE_DIGESTS_AT (GS_HERE_RELEASE_AT + 4u)
+#define HERE_DIGESTS_END (HERE_DIGESTS_AT + 4u * GS_TOPICS)
+#define CUE_BYTES 2u      /* at the end of HERE, after whole words */
+#define CUE_AGAIN_MS 400u /* A broadcast is not acknowledged, so HERE is repeated during a cue. */
+
+void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len)
+{
+    uint8_t bytes[GS_HEADER_BYTES + GS_PIECE_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES];
+    const gs_frame_t frame = {.type = type,
+                              .src = fleet->id,
+                              .dst = GS_COORDINATOR,
+                              .round = fleet->round,
+                              .seq = ++fleet->published,
+                              .fragments = 1,
+                              .len = (uint32_t)len,
+                              .payload = payload};
+    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
+}
+
+/* Write the release and the digests behind the nonce, as far as there are any. Returns the bytes of the payload so far. */
+static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
+{
+    size_t len = fleet->port.release ? HERE_DIGESTS_AT : HERE_BYTES;
+    gs_store_u32(payload + GS_HERE_RELEASE_AT, fleet->port.release ? *fleet->port.release : GS_HERE_NO_RELEASE);
+    for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
+        const uint32_t digest = gs_gossip_digest(fleet->gossip, topic);
+        gs_store_u32(payload + HERE_DIGESTS_AT + 4 * topic, digest);
+        len = digest ? HERE_DIGESTS_END : len;
+    }
+    return len;
+}
+
+/* Returns the bytes of the frame. */
+static size_t send_here(void *ctx)
+{
+    gs_fleet_t *fleet = ctx;
+    uint8_t payload[HERE_DIGESTS_END + GS_GREETING_BYTES + CUE_BYTES];
+    const uint16_t cue_ms = gs_signals_cue_ms(fleet);
+    gs_store_u32(payload + 4 * FORMAT, GS_FLEET_VERSION);
+    gs_store_u32(payload + 4 * IMAGE_CRC, fleet->config->image_crc);
+    gs_store_u32(payload + 4 * ROUNDS, fleet->round);
+    gs_store_u32(payload + 4 * SAMPLES, fleet->samples);
+    gs_store_u32(payload + 4 * TROUBLE, fleet->shown.trouble);
+    gs_store_u32(payload + 4 * ASK_SEQ, fleet->ask_seq);
+    memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
+    size_t len = write_digests(fleet, payload);
+    const size_t bytes = fleet->learner->greet ? fleet->learner->greet(fleet, payload + HERE_DIGESTS_END) : 0;
+    if (bytes > 0) { /* With small frames, the last of a long list of routes are left out. */
+        const size_t room = (gs_wire_room(fleet->config->mtu, true) - HERE_DIGESTS_END - CUE_BYTES) / 4 * 4;
+        len = HERE_DIGESTS_END + (bytes < room ? bytes : room);
+    }
+    if (cue_ms) {
+        gs_store_u16(payload + len, cue_ms);
+        len += CUE_BYTES;
+    }
+    gs_fleet_publish(fleet, GS_MESSAGE_HELLO, payload, len);
+    return GS_HEADER_BYTES + len + GS_TAG_BYTES;
+}
+
+bool gs_fleet_say_here(gs_fleet_t *fleet)
+{
+    if (gs_fleet_now(fleet) - fleet->here_ms < (gs_signals_cue_ms(fleet) ? CUE_AGAIN_MS : GS_HERE_MS)) {
+        return false;
+    }
+    fleet->here_ms = gs_fleet_now(fleet);
+    (void)send_here(fleet);
+    gs_gossip_count_greeting(fleet->gossip);
+    return true;
+}
+
+static uint32_t now_for_gossip(void *ctx)
+{
+    return gs_fleet_now(ctx);
+}
+
+static uint32_t neighbours_for_gossip(void *ctx, uint16_t *ids)
+{
+    _Static_assert(GS_FLEET_PEERS_MAX <= GS_GOSSIP_CONTACTS, "every neighbour has a place among the contacts");
+    return gs_fleet_neighbours(ctx, ids);
+}
+
+void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip)
+{
+    const gs_gossip_host_t host = {.ctx = fleet,
+                                   .now_ms = now_for_gossip,
+                                   .greet = send_here,
+                                   .neighbours = neighbours_for_gossip,
+                                   .around = &fleet->around,
+                                   .is_confined = fleet->fleet.links > 0 || fleet->fleet.peers == 0};
+    fleet->gossip = gossip;
+    gs_gossip_open(gossip, &host, gs_crc32(fleet->id, fleet->port.nonce, GS_NONCE_BYTES));
+}
+
+void gs_fleet_greet(gs_fleet_t *fleet)
+{
+    fleet->here_ms = gs_fleet_now(fleet) - GS_HERE_MS;
+}
+
+bool gs_fleet_is_neighbour(gs_fleet_t *fleet, uint16_t id)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    uint32_t count = gs_fleet_neighbours(fleet, ids);
+    while (count > 0 && ids[count - 1] != id) {
+        --count;
+    }
+    return count > 0;
+}
+
+/* A board that has just come or started has not heard that we are there. Every HERE goes to all, so only the boards answer
+   that it needs at once: its neighbours and the voters, or everybody on its first arrival in a small fleet. */
+static void hear_other(gs_fleet_t *fleet, uint16_t id, const uint8_t *payload)
+{
+    const uint8_t *nonce = payload + 4 * HERE_WORDS;
+    gs_around_t *around = &fleet->around;
+    const bool has_come = gs_around_hear(around, id, gs_fleet_now(fleet));
+    if (!gs_around_note_start(around, id, (uint8_t)gs_crc32(0, nonce, GS_NONCE_BYTES)) && !has_come) {
+        return;
+    }
+    if ((has_come && around->count < GS_AROUND_MAX) || fleet->id < around->pinned || gs_fleet_is_neighbour(fleet, id)) {
+        gs_gossip_greet(fleet->gossip);
+    }
+    gs_gossip_meet(fleet->gossip, id);
+    if (fleet->learner->meet) {
+        fleet->learner->meet(fleet, id, gs_load_u32(payload + 4 * ROUNDS));
+    }
+}
+
+static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
+{
+    for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
+        const uint32_t digest =
+            here->len >= HERE_DIGESTS_END ? gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic) : 0;
+        gs_gossip_hear_digest(fleet->gossip, topic, here->src, digest);
+    }
+    if (fleet->learner->hear_greeting) {
+        const size_t at = here->len < HERE_DIGESTS_END ? here->len : HERE_DIGESTS_END;
+        fleet->learner->hear_greeting(fleet, here->src, here->payload + at, (here->len - at) / 4 * 4);
+    }
+}
+
+bool gs_fleet_hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
+{
+    if (here->len < HERE_BYTES) {
+        return false;
+    }
+    if (here->src != fleet->id) {
+        hear_other(fleet, here->src, here->payload);
+        hear_digests(fleet, here);
+        fleet->is_new = fleet->is_new || (fleet->round == 0 && gs_load_u32(here->payload + 4 * ROUNDS) > GS_NEW_ROUNDS);
+        if ((here->len - HERE_BYTES) % 4 == CUE_BYTES) {
+            gs_signals_hear_cue(fleet, gs_load_u16(here->payload + here->len - CUE_BYTES));
+        }
+    } else if (memcmp(here->payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES) != 0) {
+        fleet->twin_ms = gs_fleet_now(fleet);
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_TWIN, true);
+    }
+    return true;
+}
+
+bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
+{
+    const uint16_t from = gs_load_u16(frame + 4);
+    const uint32_t seq = gs_load_u32(frame + 12);
+    const uint32_t *counters = fleet->node.counters;
+    const uint32_t refused = counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED];
+    const bool is_taken =
+        gs_around_is_new(&fleet->around, from, seq) && gs_node_on_frame(&fleet->node, frame, len) == GS_OK;
+    if (is_taken) {
+        (void)gs_around_hear(&fleet->around, from, gs_fleet_now(fleet));
+        gs_around_note(&fleet->around, from, seq);
+        gs_signals_arrival(fleet, false);
+    }
+    /* A fragment that is refused may have closed a message. */
+    if (is_taken || counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED] != refused) {
+        if (gs_config_is_frugal(fleet->config) && fleet->is_stepping) { /* it changed weights that are in training */
+            const uint32_t progress[] = {fleet->node.phase, fleet->node.cursor};
+            gs_notes_add(fleet, GS_NOTE_PROGRESS, progress, sizeof progress);
+        }
+        gs_notes_add(fleet, GS_NOTE_FRAME, frame, len);
+    }
+    return is_taken;
+}
+
+uint32_t gs_fleet_count_peers(const gs_fleet_t *fleet)
+{
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    uint32_t peers = 0;
+    for (uint32_t i = 0; i < fleet->around.count; ++i) {
+        const gs_other_t *other = &fleet->around.others[i];
+        peers += other->is_here && now_ms - other->heard_ms <= GS_GONE_MS;
+    }
+    return peers;
+}
+
+void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id)
+{
+    gs_around_lose(&fleet->around, id);
+}
+
+uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX])
+{
+    gs_around_lose_silent(&fleet->around, gs_fleet_now(fleet), GS_GONE_MS);
+    if (fleet->bridges) {
+        return gs_bridges_choose(fleet->bridges, &fleet->around, fleet->fleet.peers, ids);
+    }
+    return fleet->fleet.links ? gs_fleet_config_linked(&fleet->fleet, fleet->id, ids)
+                              : gs_around_choose(&fleet->around, fleet->id, fleet->fleet.peers, ids);
+}
+
+void gs_fleet_update_peers(gs_fleet_t *fleet)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
+}
+
+void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count)
+{
+    uint8_t *list = (uint8_t *)fleet->peers;
+    if (count == fleet->peers_count && memcmp(list + 2, ids, 2 * (size_t)count) == 0) {
+        return;
+    }
+    gs_store_u16(list, (uint16_t)count);
+    memcpy(list + 2, ids, 2 * (size_t)count);
+    fleet->peers_count = count;
+    if (gs_fleet_tell(fleet, GS_MESSAGE_PEERS, list, 2 + 2 * count) == GS_OK) {
+        gs_notes_add(fleet, GS_NOTE_PEERS, list, 2 + 2 * (size_t)count);
+    }
+}

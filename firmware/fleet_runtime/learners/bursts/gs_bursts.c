@@ -1,0 +1,554 @@
+#include "gs_bursts.h"
+
+#include "../../gs_seal.h"
+#include "gs_node_internal.h"
+
+#define BURSTS_CALM_MS 8000u    /* without news, before a burst is called */
+#define BURSTS_LEAD_MS 2000u    /* from the call to the first round */
+#define BURSTS_PERIOD_MS 1000u  /* of a round, at least */
+#define BURSTS_SOLO_MS 250u     /* likewise, if a single teacher has nobody to wait for */
+#define BURSTS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
+#define BURSTS_REPEATS 3u       /* at most, for the same news */
+#define BURSTS_UNFINISHED 3u    /* starts, after which a board takes itself to be in a restart loop */
+#define BURSTS_PROBATION_MS 15000u
+#define BURSTS_PROBATION_DOUBLINGS 8u
+
+/* --- starting --------------------------------------------------------------------------------------------------- */
+
+enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_LOG, BURSTS_PARTS };
+
+static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
+{
+    parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
+    parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
+    parts[BURSTS_COACH] = gs_coach_bytes(config);
+    parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
+    parts[BURSTS_LOG] = gs_tally_bytes(config, learning);
+    return gs_parts_align(parts, BURSTS_PARTS);
+}
+
+static size_t bursts_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    size_t parts[BURSTS_PARTS];
+    size_t names_bytes;
+    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
+    const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
+                          gs_bursts_message_bytes(config, learning) <= gs_bursts_room(config);
+    return is_taken ? bursts_list_parts(config, learning, parts) : 0;
+}
+
+static void bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_radio_t *radio = &bursts->radio;
+    size_t parts[BURSTS_PARTS];
+    void *at[BURSTS_PARTS];
+    (void)bursts_list_parts(fleet->config, &fleet->learning, parts);
+    gs_parts_place(parts, BURSTS_PARTS, bursts, at);
+    gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
+    gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
+    gs_seal_derive_key(fleet, radio->key);
+    radio->message = at[BURSTS_FRAMES];
+    radio->sealed = radio->message + fleet->config->mtu;
+    radio->heard = radio->sealed + fleet->config->mtu;
+    log->room = at[BURSTS_LOG];
+    log->room_bytes = bursts->tallies.tally_bytes;
+    bursts->phase = GS_BURST_SAVING;
+}
+
+static void bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (kind == GS_RECORD_BURSTS && len == sizeof bursts->stored) {
+        memcpy(&bursts->stored, data, len);
+    } else if (kind == GS_RECORD_TALLY && gs_tallies_read(&bursts->tallies, data, len)) {
+        (void)gs_tallies_accept(&bursts->tallies, false);
+    }
+}
+
+static bool bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (kind == GS_RECORD_BURSTS) {
+        return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
+    }
+    return kind == GS_RECORD_TALLY && gs_tallies_has(&bursts->tallies, data, len);
+}
+
+void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record)
+{
+    gs_network_store(fleet, GS_RECORD_BURSTS, &gs_bursts_of(fleet)->stored, record, sizeof *record);
+}
+
+static void bursts_note(gs_fleet_t *fleet, uint32_t event, uint32_t number)
+{
+    const uint32_t words[] = {event, number, gs_bursts_of(fleet)->radio.sent_bytes};
+    gs_notes_add(fleet, GS_NOTE_BURST, words, sizeof words);
+    gs_notes_tell(fleet, GS_NOTE_BURST, words, sizeof words);
+}
+
+/* Return where the node's weights come from. */
+static const gs_result_t *bursts_origin(const gs_burst_state_t *bursts)
+{
+    return gs_bursts_holds_result(bursts) ? &bursts->stored.result : &bursts->making;
+}
+
+/* Bring the weights that answer up to date. Rows that were trained for other classes give way to the nearest mean. */
+static void bursts_answer(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_network_t *network = gs_network_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    const gs_result_t *result = bursts_origin(bursts);
+    bool knows = result->maturity > 0 || fleet->config->init == GS_INIT_GIVEN;
+    gs_fleet_enter(fleet);
+    if (fleet->config->bursts.has_means) {
+        if (bursts->pooled != census->digest) {
+            gs_tallies_pool(&bursts->tallies, &network->coach);
+            bursts->pooled = census->digest;
+            network->has_noted_means = false;
+        }
+        gs_coach_classifier(&network->coach, knows && result->basis == census->basis ? fleet->node.w : NULL,
+                            fleet->copy);
+        knows = census->classes >= (fleet->learning.unknown_below > 0.0f ? 1u : 2u);
+    } else {
+        memcpy(fleet->copy, fleet->node.w, sizeof(float) * fleet->config->model.parameters);
+    }
+    fleet->learned.weights = fleet->copy;
+    fleet->learned.rounds = !knows ? 0 : fleet->round ? fleet->round : 1;
+    gs_fleet_leave(fleet);
+}
+
+uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features)
+{
+    if (!fleet->learning.has_signatures || !fleet->config->bursts.has_means || fleet->learned.rounds == 0) {
+        return 0;
+    }
+    return gs_tallies_judge(&gs_bursts_of(fleet)->tallies, features + fleet->fleet.features - GS_SIGNATURE_BYTES);
+}
+
+/* For so long after its start, a board in a restart loop neither publishes nor calls. */
+static uint32_t bursts_probation_ms(const gs_burst_state_t *bursts)
+{
+    if (bursts->has_disturbed || bursts->stored.unfinished < BURSTS_UNFINISHED) {
+        return 0;
+    }
+    return BURSTS_PROBATION_MS << gs_min_u32(bursts->stored.unfinished - BURSTS_UNFINISHED, BURSTS_PROBATION_DOUBLINGS);
+}
+
+static void bursts_open(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_record_t record = bursts->stored;
+    const uint32_t crc = gs_answers_crc(fleet);
+    if (fleet->round == 0) {
+        record.result = (gs_result_t){0};
+    } else if (record.result.crc != crc) { /* The power failed between the checkpoint and its record. */
+        record.result = (gs_result_t){.maturity = record.result.maturity ? record.result.maturity : 1, .crc = crc};
+    }
+    /* Neighbours would refuse all notices with a greater maturity or number. */
+    record.result.maturity = record.result.maturity > INT32_MAX ? GS_MATURITY_SLOW : record.result.maturity;
+    record.result.burst = record.result.burst > INT32_MAX / 2 ? 0 : record.result.burst;
+    record.reserved = record.reserved > INT32_MAX ? 0 : record.reserved; /* This takes 32,768 starts. */
+    gs_bursts_store(fleet, &record);
+    fleet->sealed = record.reserved;
+    bursts->phase = GS_BURST_RESTING;
+    bursts->must_count = true;
+    bursts->quiet_count = UINT32_MAX;
+    bursts->opened_ms = gs_fleet_now(fleet);
+    bursts->news_ms = bursts->opened_ms;
+    bursts->content_ms = bursts->opened_ms;
+    bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = BURSTS_SOLO_MS};
+    bursts_answer(fleet);
+    bursts->reported = bursts->pooled;
+    gs_bursts_open_topic(fleet);
+    gs_heirs_expect(fleet);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !fleet->port.aead);
+    if (bursts_probation_ms(bursts) > 0) {
+        gs_owner_log(
+            fleet,
+            "this board has restarted # times while it was learning, so it keeps its lessons to itself for # s; "
+            "check its power supply",
+            record.unfinished, bursts_probation_ms(bursts) / 1000);
+    }
+}
+
+/* --- calling and joining ---------------------------------------------------------------------------------------- */
+
+static uint32_t bursts_news(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->tallies.census.digest + bursts->lessons + fleet->config->image_crc;
+}
+
+static bool bursts_can_teach(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->samples > 0 && (bursts->tallies.census.classes > 1 || fleet->config->init == GS_INIT_GIVEN);
+}
+
+/* Whether the weights lack something that this board could add. */
+static bool bursts_is_left_out(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_result_t *result = &bursts->stored.result;
+    return bursts_can_teach(fleet) &&
+           (bursts->stored.trained != bursts_news(fleet) || result->digest != bursts->tallies.census.digest ||
+            !(result->roster & gs_roster_of(fleet->id)));
+}
+
+/* Without means, a member needs the others' tallies only to weigh its own share, and a teacher whose lessons are newer than
+   the burst calls another one itself. So tallies that merely arrive late, as in a crowd, count as part of this burst. */
+static void bursts_include_late_tallies(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    const uint32_t maturity = gs_spacing_mature(bursts->stored.result.maturity, census->samples);
+    const bool has_same_lessons = bursts->training - bursts->making.digest == bursts_news(fleet) - census->digest;
+    if (bursts->phase == GS_BURST_TRAINING && !fleet->config->bursts.has_means && has_same_lessons &&
+        2 * bursts->step <= fleet->config->bursts.rounds && census->basis == bursts->making.basis &&
+        maturity >= bursts->making.maturity) {
+        bursts->making.maturity = maturity;
+        bursts->making.digest = census->digest;
+        bursts->training = bursts_news(fleet);
+    }
+}
+
+static bool bursts_has_given_up(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->training == bursts_news(fleet) && bursts->repeats >= BURSTS_REPEATS;
+}
+
+static bool bursts_is_wanted(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_under_way = bursts->training == bursts_news(fleet) && gs_bursts_is_member(bursts);
+    return bursts_is_left_out(fleet) && !is_under_way && !bursts_has_given_up(fleet);
+}
+
+/* Report a board that has tried in vain, once no better result can be expected. */
+static void bursts_show_failure(gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_failed = bursts_is_left_out(fleet) && bursts_has_given_up(fleet);
+    if (bursts->phase == GS_BURST_RESTING && !gs_bursts_expects_better(fleet, &bursts->stored.result) &&
+        has_failed != ((fleet->shown.trouble & GS_TROUBLE_UNMERGED) != 0)) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_UNMERGED, has_failed);
+    }
+}
+
+/* A round lasts long enough for all who take part to send their messages over one radio channel, once for each hop. */
+static uint16_t bursts_period_ms(const gs_fleet_t *fleet)
+{
+    uint16_t teachers[GS_AROUND_MAX];
+    const uint32_t others = gs_routes_list_teachers(fleet, teachers);
+    if (others == 0) {
+        return BURSTS_SOLO_MS;
+    }
+    uint32_t hops = 0;
+    for (uint32_t i = 0; i < others; ++i) {
+        hops += gs_routes_hops(fleet, teachers[i]);
+    }
+    const uint32_t air_ms = gs_min_u32((hops + hops / others) * fleet->config->bursts.air_ms, GS_BURST_PERIOD_MS_MAX);
+    return (uint16_t)(air_ms > BURSTS_PERIOD_MS ? air_ms : BURSTS_PERIOD_MS);
+}
+
+/* In a crowd, news takes longer to come, so only neighbours that agree show that none is under way. */
+static bool bursts_is_calm(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_settled = gs_topic_is_settled(&bursts->radio.topic);
+    return gs_fleet_since(fleet, bursts->news_ms) >=
+           (is_settled ? BURSTS_CALM_MS : gs_gossip_stretch(fleet->gossip, BURSTS_CALM_MS));
+}
+
+static void bursts_consider_calling(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_call_t *call = &bursts->call;
+    const bool is_calm = bursts_is_calm(fleet);
+    if (!bursts_is_wanted(fleet)) {
+        bursts->content_ms = gs_fleet_now(fleet);
+        if (is_calm && !gs_bursts_is_member(bursts) && bursts->stored.unfinished > 0) {
+            gs_bursts_record_t record = bursts->stored;
+            record.unfinished = 0;
+            gs_bursts_store(fleet, &record);
+        }
+        return;
+    }
+    /* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. */
+    const bool is_time = call->is_on || gs_bursts_is_member(bursts)
+                             ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
+                             : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
+                                              gs_gossip_stretch(fleet->gossip, GS_BURST_PATIENCE_MS);
+    const bool is_waiting =
+        bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
+    if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING && gs_spacing_allows(fleet)) {
+        gs_news_disturb(fleet);
+        *call = (gs_call_t){.number = call->number + 1,
+                            .called_ms = gs_fleet_now(fleet),
+                            .period_ms = bursts_period_ms(fleet),
+                            .is_on = true,
+                            .has_cut_short = call->is_on};
+        gs_fleet_greet(fleet);
+    }
+}
+
+/* Whether the time of one of the burst's rounds has come. */
+static bool bursts_has_reached(const gs_fleet_t *fleet, uint32_t step)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    return !call->is_on || gs_fleet_since(fleet, call->called_ms) >= BURSTS_LEAD_MS + step * call->period_ms;
+}
+
+bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    const uint32_t length_ms =
+        BURSTS_LEAD_MS + (fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * call->period_ms;
+    return result->burst == call->number && result->rank < call->leader &&
+           gs_fleet_since(fleet, call->called_ms) < length_ms + gs_gossip_stretch(fleet->gossip, BURSTS_LEADER_MS);
+}
+
+/* A board whose weights are older than the last burst catches up first, since it would pull the others back. Weights that
+   were trained from the same means are close enough. */
+static bool bursts_can_join(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_close =
+        fleet->config->bursts.has_means && bursts->stored.result.basis == bursts->tallies.census.basis;
+    const bool is_behind =
+        bursts->phase == GS_BURST_FETCHING && !is_close && bursts->handover.result.burst != bursts->stored.result.burst;
+    return (bursts_can_teach(fleet) || gs_routes_are_links(fleet)) && !is_behind &&
+           !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
+}
+
+static void bursts_join(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_call_t *call = &bursts->call;
+    if (bursts->phase != GS_BURST_TRAINING) {
+        bursts->phase = GS_BURST_WAITING;
+    }
+    bursts->joined = call->number;
+    bursts->step = 0;
+    bursts->content_ms = gs_fleet_now(fleet);
+    bursts->handover = (gs_handover_t){.refused_crc = bursts->handover.refused_crc};
+    bursts->rank = fleet->id;
+    for (uint32_t place = 0; place < fleet->keep.count; ++place) {
+        bursts->rank += fleet->keep.quiet[place] == GS_BY_NOBODY ? 0 : 1u << 16;
+    }
+    call->leader = bursts->rank > call->leader ? bursts->rank : call->leader;
+    call->roster |= gs_roster_of(fleet->id);
+    for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
+        call->classes[i] |= bursts->classes[i];
+    }
+    bursts_note(fleet, GS_BURST_EVENT_JOINED, call->number);
+}
+
+/* --- rounds ----------------------------------------------------------------------------------------------------- */
+
+static void bursts_note_means(gs_fleet_t *fleet)
+{
+    gs_network_t *network = gs_network_of(fleet);
+    if (fleet->config->bursts.has_means && !network->has_noted_means) {
+        gs_notes_add(fleet, GS_NOTE_MEANS, network->coach.counts, gs_coach_noted_bytes(fleet->config));
+        network->has_noted_means = true;
+    }
+}
+
+/* Before this board's first round of a burst; returns the flags of its plan. */
+static uint32_t bursts_begin_training(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    const bool is_other_basis = census->basis != bursts_origin(bursts)->basis;
+    bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
+    bursts->training = bursts_news(fleet);
+    bursts->making = (gs_result_t){.maturity = gs_spacing_mature(bursts->stored.result.maturity, census->samples),
+                                   .rank = bursts->rank,
+                                   .digest = census->digest,
+                                   .basis = census->basis,
+                                   .burst = bursts->joined};
+    bursts->phase = GS_BURST_TRAINING;
+    bursts->attendance = (gs_attendance_t){0};
+    while (bursts->step < fleet->config->bursts.rounds / 4 && bursts_has_reached(fleet, bursts->step + 1)) {
+        ++bursts->step;
+    }
+    return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
+}
+
+static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_config_t *config = fleet->config;
+    const uint32_t all = bursts->tallies.census.samples;
+    gs_plan_t plan = {.flags = flags, .step = gs_min_u32(bursts->step, config->bursts.rounds - 1)};
+    const bool has_new_class = bursts->making.basis != bursts->stored.result.basis;
+    uint32_t attending = 0;
+    for (uint32_t label = 0; label < config->model.classes; ++label) {
+        const bool is_known =
+            config->init == GS_INIT_GIVEN || gs_tallies_samples(&bursts->tallies, label, UINT64_MAX) > 0;
+        if (is_known && !gs_set_has(bursts->call.classes, label)) {
+            gs_set_add(plan.spared, label);
+        }
+        attending += gs_tallies_samples(&bursts->tallies, label, bursts->call.roster);
+    }
+    plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
+    plan.flags |= bursts->step >= config->bursts.rounds ? GS_PLAN_ONLY_SHARES : 0u;
+    plan.flags |= has_new_class ? GS_PLAN_CONTESTS : 0u;
+    plan.flags |= flags & GS_PLAN_NEW_RUN && gs_spacing_shrinks(fleet, &plan, attending) ? GS_PLAN_SHRINKS : 0u;
+    /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
+    plan.evidence =
+        bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
+    /* A few lessons must not train away what many, whose teachers have gone, have left in the rows. */
+    plan.attendance = has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
+    return plan;
+}
+
+static void bursts_begin_round(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_attendance_begin_round(fleet);
+    fleet->is_new = false; /* A member has caught up. */
+    const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
+    bursts->making.roster =
+        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
+    ++bursts->step;
+    bursts_note_means(fleet);
+    (void)gs_network_begin_round(fleet, &plan);
+}
+
+/* Make the node's weights the result that this board keeps and offers. */
+static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t event = bursts->phase == GS_BURST_ADOPTING ? GS_BURST_EVENT_ADOPTED : GS_BURST_EVENT_FINISHED;
+    bursts->phase = GS_BURST_SAVING;
+    gs_memory_save(&fleet->node);
+    gs_bursts_record_t record = bursts->stored;
+    record.result = bursts->making;
+    record.result.crc = gs_answers_crc(fleet);
+    if (has_finished) {
+        bursts->routes.shunned = gs_attendance_missed(fleet);
+        const bool has_missed = bursts->routes.shunned != 0;
+        record.trained =
+            has_missed ? ~bursts->training : bursts->training; /* Any other value asks for another burst. */
+        record.unfinished = 0;
+    }
+    gs_bursts_store(fleet, &record);
+    bursts_note(fleet, event, record.result.burst);
+    bursts->phase = GS_BURST_RESTING;
+    bursts_answer(fleet);
+}
+
+/* Join a burst that this board has not been in, or else leave the one that it replaces. */
+static void bursts_follow_call(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts_can_join(fleet)) {
+        bursts_join(fleet);
+    } else if (bursts->phase == GS_BURST_TRAINING) {
+        bursts_commit(fleet, false);
+    } else if (bursts->phase == GS_BURST_WAITING) {
+        bursts->phase = GS_BURST_RESTING;
+    }
+}
+
+static void bursts_fetch(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const float *weights = gs_handover_work(fleet);
+    if (weights) {
+        bursts->making = bursts->handover.result;
+        bursts->phase = GS_BURST_ADOPTING;
+        bursts_note_means(fleet);
+        gs_network_adopt(fleet, weights);
+    }
+}
+
+static void bursts_between_rounds(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (fleet->trouble & GS_TROUBLE_RULES) {
+        return;
+    }
+    if (!(fleet->trouble & GS_TROUBLE_TWIN) &&
+        gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
+        gs_heirs_watch(fleet);
+        gs_news_count_samples(fleet);
+        bursts_include_late_tallies(fleet);
+        gs_spacing_watch(fleet);
+        bursts_consider_calling(fleet);
+        bursts_show_failure(fleet);
+    }
+    if (fleet->config->bursts.has_means && bursts->reported != bursts->tallies.census.digest) {
+        bursts->reported = bursts->tallies.census.digest;
+        bursts_answer(fleet);
+        if (fleet->learned.rounds > 0) {
+            bursts_note(fleet, GS_BURST_EVENT_MEANS, bursts->call.number + 1);
+        }
+    }
+    if (bursts->joined != bursts->call.number) {
+        bursts_follow_call(fleet);
+    }
+    if (bursts->phase == GS_BURST_FETCHING) {
+        bursts_fetch(fleet);
+    } else if (gs_bursts_is_member(bursts) && bursts_has_reached(fleet, bursts->step)) {
+        bursts_begin_round(fleet);
+    }
+}
+
+/* A round merges at the end of its period, when the others' messages have come, unless it holds up a lesson. */
+static bool bursts_tend(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bursts->call.is_on = !bursts_has_reached(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
+    gs_bursts_report(fleet);
+    gs_fleet_enter(fleet);
+    const bool is_pressed = fleet->wishes_count > 0 && fleet->node.n_val > 0;
+    gs_fleet_leave(fleet);
+    return is_pressed || bursts->joined != bursts->call.number || bursts_has_reached(fleet, bursts->step);
+}
+
+static void bursts_merge(gs_fleet_t *fleet)
+{
+    (void)gs_node_step(&fleet->node);
+}
+
+static bool bursts_wants_checkpoint(const gs_fleet_t *fleet)
+{
+    return gs_bursts_of(fleet)->phase == GS_BURST_SAVING;
+}
+
+/* During a burst, a board's weights lean towards its own samples. So it answers with them only if it has no others, or with
+   means from the middle on, since a burst of many teachers can be long. */
+static void bursts_end_round(gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_others =
+        fleet->config->bursts.has_means || fleet->config->init == GS_INIT_GIVEN || bursts->stored.result.maturity > 0;
+    const bool is_settling = fleet->config->bursts.has_means && 2 * bursts->step > fleet->config->bursts.rounds;
+    if (bursts->phase == GS_BURST_ADOPTING) {
+        bursts_commit(fleet, false);
+    } else if (bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
+        bursts_commit(fleet, true);
+    } else if ((!has_others || is_settling) && bursts->samples > 0) {
+        bursts_answer(fleet);
+    }
+}
+
+const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
+                                    .place = bursts_place,
+                                    .on_record = bursts_on_record,
+                                    .needs_record = bursts_needs_record,
+                                    .open = bursts_open,
+                                    .hear = gs_bursts_hear,
+                                    .send = gs_bursts_send_frame,
+                                    .see_wish = gs_news_see_wish,
+                                    .tend = bursts_tend,
+                                    .between_rounds = bursts_between_rounds,
+                                    .merge = bursts_merge,
+                                    .wants_checkpoint = bursts_wants_checkpoint,
+                                    .end_round = bursts_end_round};

@@ -1,0 +1,359 @@
+/* The pacer of a network that learns in bursts (SPEC.md 16). It has these files:
+
+   - gs_bursts_news.c publishes this board's tallies.
+   - gs_bursts.c calls a burst when the weights are older than the tallies, and runs its rounds.
+   - gs_bursts_attendance.c chooses the peers of those rounds, and notices whose weights do not come.
+   - gs_bursts_radio.c encrypts all messages, and exchanges notices with the boards that gossip names.
+   - gs_bursts_lists.c fetches the tallies in which a notice differs.
+   - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
+   - gs_bursts_routes.c carries the frames of a round to teachers that are out of reach.
+   - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
+
+   No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
+   and an absence are all repaired in the same way. */
+#ifndef GS_BURSTS_H
+#define GS_BURSTS_H
+
+#include "gs_spacing.h"
+#include "gs_tallies.h"
+
+#define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
+#define GS_BURST_PERIOD_MS_MAX 60000u
+#define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
+
+#define GS_BURST_TRIP_MS 750u /* within which an answer usually comes */
+#define GS_BURST_TAKES_MANY \
+    1u /* The round of a frame tells that its sender takes several classes or tallies at once. */
+#define GS_BURST_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
+#define GS_BURST_HEAD_BYTES 2u
+#define GS_BURST_ITEM_BYTES 10u /* of a list: u16 board, u32 version, u32 CRC */
+
+/* The first byte of a message of the type BURST. */
+enum { GS_BURST_NOTICE = 1, GS_BURST_LIST, GS_BURST_TALLY, GS_BURST_WANT, GS_BURST_PIECE };
+
+/* What a board is doing about its weights. tests/fleet/bursts_check.h states what holds in each phase.
+
+                     (1)                   (3)                    (5)
+      +---------+ -------> +---------+ -------> +----------+ ---------------+
+      |         | <------- | WAITING |          | TRAINING | <--+           v
+      |         |    (2)   +---------+          +----------+ ---+ (4)   +--------+
+      | RESTING |               ^ (1)                                   | SAVING | <-- start
+      |         |    (6)   +----------+   (8)   +----------+            +--------+
+      |         | -------> | FETCHING | ------> | ADOPTING | ------------^  |
+      |         | <------- +----------+         +----------+                |
+      +---------+    (7)                                                    |
+           ^----------------------------------------------------------------+
+
+   1. The board joins a burst.
+   2. A burst that it cannot join replaces that one.
+   3. The time of its first round has come.
+   4. It joins a burst that replaces its own, and goes on with the weights that it has.
+   5. Its last round has ended, or a burst that it cannot join replaces its own.
+   6. A neighbour offers a better result.
+   7. That neighbour no longer answers, or its weights are unsound.
+   8. All pieces have come. */
+typedef enum {
+    GS_BURST_SAVING, /* Only in this phase does a checkpoint reach the flash. At a start, it is that of another image. */
+    GS_BURST_RESTING,
+    GS_BURST_WAITING,
+    GS_BURST_TRAINING,
+    GS_BURST_FETCHING,
+    GS_BURST_ADOPTING,
+} gs_burst_phase_t;
+
+/* Where a set of weights comes from. Results are ranked by their fields in this order. */
+typedef struct {
+    uint32_t maturity; /* the fleet's samples, added up over all bursts that led here; 0: the initial weights */
+    uint32_t rank;     /* of the board that trained them: its labelled samples, and then its number */
+    uint32_t crc;      /* of the weights */
+    uint32_t digest;   /* This and the next are of the census at the start of the burst. */
+    uint32_t basis;
+    uint32_t burst;  /* its number */
+    uint64_t roster; /* its teachers */
+} gs_result_t;
+
+/* Notices and the flash hold this struct as it lies in memory. */
+_Static_assert(sizeof(gs_result_t) == 32 && offsetof(gs_result_t, maturity) == 0 && offsetof(gs_result_t, rank) == 4 &&
+                   offsetof(gs_result_t, crc) == 8 && offsetof(gs_result_t, digest) == 12 &&
+                   offsetof(gs_result_t, basis) == 16 && offsetof(gs_result_t, burst) == 20 &&
+                   offsetof(gs_result_t, roster) == 24,
+               "a result has the layout of SPEC.md 16.6");
+
+/* The newest burst that a board has heard of. */
+typedef struct {
+    uint32_t number;
+    uint32_t leader; /* the greatest rank among its members */
+    uint32_t called_ms;
+    uint16_t period_ms;
+    bool is_on;
+    bool is_ambiguous;  /* Other boards have used its number at another time, so the roster proves nothing. */
+    bool has_cut_short; /* It replaced another one, so it will not be replaced itself. */
+    uint64_t roster;
+    uint8_t classes[GS_CLASS_SET_BYTES]; /* that its teachers have samples of */
+} gs_call_t;
+
+/* The record that outlives a restart. */
+typedef struct {
+    gs_result_t result;  /* of the checkpoint */
+    uint32_t trained;    /* the digest and this board's lessons, when it last went through a burst */
+    uint32_t reserved;   /* No counter of the cipher is beyond it. */
+    uint32_t unfinished; /* starts in a row that disturbed the fleet, and ended before it came to rest */
+    uint32_t unused;
+} gs_bursts_record_t;
+
+/* The flash holds this struct as it lies in memory. */
+_Static_assert(sizeof(gs_bursts_record_t) == 48 && offsetof(gs_bursts_record_t, result) == 0 &&
+                   offsetof(gs_bursts_record_t, trained) == 32 && offsetof(gs_bursts_record_t, reserved) == 36 &&
+                   offsetof(gs_bursts_record_t, unfinished) == 40 && offsetof(gs_bursts_record_t, unused) == 44,
+               "the record of bursts has the layout that released firmware stores");
+
+typedef struct {
+    uint8_t key[GS_SHA256_BYTES];
+    uint8_t *message; /* These three have the size of a frame. */
+    uint8_t *sealed;
+    uint8_t *heard;
+    gs_topic_t topic;    /* Its digest is the CRC of the state in this board's notice. */
+    uint32_t next_label; /* whose tallies are compared first */
+    uint32_t listed[16]; /* the digests that it has lately sent lists for */
+    uint32_t listed_ms;
+    uint32_t sent_bytes;
+} gs_bursts_radio_t;
+
+typedef struct {
+    gs_result_t result;
+    uint32_t refused_crc;
+    uint32_t first;    /* missing piece */
+    uint32_t arrived;  /* a bit for each piece from that one on */
+    uint32_t last;     /* piece that was asked for */
+    uint32_t asked_ms; /* or when the last piece came */
+    uint16_t from;
+    bool is_awaiting; /* the piece `last` */
+    uint8_t tries;    /* since the last piece came */
+} gs_handover_t;
+
+#define GS_ROUTES_MAX 31u
+#define GS_ROUTES_GREETING_BYTES (8u + 4u * (2u + GS_ROUTES_MAX)) /* at most */
+#define GS_ROUTES_TAILS 4u
+#define GS_RELAY_BYTES (GS_HEADER_BYTES + 1u + GS_TAG_BYTES) /* that a frame gains when it is passed on */
+
+/* The way to a teacher. */
+typedef struct {
+    uint32_t burst; /* for which it was found */
+    uint16_t teacher;
+    uint16_t via; /* the next board */
+    uint8_t hops;
+} gs_route_t;
+
+/* The end of a long frame that was passed on, which waits for the rest. */
+typedef struct {
+    uint32_t seq;
+    uint16_t origin;
+    uint8_t len;
+    uint8_t bytes[GS_RELAY_BYTES];
+} gs_tail_t;
+
+typedef struct {
+    gs_route_t each[GS_ROUTES_MAX];
+    uint32_t count;
+    gs_tail_t tails[GS_ROUTES_TAILS];
+    uint32_t tails_taken;
+    uint64_t shunned; /* The last burst missed these teachers, so the next one tries another way than the direct one. */
+    uint32_t older_ms;  /* when a board with older firmware last greeted, */
+    bool has_met_older; /* if one has */
+} gs_routes_t;
+
+/* Whose weights a member has gone without in its present burst. All sets are rosters. */
+typedef struct {
+    uint64_t served; /* in the present round */
+    uint64_t heard;
+    uint64_t missed;
+    uint8_t silences[64]; /* rounds in which a peer was served, since its own weights last came */
+    bool is_sparse;       /* The policy has left a peer out of a round. */
+} gs_attendance_t;
+
+typedef struct {
+    gs_bursts_record_t stored;
+    gs_tallies_t tallies;
+    gs_call_t call;
+    gs_bursts_radio_t radio;
+    gs_handover_t handover;
+    gs_routes_t routes;
+    gs_attendance_t attendance;
+    gs_spacing_t spacing;
+
+    /* This board's samples. */
+    uint8_t classes[GS_CLASS_SET_BYTES];
+    uint32_t samples;
+    uint32_t lessons;     /* their checksum */
+    uint32_t quiet_ms;    /* when one of the background was last taken */
+    uint32_t quiet_count; /* keep.count before that */
+    uint32_t taught_ms;
+    uint32_t withheld_ms;
+    uint32_t heritage_ms;
+    bool expects_heritage; /* See gs_heirs_expect. */
+    bool must_count;
+    bool is_withholding; /* small changes, until the lessons pause */
+
+    /* Its part in bursts. */
+    gs_burst_phase_t phase;
+    gs_result_t making; /* what the node's weights will be, while it is training or adopting */
+    uint32_t training;  /* likewise for `trained` */
+    uint32_t joined;    /* the number of the last burst that it took part in */
+    uint32_t rank;      /* which it joined with */
+    uint32_t step;
+    uint32_t repeats; /* bursts since the last news */
+    uint32_t opened_ms;
+    uint32_t news_ms;
+    uint32_t content_ms; /* when no burst was last wanted */
+    uint32_t pooled;     /* the digest that answers come from */
+    uint32_t reported;   /* the digest whose means the owner last heard of */
+
+    /* These happen at most once between two starts. */
+    bool has_disturbed;
+    bool has_warned_of_room;
+} gs_burst_state_t;
+
+static inline gs_burst_state_t *gs_bursts_of(const gs_fleet_t *fleet)
+{
+    return gs_network_of(fleet)->pacer;
+}
+
+/* Whether the board takes part in the burst `joined`, which has rounds left. */
+static inline bool gs_bursts_is_member(const gs_burst_state_t *bursts)
+{
+    return bursts->phase == GS_BURST_WAITING || bursts->phase == GS_BURST_TRAINING;
+}
+
+/* Whether the node's weights are those of the stored result. */
+static inline bool gs_bursts_holds_result(const gs_burst_state_t *bursts)
+{
+    return bursts->phase != GS_BURST_TRAINING && bursts->phase != GS_BURST_ADOPTING;
+}
+
+/* The bytes of a message that fit one encrypted frame. */
+static inline uint32_t gs_bursts_room(const gs_config_t *config)
+{
+    return gs_wire_room(gs_config_frame_bytes(config), true);
+}
+
+/* --- gs_bursts.c ------------------------------------------------------------------------------------------------ */
+
+/* Whether a result is of the last burst, whose leader's better one can still be expected. */
+bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
+
+void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
+uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
+
+/* --- gs_bursts_news.c ------------------------------------------------------------------------------------------- */
+
+/* This is as in gs_pacer_t. */
+bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish);
+
+/* Count this board's samples if they have changed, and publish the tallies that are due. */
+void gs_news_count_samples(gs_fleet_t *fleet);
+
+/* Record that this start makes work for the fleet, before it does. */
+void gs_news_disturb(gs_fleet_t *fleet);
+
+/* --- gs_bursts_attendance.c ------------------------------------------------------------------------------------- */
+
+/* Tell the node its peers, and count who was silent in the round before. */
+void gs_attendance_begin_round(gs_fleet_t *fleet);
+
+/* A message of weights has come from a board. */
+void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
+
+/* Return the members whose weights this board lacks. */
+uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
+
+/* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
+
+/* The bytes of the longest message that cannot be cut into pieces. */
+size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *learning);
+
+/* These are as in gs_pacer_t and gs_learner_t. */
+bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
+
+/* Send the first bytes of `message`, which overwrites it. */
+void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len);
+
+/* Make the notices a topic of gossip. */
+void gs_bursts_open_topic(gs_fleet_t *fleet);
+
+/* Report this board's state to gossip. */
+void gs_bursts_report(gs_fleet_t *fleet);
+
+/* These are as in gs_learner_t. A greeting has the newest call, so that all boards in reach can join at once, and the routes. */
+size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out);
+void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* --- gs_bursts_lists.c ------------------------------------------------------------------------------------------ */
+
+/* Send LIST for the classes whose `digests` in a notice differ from this board's. */
+void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t *digests);
+
+/* Take LIST, or the tallies of TALLY. Both return whether the message is well formed. */
+bool gs_lists_answer(gs_fleet_t *fleet, const gs_frame_t *frame);
+bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len);
+
+/* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
+
+/* A neighbour has these weights; fetch them if they are the best so far. */
+void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result);
+
+/* Take WANT or PIECE; returns whether it is well formed. */
+bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len);
+
+/* While fetching: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
+const float *gs_handover_work(gs_fleet_t *fleet);
+
+/* --- gs_bursts_routes.c ----------------------------------------------------------------------------------------- */
+
+/* Write the routes for a greeting, and return their bytes. Take those of a board that knows of the same burst. */
+size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out);
+void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* A board has greeted without routes, so its firmware passes no frames on. */
+void gs_routes_meet_older(gs_fleet_t *fleet);
+
+/* Whether the fleet has such a board. */
+bool gs_routes_has_older(const gs_fleet_t *fleet);
+
+/* Whether the peers of a burst are the linked boards, so that untaught ones relay by merging. Older firmware does that
+   wherever there are links, and so must all boards of its fleet. Links also serve if the routes do not fit. */
+bool gs_routes_are_links(const gs_fleet_t *fleet);
+
+/* Write the other teachers that are present or to which there is a way; returns how many. */
+uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX]);
+
+/* Return the length of the way to a teacher. Without one, frames go to it directly. */
+uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher);
+
+/* Send a frame along its way, and return the bytes that this took. It overwrites the radio's `sealed` and `heard`. */
+size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+
+/* Take a frame of the type RELAYED. If it completes a frame for this board, that is in the radio's `sealed`, and this returns
+   its bytes. Otherwise it returns 0. */
+size_t gs_routes_hear_part(gs_fleet_t *fleet, const gs_frame_t *part);
+
+/* --- gs_bursts_heirs.c ------------------------------------------------------------------------------------------ */
+
+/* Withdraw all that a board and its predecessors were taught. */
+void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
+
+/* A predecessor's tally is added to that of the earlier ones, which may still be on its way. Call the first function at a
+   start and when a tally with this board's number has come. The second one ends the wait once the neighbours agree. */
+void gs_heirs_expect(gs_fleet_t *fleet);
+void gs_heirs_watch(gs_fleet_t *fleet);
+
+/* Remove this board's samples of a class if its tally is marked as forgotten, and return whether it was. Call this before
+   a sample of the class is stored, which would otherwise be removed with the old ones. */
+bool gs_heirs_finish_forgetting(gs_fleet_t *fleet, uint32_t label);
+
+/* Before this board counts its samples of a class: deal with a tally under its number that another board has written.
+   Returns false if that has to wait, so that the tally must stay. */
+bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label);
+
+#endif

@@ -1,0 +1,79 @@
+/* With whom a member of a burst exchanges weights, and whose weights it has gone without (SPEC.md 16.5). */
+#include "gs_bursts.h"
+#include "gs_node_internal.h"
+
+#define ATTENDANCE_SILENCE_MIN 3u /* rounds without a peer's weights, before it can count as missed */
+
+/* Tell the node its peers. Returns the boards with which this one can exchange weights, directly or through those peers. */
+static uint64_t attendance_choose_peers(gs_fleet_t *fleet)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    if (gs_routes_are_links(fleet)) {
+        gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
+        return UINT64_MAX;
+    }
+    uint16_t teachers[GS_AROUND_MAX];
+    const uint32_t count = gs_routes_list_teachers(fleet, teachers);
+    gs_fleet_set_peers(fleet, ids, gs_around_choose_among(teachers, count, fleet->id, fleet->fleet.peers, ids));
+    uint64_t reached = gs_roster_of(fleet->id);
+    for (uint32_t i = 0; i < count; ++i) {
+        reached |= gs_roster_of(teachers[i]);
+    }
+    return reached;
+}
+
+/* Whether the last round sent weights to some of its peers, but not to all. */
+static bool attendance_has_skipped_peer(const gs_fleet_t *fleet)
+{
+    const uint64_t served = gs_bursts_of(fleet)->attendance.served;
+    for (uint32_t place = 0; served && place < fleet->peers_count; ++place) {
+        if (!(served & gs_roster_of(fleet->peers[1 + place]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A member is missed if this board goes without its weights for a third of a burst. Only the rounds count in which it was
+   sent some or was out of all reach, since a policy need not serve each peer in each round. */
+static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_attendance_t *attendance = &bursts->attendance;
+    const uint32_t third = gs_min_u32((fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2) / 3, UINT8_MAX);
+    const uint64_t awaited = attendance->served | (bursts->call.roster & ~reached);
+    for (uint16_t board = 0; board < 64; ++board) {
+        if (awaited & gs_roster_of(board) && ++attendance->silences[board] >= third &&
+            attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
+            attendance->missed |= gs_roster_of(board);
+        }
+    }
+    attendance->served = 0;
+}
+
+void gs_attendance_begin_round(gs_fleet_t *fleet)
+{
+    gs_bursts_of(fleet)->attendance.is_sparse |= attendance_has_skipped_peer(fleet);
+    attendance_count_silences(fleet, attendance_choose_peers(fleet));
+}
+
+/* Under a sparse policy, a peer can be silent for long by chance. Once it has been heard, any other one speaks for it. */
+void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from)
+{
+    attendance->heard |= gs_roster_of(from);
+    const uint64_t present = attendance->is_sparse ? attendance->heard : gs_roster_of(from);
+    for (uint16_t board = 0; board < 64; ++board) {
+        if (present & gs_roster_of(board)) {
+            attendance->silences[board] = 0;
+        }
+    }
+}
+
+/* Older firmware passes no frames on, but merges for its neighbours, so beside it one member that is heard well has to
+   speak for the others. */
+uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
+    return has_heard_well && gs_routes_has_older(fleet) ? 0 : bursts->attendance.missed & bursts->call.roster;
+}

@@ -1,0 +1,285 @@
+#include "gs_tallies.h"
+
+#include "../../sensing/gs_signature.h"
+#include "gs_crc.h"
+
+#define TALLY_STORE_BYTES 0x40000u /* The partition of the samples; each takes 16 bytes besides its features. */
+
+_Static_assert(sizeof(gs_tally_t) == GS_TALLY_HEAD_BYTES, "a tally has no padding");
+
+static uint32_t tally_signatures_max(const gs_config_t *config, const gs_learning_t *learning)
+{
+    return config->bursts.has_means && learning->has_signatures ? GS_TALLY_SIGNATURES : 0;
+}
+
+size_t gs_tally_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t mean_bytes = config->bursts.has_means ? config->row_bytes : 0;
+    return sizeof(gs_tally_t) + (mean_bytes + tally_signatures_max(config, learning) * GS_SIGNATURE_BYTES + 3) / 4 * 4;
+}
+
+size_t gs_tallies_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t classes = config->model.classes;
+    return classes * sizeof(uint32_t) + (classes * config->bursts.teachers + 1) * gs_tally_bytes(config, learning);
+}
+
+void gs_tallies_open(gs_tallies_t *tallies, gs_fleet_t *fleet, void *memory)
+{
+    const gs_config_t *config = fleet->config;
+    *tallies =
+        (gs_tallies_t){.fleet = fleet, .tally_bytes = gs_tally_bytes(config, &fleet->learning), .digests = memory};
+    /* Means outlive a change of the model, as samples do. Mere counts describe the weights, and go with them. */
+    tallies->salt = config->bursts.has_means ? gs_update_front_crc(fleet) : fleet->fleet.model;
+    tallies->draft = (gs_tally_t *)(void *)(tallies->digests + config->model.classes);
+    tallies->slots = (uint8_t *)tallies->draft + tallies->tally_bytes;
+}
+
+gs_tally_t *gs_tallies_at(const gs_tallies_t *tallies, uint32_t label, uint32_t slot)
+{
+    const size_t number = label * tallies->fleet->config->bursts.teachers + slot;
+    return (gs_tally_t *)(void *)(tallies->slots + number * tallies->tally_bytes);
+}
+
+gs_tally_t *gs_tallies_slot_for(const gs_tallies_t *tallies, uint32_t label, uint16_t board)
+{
+    gs_tally_t *highest = NULL;
+    for (uint32_t slot = 0; slot < tallies->fleet->config->bursts.teachers; ++slot) {
+        gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+        if (tally->version == 0 || tally->board == board) { /* The free slots are the last ones. */
+            return tally;
+        }
+        highest = tally->board > (highest ? highest->board : board) ? tally : highest;
+    }
+    return highest;
+}
+
+static uint32_t tally_key(const gs_tallies_t *tallies, uint32_t label)
+{
+    size_t bytes;
+    return gs_load_u32(gs_config_block(tallies->fleet->config, GS_BLOCK_CLASSES, &bytes) + 4 * label) ^ tallies->salt;
+}
+
+/* Returns the number of classes if the image has none with this key. */
+static uint32_t tally_label(const gs_tallies_t *tallies, uint32_t key)
+{
+    uint32_t label = 0;
+    while (label < tallies->fleet->config->model.classes && tally_key(tallies, label) != key) {
+        ++label;
+    }
+    return label;
+}
+
+bool gs_tallies_has_room(const gs_tallies_t *tallies)
+{
+    return gs_tallies_slot_for(tallies, tally_label(tallies, tallies->draft->key), tallies->fleet->id) != NULL;
+}
+
+static uint32_t tally_draft_crc(const gs_tallies_t *tallies)
+{
+    const size_t from = offsetof(gs_tally_t, board);
+    return gs_crc32(tallies->draft->key, (const uint8_t *)tallies->draft + from, tallies->tally_bytes - from);
+}
+
+bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len)
+{
+    const gs_fleet_t *fleet = tallies->fleet;
+    if (len != tallies->tally_bytes) {
+        return false;
+    }
+    const gs_tally_t *draft = memcpy(tallies->draft, data, len);
+    return tally_label(tallies, draft->key) < fleet->config->model.classes && draft->crc == tally_draft_crc(tallies) &&
+           draft->version > 0 && draft->version <= INT32_MAX &&
+           draft->count <= TALLY_STORE_BYTES / (fleet->config->row_bytes + 16) &&
+           draft->signatures <= tally_signatures_max(fleet->config, &fleet->learning);
+}
+
+bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len)
+{
+    const uint32_t label = len == tallies->tally_bytes ? tally_label(tallies, gs_load_u32(data)) : UINT32_MAX;
+    if (label >= tallies->fleet->config->model.classes) {
+        return false;
+    }
+    const gs_tally_t *held = gs_tallies_slot_for(tallies, label, gs_load_u16(data + offsetof(gs_tally_t, board)));
+    return held && memcmp(held, data, len) == 0;
+}
+
+/* No board weighs more than one with a full store. */
+static uint32_t tally_weight(const gs_tallies_t *tallies, const gs_tally_t *tally)
+{
+    const uint32_t most = tallies->fleet->config->shard_max;
+    return tally->count < most ? tally->count : most;
+}
+
+/* Return the board that has a tally's samples, as a roster. */
+static uint64_t tally_holder(const gs_tally_t *tally)
+{
+    return tally->count > 0 && tally->mark != GS_TALLY_INHERITED ? gs_roster_of(tally->board) : 0;
+}
+
+uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label, uint64_t roster)
+{
+    uint32_t samples = 0;
+    for (uint32_t slot = 0; slot < tallies->fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+        samples += roster == UINT64_MAX || roster & tally_holder(tally) ? tally_weight(tallies, tally) : 0;
+    }
+    return samples;
+}
+
+static void tallies_take_census(gs_tallies_t *tallies)
+{
+    const gs_config_t *config = tallies->fleet->config;
+    gs_census_t census = {0};
+    for (uint32_t label = 0; label < config->model.classes; ++label) {
+        const uint32_t samples = gs_tallies_samples(tallies, label, UINT64_MAX);
+        tallies->digests[label] = 0;
+        for (uint32_t slot = 0; slot < config->bursts.teachers; ++slot) {
+            const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+            tallies->digests[label] += tally->crc;
+            census.basis += config->bursts.has_means ? tally->withdrawals : 0u;
+            census.boards |= tally_holder(tally);
+        }
+        census.digest += tallies->digests[label];
+        census.basis += samples ? tally_key(tallies, label) : 0;
+        census.samples += samples;
+        census.classes += samples > 0;
+    }
+    tallies->census = census;
+}
+
+bool gs_tallies_accept(gs_tallies_t *tallies, bool stores)
+{
+    gs_fleet_t *fleet = tallies->fleet;
+    const gs_tally_t *draft = tallies->draft;
+    gs_tally_t *slot = gs_tallies_slot_for(tallies, tally_label(tallies, draft->key), draft->board);
+    if (!slot || (slot->board == draft->board && !gs_tally_is_newer(draft, slot->version, slot->crc))) {
+        return false;
+    }
+    if (stores) {
+        const gs_err_t err = gs_keep_write_record(&fleet->keep, GS_RECORD_TALLY, draft, tallies->tally_bytes);
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+    }
+    gs_fleet_enter(fleet);
+    memcpy(slot, draft, tallies->tally_bytes);
+    gs_fleet_leave(fleet);
+    tallies_take_census(tallies);
+    return true;
+}
+
+const gs_tally_t *gs_tallies_of(const gs_tallies_t *tallies, uint32_t label, uint16_t board)
+{
+    static const gs_tally_t none = {0};
+    const gs_tally_t *slot = gs_tallies_slot_for(tallies, label, board);
+    return slot && slot->board == board ? slot : &none;
+}
+
+const gs_tally_t *gs_tallies_draft_next(gs_tallies_t *tallies, uint32_t label, uint16_t board)
+{
+    const gs_tally_t *before = gs_tallies_of(tallies, label, board);
+    memset(tallies->draft, 0, tallies->tally_bytes);
+    *tallies->draft = (gs_tally_t){.key = tally_key(tallies, label),
+                                   .board = board,
+                                   .version = before->version + 1,
+                                   .withdrawals = before->withdrawals};
+    return before;
+}
+
+void gs_tallies_publish(gs_tallies_t *tallies)
+{
+    tallies->draft->crc = tally_draft_crc(tallies);
+    (void)gs_tallies_accept(tallies, true);
+}
+
+/* --- this board's samples --------------------------------------------------------------------------------------- */
+
+static bool tally_counts(const gs_keep_t *keep, uint32_t place, uint32_t label)
+{
+    return keep->labels[place] == label && !keep->held_out[place];
+}
+
+static void tally_find_mean(gs_tally_t *tally, const gs_keep_t *keep, uint32_t label)
+{
+    const size_t width = keep->config->row_bytes;
+    for (size_t i = 0; i < width; ++i) {
+        uint32_t sum = tally->count / 2u;
+        for (uint32_t place = 0; place < keep->count; ++place) {
+            sum += tally_counts(keep, place, label) ? keep->features[place * width + i] : 0u;
+        }
+        tally->mean[i] = (uint8_t)(sum / tally->count);
+    }
+}
+
+/* First choose views that those before would reject, so that every taught light is there. Then fill up with other ones. */
+static void tally_choose_signatures(gs_tally_t *tally, const gs_keep_t *keep, uint32_t label, uint32_t most)
+{
+    const size_t width = keep->config->row_bytes;
+    uint8_t *chosen = tally->mean + width;
+    for (uint32_t pass = 0; pass < 2; ++pass) {
+        for (uint32_t place = keep->count; tally->signatures < most && place-- > 0;) {
+            const uint8_t *signature = keep->features + (place + 1) * width - GS_SIGNATURE_BYTES;
+            bool is_wanted =
+                tally_counts(keep, place, label) &&
+                (pass == 1 || tally->signatures == 0 || gs_signature_judge(signature, chosen, tally->signatures));
+            for (uint32_t i = 0; is_wanted && i < tally->signatures; ++i) {
+                is_wanted = memcmp(chosen + i * GS_SIGNATURE_BYTES, signature, GS_SIGNATURE_BYTES) != 0;
+            }
+            if (is_wanted) {
+                memcpy(chosen + tally->signatures++ * GS_SIGNATURE_BYTES, signature, GS_SIGNATURE_BYTES);
+            }
+        }
+    }
+}
+
+const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label)
+{
+    const gs_fleet_t *fleet = tallies->fleet;
+    const gs_keep_t *keep = &fleet->keep;
+    const gs_tally_t *before = gs_tallies_draft_next(tallies, label, fleet->id);
+    gs_tally_t *draft = tallies->draft;
+    draft->is_local = 1;
+    for (uint32_t place = 0; place < keep->count; ++place) {
+        if (tally_counts(keep, place, label)) {
+            ++draft->count;
+            draft->lessons += keep->quiet[place] == GS_BY_NOBODY ? 0 : gs_crc32(label, &keep->numbers[place], 4);
+        }
+    }
+    if (draft->count < before->count && keep->count < fleet->config->shard_max) { /* A full store only makes room. */
+        ++draft->withdrawals;
+    }
+    if (fleet->config->bursts.has_means && draft->count > 0) {
+        tally_find_mean(draft, keep, label);
+        tally_choose_signatures(draft, keep, label, tally_signatures_max(fleet->config, &fleet->learning));
+    }
+    return before;
+}
+
+/* --- answers ---------------------------------------------------------------------------------------------------- */
+
+void gs_tallies_pool(const gs_tallies_t *tallies, gs_coach_t *coach)
+{
+    const gs_config_t *config = tallies->fleet->config;
+    for (uint32_t label = 0; label < config->model.classes; ++label) {
+        const uint32_t count = gs_tallies_samples(tallies, label, UINT64_MAX);
+        coach->counts[label] = count;
+        for (uint32_t i = 0; i < config->row_bytes; ++i) {
+            uint32_t sum = count / 2; /* It stays below 64 * 65,535 * 256. */
+            for (uint32_t slot = 0; slot < config->bursts.teachers; ++slot) {
+                const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+                sum += tally_weight(tallies, tally) * tally->mean[i];
+            }
+            coach->means[label * config->row_bytes + i] = (uint8_t)(count ? sum / count : 128);
+        }
+    }
+}
+
+uint32_t gs_tallies_judge(const gs_tallies_t *tallies, const uint8_t *signature)
+{
+    const gs_config_t *config = tallies->fleet->config;
+    gs_view_t view = {0};
+    for (uint32_t slot = 0; slot < config->model.classes * config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(tallies, 0, slot);
+        gs_signature_compare(&view, signature, tally->mean + config->row_bytes, tally->signatures);
+    }
+    return gs_signature_verdict(&view);
+}

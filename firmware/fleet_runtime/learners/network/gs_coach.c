@@ -1,0 +1,222 @@
+#include "gs_coach.h"
+
+#include "gs_node_internal.h"
+#include "gs_own_rules.h"
+
+#define COACH_PRIOR 50.0f  /* made-up samples, as in gs_discriminant.c */
+#define COACH_STEP 0x1p-5f /* of a feature's byte, in spreads */
+#define COACH_ZERO 128     /* the byte of a feature at its mean */
+#define COACH_SHRINK 0.8f  /* as a weight decay of about 0.01 would in a burst */
+#define COACH_MARGIN 32.0f /* by which a class without samples loses */
+
+size_t gs_coach_noted_bytes(const gs_config_t *config)
+{
+    return config->bursts.has_means ? config->model.classes * (sizeof(uint32_t) + config->row_bytes) : 0;
+}
+
+size_t gs_coach_bytes(const gs_config_t *config)
+{
+    return config->bursts.has_means ? 2 * sizeof(float) * config->row_bytes + gs_coach_noted_bytes(config) : 0;
+}
+
+void gs_coach_open(gs_coach_t *coach, const gs_config_t *config, void *memory)
+{
+    *coach = (gs_coach_t){.config = config, .counts = memory};
+    if (config->bursts.has_means) {
+        coach->centre = memory;
+        coach->residual = coach->centre + config->row_bytes;
+        coach->counts = (uint32_t *)(void *)(coach->residual + config->row_bytes);
+        coach->means = (uint8_t *)(coach->counts + config->model.classes);
+    }
+}
+
+/* --- the discriminant ------------------------------------------------------------------------------------------- */
+
+static float coach_samples(const gs_coach_t *coach)
+{
+    uint32_t samples = 0;
+    for (uint32_t label = 0; label < coach->config->model.classes; ++label) {
+        samples += coach->counts[label];
+    }
+    return samples ? (float)samples : 1.0f;
+}
+
+static void coach_find_centre(const gs_coach_t *coach)
+{
+    const uint32_t width = coach->config->row_bytes;
+    const float samples = coach_samples(coach);
+    for (uint32_t i = 0; i < width; ++i) {
+        float sum = 0.0f;
+        for (uint32_t label = 0; label < coach->config->model.classes; ++label) {
+            sum = sum + (float)coach->counts[label] * (float)coach->means[label * width + i];
+        }
+        coach->centre[i] = sum / samples;
+    }
+}
+
+/* One weight of the classifier that chooses the nearest mean. */
+static float coach_anchor(const gs_coach_t *coach, uint32_t label, uint32_t i)
+{
+    const float mean = (float)coach->means[label * coach->config->row_bytes + i];
+    return coach->counts[label] ? (mean - coach->centre[i]) * COACH_STEP : 0.0f;
+}
+
+/* Fill in a sample less the mean of its class; returns the squared length of that. */
+static float coach_find_residual(const gs_coach_t *coach, const gs_samples_t *samples, size_t row)
+{
+    const uint32_t width = coach->config->row_bytes;
+    const uint8_t label = samples->labels[row];
+    const uint8_t *const means = coach->means + label * width;
+    float *const residual = coach->residual;
+    float squares = 0.0f;
+    if (!coach->counts[label]) {
+        memset(residual, 0, sizeof(float) * width);
+        return squares;
+    }
+    gs_samples_read(samples, row * width, width, residual);
+    for (uint32_t i = 0; i < width; ++i) {
+        residual[i] = residual[i] - (float)(means[i] - COACH_ZERO) * COACH_STEP;
+    }
+    for (uint32_t i = 0; i < width; ++i) {
+        squares = squares + residual[i] * residual[i];
+    }
+    return squares;
+}
+
+/* Each row w minimizes mean((w . r)^2) + prior * |w - anchor|^2, where r is a residual. Over the samples of all boards, the
+   minimum is the discriminant of the learner `examples`. No board's term favours its own classes. The gradient is divided by
+   a bound of the batch's curvature, so any learning rate below 2 is stable, whatever the features are. */
+static float coach_objective(const gs_plan_t *plan, const float *w, const gs_batch_t *batch, float *gradient)
+{
+    const gs_coach_t *coach = (const gs_coach_t *)(const void *)plan;
+    const gs_model_t *model = &coach->config->model;
+    const uint32_t width = model->inputs;
+    const float prior = COACH_PRIOR * (float)batch->count / coach_samples(coach);
+    const float *const residual = coach->residual;
+    float curvature = prior;
+    float loss = 0.0f;
+    memset(gradient, 0, sizeof(float) * model->parameters);
+    for (uint32_t s = 0; s < batch->count; ++s) {
+        curvature = curvature + coach_find_residual(coach, batch->samples, gs_batch_row(batch, s));
+        for (uint32_t at = 0; at < model->classes * width; at += width) {
+            float score = 0.0f;
+            for (size_t i = 0; i < width; ++i) {
+                score = score + w[at + i] * residual[i];
+            }
+            for (size_t i = 0; i < width; ++i) {
+                gradient[at + i] = gradient[at + i] + score * residual[i];
+            }
+            loss = loss + score * score;
+        }
+    }
+    const float factor = plan->attendance / curvature;
+    for (uint32_t label = 0, at = 0; label < model->classes; ++label) {
+        for (uint32_t i = 0; i < width; ++i, ++at) {
+            const float apart = w[at] - coach_anchor(coach, label, i);
+            gradient[at] = (gradient[at] + prior * apart) * factor;
+            loss = loss + prior * apart * apart;
+        }
+    }
+    return loss / (float)(batch->count * model->classes * width);
+}
+
+/* A class without samples scores a margin below one that has some, so it never wins. */
+static void coach_rule_out_absent(const gs_coach_t *coach, uint32_t present, float *layer)
+{
+    const gs_model_t *model = &coach->config->model;
+    float *biases = layer + model->classes * model->inputs;
+    for (uint32_t label = 0; label < model->classes; ++label) {
+        if (!coach->counts[label] && label != present) {
+            memcpy(layer + label * model->inputs, layer + present * model->inputs, sizeof(float) * model->inputs);
+            biases[label] = biases[present] - COACH_MARGIN;
+        }
+    }
+}
+
+void gs_coach_classifier(const gs_coach_t *coach, const float *rows, float *layer)
+{
+    const gs_model_t *model = &coach->config->model;
+    const float scale = (coach_samples(coach) + COACH_PRIOR) / COACH_PRIOR;
+    uint32_t present = 0;
+    coach_find_centre(coach);
+    for (uint32_t label = 0, at = 0; label < model->classes; ++label) {
+        float sum = 0.0f;
+        for (uint32_t i = 0; i < model->inputs; ++i, ++at) {
+            layer[at] = rows ? scale * rows[at] : coach_anchor(coach, label, i);
+            /* The bias makes the score 0 halfway between the class's mean and the centre. Both are bytes that stand for 0
+               at COACH_ZERO, so twice that point is their sum less two such offsets. */
+            const float twice_midpoint = (float)(coach->means[at] - 2 * COACH_ZERO) + coach->centre[i];
+            sum = sum + layer[at] * twice_midpoint;
+        }
+        layer[model->classes * model->inputs + label] = -0.5f * COACH_STEP * sum;
+        present = coach->counts[label] ? label : present;
+    }
+    coach_rule_out_absent(coach, present, layer);
+}
+
+/* --- rounds ----------------------------------------------------------------------------------------------------- */
+
+/* The biases stay 0 in the node. Their size would spoil the scale of a quantized message. */
+static void coach_start_from_means(const gs_coach_t *coach, float *w)
+{
+    const gs_model_t *model = &coach->config->model;
+    for (uint32_t label = 0; label < model->classes; ++label) {
+        for (uint32_t i = 0; i < model->inputs; ++i) {
+            *w++ = coach_anchor(coach, label, i);
+        }
+    }
+    memset(w, 0, sizeof(float) * model->classes);
+}
+
+/* All that the optimizer, the policy and the rules keep lies between the weights and the FIFO. */
+static void coach_start_run(gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    uint8_t *kept = (uint8_t *)(node->w + config->model.parameters);
+    memset(kept, 0, (size_t)((uint8_t *)node->fifo_lens - kept));
+    node->state->fifo_count = 0;
+    gs_optimizer_reset(&config->optimizer, gs_model_trained(&config->model), node->optimizer);
+    if (node->reference) {
+        memcpy(node->reference, node->w, sizeof(float) * config->model.parameters);
+    }
+    gs_rules_start_anew(node);
+}
+
+void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
+{
+    coach->plan = *plan;
+    node->config.model.plan = &coach->plan;
+    node->listens = !gs_plan_has(plan, GS_PLAN_TEACHES) || node->n_train == 0;
+    if (node->config.bursts.has_means) {
+        node->objective = coach_objective;
+        coach_find_centre(coach);
+        if (gs_plan_has(plan, GS_PLAN_FROM_MEANS)) {
+            coach_start_from_means(coach, node->w);
+        }
+    }
+    if (gs_plan_has(plan, GS_PLAN_SHRINKS)) {
+        for (uint32_t i = 0; i < node->config.model.parameters; ++i) {
+            node->w[i] = node->w[i] * COACH_SHRINK;
+        }
+    }
+    if (gs_plan_has(plan, GS_PLAN_NEW_RATE)) {
+        gs_lr_init(&node->state->rate, &node->config);
+    }
+    if (gs_plan_has(plan, GS_PLAN_NEW_RUN)) {
+        coach_start_run(node);
+    }
+}
+
+void gs_coach_adopt(gs_node_t *node, const void *weights)
+{
+    memcpy(node->w, weights, sizeof(float) * node->config.model.parameters);
+    node->round = node->state->rounds_done;
+    node->train_loss = gs_float_of(GS_CANONICAL_NAN);
+    node->val_loss = node->train_loss;
+    node->n_val = 0;
+    memset(node->val_sums, 0, sizeof node->val_sums);
+    node->counters[GS_METRIC_LR] = GS_CANONICAL_NAN;
+    node->cursor = node->config.test_count;
+    node->phase = GS_PHASE_EVALUATE;
+    (void)gs_node_step(node);
+}

@@ -1,0 +1,103 @@
+/* What the files of the learner `network` share. gs_learner_network.c stores samples and runs rounds. A pacer decides when a
+   round happens, with whom, and by which plan: periodically (gs_periodic.c), or in bursts (gs_bursts.h). */
+#ifndef GS_LEARNER_NETWORK_H
+#define GS_LEARNER_NETWORK_H
+
+#include "../../gs_fleet_internal.h"
+#include "gs_coach.h"
+
+enum { GS_RECORD_UNDO = GS_KEEP_GUEST_KINDS, GS_RECORD_TAUGHT, GS_RECORD_TALLY, GS_RECORD_BURSTS };
+
+/* All of these are called in the learning task, and only `meet` may be NULL. */
+typedef struct {
+    /* Return the bytes of memory that the pacer needs, or 0 if it refuses the image. */
+    size_t (*bytes)(const gs_config_t *config, const gs_learning_t *learning);
+    /* Lay out that memory before the flash is read, and give the log room for long records. */
+    void (*place)(gs_fleet_t *fleet, gs_log_owner_t *log);
+    void (*on_record)(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+    bool (*needs_record)(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+    /* Start, once the samples and weights have been read. */
+    void (*open)(gs_fleet_t *fleet);
+
+    /* The first two are as in gs_learner_t. `send` passes on a data frame of the node, or RESUME. */
+    bool (*hear)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+    void (*meet)(gs_fleet_t *fleet, uint16_t board);
+    void (*send)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+
+    /* The samples are about to change. Returns false to drop a new one. */
+    bool (*see_wish)(gs_fleet_t *fleet, const gs_wish_t *wish);
+    /* Talk to the neighbours, before every piece of work. Returns whether a round that has shared may merge now. */
+    bool (*tend)(gs_fleet_t *fleet);
+    /* Begin a round if one is due. */
+    void (*between_rounds)(gs_fleet_t *fleet);
+    /* Make the node's step that merges. */
+    void (*merge)(gs_fleet_t *fleet);
+    /* Tell whether the checkpoint that the node offers should go into the flash. */
+    bool (*wants_checkpoint)(const gs_fleet_t *fleet);
+    void (*end_round)(gs_fleet_t *fleet);
+} gs_pacer_t;
+
+extern const gs_pacer_t gs_pacer_periodic;
+extern const gs_pacer_t gs_pacer_bursts;
+
+#define GS_UNDO_SPANS 16u
+
+/* The numbers of a lesson's first and last sample. */
+typedef struct {
+    uint32_t first;
+    uint32_t last;
+} gs_span_t;
+
+typedef struct {
+    gs_span_t stored[GS_UNDO_SPANS]; /* the latest lessons that had several samples, newest first */
+    gs_span_t open;                  /* the lesson whose samples are arriving */
+    uint8_t lesson;                  /* its mark, as gs_wish_t has it */
+} gs_undo_t;
+
+typedef struct {
+    gs_coach_t coach;
+    gs_undo_t undo;
+    void *pacer;          /* its memory, zeroed at the start */
+    bool has_noted_means; /* The journal's chapter has the present ones. */
+} gs_network_t;
+
+static inline gs_network_t *gs_network_of(const gs_fleet_t *fleet)
+{
+    return fleet->state;
+}
+
+static inline uint32_t gs_fleet_since(const gs_fleet_t *fleet, uint32_t ms)
+{
+    return gs_fleet_now(fleet) - ms;
+}
+
+/* --- gs_learner_network.c --------------------------------------------------------------------------------------- */
+
+/* Take RESUME, or an unencrypted frame for the node; returns whether the node took it. */
+bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+
+bool gs_network_is_in_round(const gs_fleet_t *fleet);
+
+/* Returns false if the node has stopped learning. */
+bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan);
+
+/* Commit a round that only replaces the weights. */
+void gs_network_adopt(gs_fleet_t *fleet, const float *weights);
+
+/* Remove this board's samples of a class, or the one at a place. */
+void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label);
+void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place);
+
+/* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
+void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);
+
+/* --- gs_undo.c -------------------------------------------------------------------------------------------------- */
+
+/* Note which lesson a wish belongs to, before it is stored. gs_undo_save writes that to the flash. */
+void gs_undo_see(gs_fleet_t *fleet, const gs_wish_t *wish);
+void gs_undo_save(gs_fleet_t *fleet);
+
+/* Remove the samples of the newest lesson that a person gave, and report the outcome. */
+void gs_undo_last_lesson(gs_fleet_t *fleet);
+
+#endif

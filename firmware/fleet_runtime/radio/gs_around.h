@@ -1,0 +1,73 @@
+/* The boards around: who is there, who of them are neighbours, and which of their frames came before (SPEC.md 15.5). */
+#ifndef GS_AROUND_H
+#define GS_AROUND_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "gs_wire.h"
+
+#define GS_AROUND_MAX 64u
+#define GS_AROUND_ALL 5u /* as many boards, this one included, all know each other */
+#define GS_AROUND_NOTE_BYTES (2u + 6u * GS_AROUND_MAX)
+
+typedef struct {
+    uint16_t id;
+    bool is_here;
+    uint8_t start; /* a hash of the nonce in its last HERE */
+    uint32_t heard_ms;
+    /* The gs_window_t of its data frames, which stays when the board leaves. That type's padding would cost 256 bytes. */
+    uint32_t greatest;
+    uint8_t seen[sizeof(uint64_t)];
+} gs_other_t;
+
+typedef struct {
+    gs_other_t others[GS_AROUND_MAX]; /* by id */
+    uint32_t count;
+    uint16_t own;    /* the board that holds this table */
+    uint16_t pinned; /* boards below this number never give way; less than half of GS_AROUND_MAX */
+} gs_around_t;
+
+/* A board said that it is there; returns whether it is in the table now and was not there before. In a full table, the board
+   gives way that left first. If none has left, it is the farthest on the ring, which may be the new one. So a fleet of any
+   size comes to rest, and each board knows its true neighbours. */
+bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms);
+
+/* Note the hash of a board's start; returns whether the table had another one for it. */
+bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start);
+
+/* A board has left; or all that were silent for `silent_ms`. */
+void gs_around_lose(gs_around_t *around, uint16_t id);
+void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent_ms);
+
+/* Write the neighbours of board `own`, ascending, `most` at most; returns how many. Up to GS_AROUND_ALL boards are all
+   neighbours; more stand on a ring, by a hash of their numbers, and each has `most / 2` to either side. */
+uint32_t gs_around_choose(const gs_around_t *around, uint16_t own, uint32_t most, uint16_t *ids);
+
+/* The same, but of at most GS_AROUND_MAX other boards, whether or not they are present. */
+uint32_t gs_around_choose_among(const uint16_t *others, uint32_t others_count, uint16_t own, uint32_t most,
+                                uint16_t *ids);
+
+/* Return the hash that gives a board its place on the ring. */
+uint32_t gs_around_place_of(uint16_t id);
+
+/* Whether a board is present. */
+bool gs_around_has(const gs_around_t *around, uint16_t id);
+
+/* The boards that are present: their number, and a bit for each one's number modulo 64. */
+uint32_t gs_around_count_present(const gs_around_t *around);
+uint64_t gs_around_roster(const gs_around_t *around);
+
+/* Whether a data frame of a known board came before; note one that was taken. */
+bool gs_around_is_new(const gs_around_t *around, uint16_t id, uint32_t seq);
+void gs_around_note(gs_around_t *around, uint16_t id, uint32_t seq);
+
+/* The greatest number that was noted of a board, or 0. */
+uint32_t gs_around_greatest(const gs_around_t *around, uint16_t id);
+
+/* Write and read what outlives a restart: the greatest number of each. Returns the bytes. */
+size_t gs_around_pack(const gs_around_t *around, uint8_t out[GS_AROUND_NOTE_BYTES]);
+void gs_around_unpack(gs_around_t *around, const uint8_t *data, size_t len);
+
+#endif

@@ -1,0 +1,26 @@
+/* The front end `rows`: features that the application has computed (SPEC.md 15.2). Where a table is played in its place,
+   a reading is one row, and each float fills two channels with its low half first. */
+#include "gs_front.h"
+
+static gs_front_plan_t rows_plan(const gs_fleet_config_t *fleet)
+{
+    return (gs_front_plan_t){.takes_window = fleet->window == 1 && fleet->channels % 2 == 0,
+                             .features = fleet->channels / 2,
+                             .is_rows = true};
+}
+
+static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,
+                       uint8_t *features)
+{
+    (void)oldest;
+    (void)room;
+    for (uint32_t feature = 0; feature < fleet->features; ++feature) {
+        const uint32_t bits = (uint16_t)readings[2 * feature] | (uint32_t)(uint16_t)readings[2 * feature + 1] << 16;
+        float value;
+        memcpy(&value, &bits, sizeof value);
+        features[feature] = gs_front_byte(fleet, feature, value);
+    }
+    return 0.0f;
+}
+
+const gs_front_t gs_front_end_rows = {rows_plan, rows_read};

@@ -1,0 +1,58 @@
+/* Records in NOR flash, the newest after the others, in a ring of sectors. A power cut at any moment leaves all records but
+   the one that was being written.
+
+   Ahead of the sector that is written to there is always an erased one. When that is due, the records of the sector behind it
+   that its owner still needs move to the front, and it is erased: one erase at a time, and never of what counts. */
+#ifndef GS_LOG_H
+#define GS_LOG_H
+
+#include <stdbool.h>
+
+#include "gs_flash.h"
+
+#define GS_LOG_HEAD_BYTES 8u
+
+typedef struct {
+    void *ctx;
+    /* Whether a record is still needed; asked before its sector is erased. NULL: none is, once its time has come. */
+    bool (*is_needed)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
+    uint8_t *room; /* for the longest record */
+    size_t room_bytes;
+} gs_log_owner_t;
+
+typedef struct {
+    gs_flash_driver_t driver;
+    gs_log_owner_t owner;
+    uint32_t sectors;
+    uint32_t sequence; /* of the newest sector; 0: there is none */
+    uint32_t sector;
+    uint32_t at;     /* in the sector */
+    bool is_damaged; /* Mounting found damage that no power cut explains, and the log has not been compacted since. */
+    bool had_other_data; /* Mounting found no log, but other bytes where one would begin. */
+} gs_log_t;
+
+typedef void (*gs_log_visit_t)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
+
+/* Read all records, oldest first; a record that moved comes again. Then the log is ready. `visit` may be NULL.
+
+   Intact records are read even in a sector whose head is damaged. If the owner has `is_needed`, then `is_damaged` tells
+   whether records may be missing. It cannot show damage to the last record, nor damage that leaves exactly an earlier state of
+   the log, nor whole records that became zeros or, at the end of a sector, ones.
+
+   GS_ERR_CHECKPOINT: the region has less than four sectors, or cannot be written. */
+gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner,
+                      gs_log_visit_t visit);
+
+/* Read all records of a mounted log again. `visit` must not add any. */
+void gs_log_read(const gs_log_t *log, gs_log_visit_t visit);
+
+/* Read the records that fit the owner's room, oldest first, without mounting the log or writing to it. */
+void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit);
+
+/* Erase every sector once, so that only the records that are needed remain, and no damage. This takes seconds. */
+gs_err_t gs_log_compact(gs_log_t *log);
+
+/* Add a record. GS_ERR_CHECKPOINT: it is too long, what is needed leaves no room, or the flash is broken. */
+gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len);
+
+#endif

@@ -1,0 +1,66 @@
+"""The layers of firmware/fleet_runtime, and the forwarders in firmware/fleet."""
+
+import re
+import subprocess
+
+import pytest
+
+from gossamer.codegen._tools.fleet_sources import texts
+from gossamer.native import FIRMWARE, executable, find_compiler, fleet_sources
+
+RUNTIME = FIRMWARE / "fleet_runtime"
+FILES = sorted(RUNTIME.rglob("*.[ch]"))
+
+
+def includes(path):
+    return re.findall(r'^#\s*include "([^"]+)"', path.read_text("utf-8"), re.MULTILINE)
+
+
+def test_the_list_has_every_source_and_no_source_is_included():
+    assert set(fleet_sources()) == {path for path in FILES if path.suffix == ".c"}
+    assert [path.name for path in FILES if any(name.endswith(".c") for name in includes(path))] == []
+
+
+def test_the_runtime_reaches_its_own_headers_without_the_forwarders():
+    names = {path.name for path in FILES}
+    wanted = [(path, name) for path in FILES for name in includes(path) if name.rpartition("/")[2] in names]
+    assert [(path.name, name) for path, name in wanted if (path.parent / name).resolve() not in FILES] == []
+
+
+@pytest.mark.parametrize("layer", ["sensing", "store", "radio"])
+def test_the_lowest_layers_use_no_other(layer):
+    files = [path for path in FILES if path.parent.name == layer]
+    reached = {(path.parent / name).resolve() for path in files for name in includes(path)}
+    assert files and reached & set(FILES) <= set(files)
+    assert [path.name for path in files if re.search(r"\bgs_fleet_t\b", path.read_text("utf-8"))] == []
+
+
+def test_the_folder_of_forwarders_never_grows():
+    found = {path for path in (FIRMWARE / "fleet").rglob("*.[ch]") if path.parent.name != "include"}
+    assert found == texts().keys() - {RUNTIME / "sources.txt"}
+    assert len(found) == 126  # Release 0.11.1 had so many.
+
+
+@pytest.mark.long
+def test_every_released_header_can_be_included_alone():
+    folders = [f"-I{FIRMWARE / name}" for name in ("core", "fleet/include", "port/bare")]
+    headers = [path for path in texts() if path.suffix == ".h"]
+    subprocess.run([*find_compiler().command, "-std=c11", "-fsyntax-only", *folders, "-xc", *headers], check=True)
+
+
+def test_a_timer_of_gossip_survives_the_overflow_of_the_clock(tmp_path):
+    (tmp_path / "timer.c").write_text(
+        """#include <stdio.h>
+        #include "gs_trickle.h"
+        int main(void)
+        {
+            gs_trickle_t after = {.due_ms = 100}, before = {.due_ms = UINT32_MAX - 100};
+            printf("%d %d ", gs_trickle_is_due(&after, UINT32_MAX - 5), gs_trickle_is_due(&after, 100));
+            printf("%d %d ", gs_trickle_is_due(&before, UINT32_MAX - 101), gs_trickle_is_due(&before, 5));
+            gs_trickle_restart(&before, 50);
+            gs_trickle_restart(&after, UINT32_MAX - 5);
+            printf("%u %u", (unsigned)before.due_ms, (unsigned)after.due_ms);
+        }"""
+    )
+    program = executable("timer", [tmp_path / "timer.c"], ("-O0", f"-I{RUNTIME / 'radio'}"))
+    assert subprocess.check_output([program], text=True).split() == ["0", "1", "0", "1", "4294967195", "4294967290"]
