@@ -157,9 +157,15 @@ def _compare(first: Recorded, second: Recorded) -> Comparison:
         which = tensors[at, node]
         tensor = first.experiment.network.tensors[int(np.argmax(which))][0] if which.any() else "weights"
         parting = Parting(at, node, tensor, int(differs[at].sum()))
-    is_free = any(run.experiment.experiment.pace == "free" for run in (first, second)) and rounds > 0
-    free = _free_difference(first, second, rounds) if is_free else None
+    free = _free_difference(first, second, rounds) if rounds and not _should_be_equal(first, second) else None
     return Comparison(first, second, keys, ~parted, parting, _differences(first, second, rounds), free)
+
+
+def _should_be_equal(first: Recorded, second: Recorded) -> bool:
+    """Tell whether runs are compared bit for bit: in lockstep, or if an emulation has the other's virtual clock."""
+    if first.clock != second.clock or first.in_real_time:
+        return False
+    return first.clock is None or "emu" in (first.info["place"], second.info["place"])
 
 
 def _free_difference(first: Recorded, second: Recorded, rounds: int) -> FreeDifference:

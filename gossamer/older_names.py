@@ -30,6 +30,7 @@ _MOVED: Final = {
     "gossamer.link.shaped": "gossamer.link.delayed",
     "gossamer.link.shaping": "gossamer.air.shaping",
     "gossamer.link.ways": "gossamer.air.mobility",
+    "gossamer.twin_sim.timetable": "gossamer.air._timetable",
     **_into(
         "gossamer.codegen._formats",
         "read write model_file _keras _read_tensor _read_variables _schema _signal_options _vectors",

@@ -14,6 +14,7 @@ import numpy as np
 import pytest
 
 from gossamer import models
+from gossamer.air import Timetable
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, load_experiment
@@ -21,7 +22,6 @@ from gossamer.job import Job
 from gossamer.record import read_events, read_run
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import open_place
-from gossamer.twin_sim.timetable import Timetable
 from tests.link_fakes import small_job
 from tests.messages import mentions
 

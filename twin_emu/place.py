@@ -29,7 +29,8 @@ class EmuPlace(RoutedPlace):
     """Run every node on an emulated processor of its own (`gossamer.place.Place`).
 
     The rows' ticks are instructions if they are `counted`, the same in every run but for a few of interrupts; else
-    QEMU's time, which is that of the machine it runs on. For `wide_loads` see `node_image`.
+    QEMU's time, which is that of the machine it runs on. A virtual clock (`emu.clock`) always counts them, and
+    exactly. For `wide_loads` see `node_image`.
     """
 
     def __init__(
@@ -44,7 +45,7 @@ class EmuPlace(RoutedPlace):
     ) -> None:
         super().__init__(job, run_dir, job.experiment.emu, patience, tell)
         self.revives = job.experiment.emu.on_loss == "revive"
-        self._counted = counted
+        self._counted = counted and not self._is_virtual
         self._firmware = node_image(rules_sources(job), wide_loads=wide_loads)
         self._emulators = self._open_emulators()
         self.starters = self._emulators.starters
@@ -68,6 +69,7 @@ class EmuPlace(RoutedPlace):
             "stack_bytes": image.stack_bytes,
             "backend": self._job.experiment.emu.backend,
             "node_mib": round(sum(map(self._emulators.resident_mib, self.lines)) / self._nodes, 1),
+            **self._clock_facts,
         }
 
     def _open_emulators(self) -> Emulators:
@@ -85,9 +87,9 @@ class EmuPlace(RoutedPlace):
         image = self._image_file(node)
         secret = identity(node, image, self._key), address(self._firmware, "gs_identity")
         mtu = int(self._job.config["mtu"])
-        boot = Boot(
-            self._firmware.elf, list(self._contents(node, image)), secret, mtu, self._counted, self._ethernet_at()
-        )
+        meter_at = address(self._firmware, "gs_meter_is_on") if self._is_virtual else None
+        contents = list(self._contents(node, image))
+        boot = Boot(self._firmware.elf, contents, secret, mtu, self._counted, self._ethernet_at(), meter_at)
         line, self._monitors[node] = self._emulators.start(node, boot, log)
         return line
 
@@ -99,7 +101,7 @@ class EmuPlace(RoutedPlace):
         """Start the emulators; continue from what was saved."""
         shutil.rmtree(self._cut, ignore_errors=True)
         self._cut.mkdir(parents=True)
-        if committed:  # of several, the newest: the others were about to be removed
+        if committed and not self._is_virtual:  # of several, the newest: the others were about to be removed
             saved = list(self._state.glob("flash-*"))
             self._saved = max(saved, key=lambda path: path.stat().st_mtime_ns, default=None)
         return super().start(committed)
@@ -125,6 +127,8 @@ class EmuPlace(RoutedPlace):
 
     def save(self) -> None:
         """Write the checkpoints in the nodes' flash to files: all of them, then they replace those before."""
+        if self._is_virtual:  # Such a run is resumed from its start.
+            return
         before = set(self._state.glob("flash-*"))
         folder = self._state / f"flash-{self._rounds}"
         with replacing(folder) as partial:

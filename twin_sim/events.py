@@ -6,38 +6,30 @@ gives the same bits, however fast this machine is.
 
 from __future__ import annotations
 
-import itertools
 import math
 import secrets
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from functools import partial
 from types import TracebackType
-from typing import Any, Final, NamedTuple, Protocol, Self
+from typing import Any, Final, Protocol, Self
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air.agenda import Agenda
-from gossamer.errors import NodeLostError
+from gossamer.air import Timetable
 from gossamer.experiment import chooses_steps
 from gossamer.job import Job
-from gossamer.link import InProcess
-from gossamer.link.dialogue import Patience
+from gossamer.link import ENDLESS, EventClock, InProcess, let_leave
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
-from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, PHASES, MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, MessageType
 from gossamer.spec.wire import Header
-from gossamer.timing import memory_wait_s, predict, slowness
+from gossamer.timing import Speeds as Speeds  # It was released in this module.
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
-from gossamer.twin_sim.timetable import Timetable
 
-_PATIENCE: Final = Patience(1e9)  # nobody is silent here
-_LEFT: Final = "it left, and does not return"
 _ROUND: Final = int(MessageType.ROUND)
 _COMMIT: Final = int(MessageType.COMMIT)
-_TRAIN: Final = [PHASES.index("train")]
-_TRAINING: Final = [PHASES.index(name) for name in ("train", "validate", "share")]
-_MERGING: Final = [PHASES.index(name) for name in ("merge", "evaluate")]
 
 
 class Pace(Protocol):
@@ -48,66 +40,17 @@ class Pace(Protocol):
         ...
 
 
-class _Times(NamedTuple):
-    """Hold how long each node works in a round: at its local steps, from ROUND to DONE, and from COMMIT to METRICS."""
-
-    train_s: list[float]
-    until_done_s: list[float]
-    until_report_s: list[float]
-
-
-class Speeds:
-    """Tell how long a node takes, from the instructions that the time model predicts and the options of [time]."""
-
-    def __init__(self, job: Job) -> None:
-        options, slower = job.experiment.time, slowness(job.experiment)
-        self._job = job
-        self._instruction_s = slower * options.cycles_per_instruction / (options.clock_mhz * 1e6)
-        self._predictions: dict[bool, _Times] = {}
-
-    def work_s(self, node: int, type_: int, round_: int) -> float:
-        """Return how long a node works at a message: ROUND and COMMIT set off nearly all there is to do."""
-        if type_ not in (_ROUND, _COMMIT):
-            return 0.0
-        times = self._times(round_)
-        return (times.until_done_s if type_ == _ROUND else times.until_report_s)[node]
-
-    def extra_s(self, node: int, round_: int, local_steps: int) -> float:
-        """Return how much longer than `work_s` says a round takes whose steps an author's rules chose."""
-        return self._times(round_).train_s[node] * (local_steps / int(self._job.local_steps[node]) - 1)
-
-    def _times(self, round_: int) -> _Times:
-        """Add up the time of instructions and the waits for memory; rounds differ in whether they end with a test."""
-        head = self._job.experiment.experiment
-        tested = (round_ + 1) % head.eval_every == 0 or round_ + 1 == head.rounds
-        if tested not in self._predictions:
-            instructions, wait_s = predict(self._job, round_), memory_wait_s(self._job, round_)
-            seconds = (
-                instructions[:, phases].sum(axis=1) * self._instruction_s + wait_s[:, phases].sum(axis=1)
-                for phases in (_TRAIN, _TRAINING, _MERGING)
-            )
-            self._predictions[tested] = _Times(*(own.tolist() for own in seconds))
-        return self._predictions[tested]
-
-
-class VirtualTime(InProcess):
+class VirtualTime(EventClock, InProcess):
     """Carry frames to and from nodes of this process (`gossamer.link.Transport`); own the clock."""
 
     def __init__(self, nodes: NativeNodes, speeds: Pace, timetable: Timetable) -> None:
-        self.now_s = 0.0
+        super().__init__()
         self.on_commit: Callable[[int, int], None] | None = None  # is told the node and the round that it has ended
         self.extra_s: Callable[[int, int, int], float] | None = None  # `Speeds.extra_s`, if rules choose the steps
         self._nodes = nodes
         self._speeds = speeds
         self._timetable = timetable
-        # A node, and what it says; None: it leaves for good.
-        self._events: Agenda[tuple[int, Sequence[bytes] | None]] = Agenda()
-        self._left: list[int] = []  # nodes that did, and that nobody was told of
         self._fresh = True
-
-    def clock_s(self) -> float:
-        """Return the time."""
-        return self.now_s
 
     def send(self, node: int, frames: Sequence[bytes]) -> None:
         """Let a node take frames now; what it answers is heard when it has done the work."""
@@ -136,21 +79,7 @@ class VirtualTime(InProcess):
             self._fresh = False
             for node, frame in self._nodes.receive(0.0):
                 self._events.put(self.now_s, (node, [frame]))
-        if self._left:
-            left, self._left = sorted(set(self._left)), []
-            raise NodeLostError(left, _LEFT)
-        if self._events.next_s > self.now_s + timeout_s:
-            if timeout_s > 0:  # so little that the clock cannot show it is no time at all, and would never be over
-                self.now_s = max(self.now_s + timeout_s, math.nextafter(self.now_s, math.inf))
-            return ()
-        self.now_s = max(self.now_s, self._events.next_s)
-        came: list[tuple[int, bytes]] = []
-        for node, frames in self._events.due(self.now_s):
-            if frames is None:
-                self._left.append(node)
-            else:
-                came += zip(itertools.repeat(node), frames)
-        return came if came or not self._left else self.receive(0.0)
+        return super().receive(timeout_s)
 
 
 class EventPlace:
@@ -158,7 +87,6 @@ class EventPlace:
 
     def __init__(self, job: Job, tell: Tell = tell_nobody, pace: Pace | None = None) -> None:
         self._job = job
-        self._tell = tell
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
         self._nodes = NativeNodes(job, key, threads=1)
         pace = pace or Speeds(job)
@@ -167,7 +95,7 @@ class EventPlace:
             self._time.extra_s = pace.extra_s
         self._medium = medium_of(job, timetable)
         self._coordinator = FreeCoordinator(
-            job, self._time, key, _PATIENCE, self._time.clock_s, self._on_lost, self._medium
+            job, self._time, key, ENDLESS, self._time.clock_s, partial(let_leave, tell), self._medium
         )
 
     @property
@@ -215,12 +143,6 @@ class EventPlace:
 
         self._time.on_commit = keep
         return take
-
-    def _on_lost(self, error: NodeLostError) -> None:
-        """Go on without who leaves; whatever else goes wrong is an error of the run."""
-        if error.what != _LEFT:
-            raise error
-        self._tell("lost", nodes=list(error.nodes), why=error.what)
 
     def save(self) -> None:
         """Do nothing: a run begins anew."""

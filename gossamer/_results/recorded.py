@@ -21,6 +21,7 @@ from gossamer._results.corrected import corrected_since
 from gossamer._results.last_scores import untested_nodes, untested_warnings, with_last_scores
 from gossamer._results.learning import learning_warnings
 from gossamer._results.references import stored_references
+from gossamer._results.stages import clock_warnings
 from gossamer._results.standing import standing_scores
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer._system import quoted
@@ -122,7 +123,14 @@ class Recorded:
     @property
     def in_real_time(self) -> bool:
         """Whether real clocks influenced the weights, so that running the experiment again does not reproduce them."""
-        return self.experiment.experiment.pace == "free" and self.info["place"] != "sim"
+        return self.clock == "real"
+
+    @property
+    def clock(self) -> str | None:
+        """The clock of free-running nodes: `real`, or the virtual `modelled` or `counted`; None in lockstep."""
+        if self.experiment.experiment.pace != "free":
+            return None
+        return "modelled" if self.info["place"] == "sim" else str(self.info.get("facts", {}).get("clock", "real"))
 
     @property
     def metric(self) -> Metric:
@@ -241,6 +249,7 @@ class Recorded:
 
     def _final_warnings(self) -> list[str]:
         found = list(self.cost.warnings) if self.cost is not None else []
+        found += clock_warnings(self.experiment, self.info.get("facts", {}))
         last = last_scores_of(self)
         untested = [node for node in untested_nodes_of(self) if node not in last]
         found += untested_warnings(untested, self.experiment.experiment.eval_every)

@@ -25,9 +25,13 @@ class Agenda(Generic[Item]):
         """Return the time of the next item; infinity if there is none."""
         return self._heap[0][0] if self._heap else float("inf")
 
-    def put(self, when_s: float, item: Item) -> None:
-        """Add an item."""
-        heapq.heappush(self._heap, (when_s, next(self._number), item))
+    def ticket(self) -> int:
+        """Reserve a place in the order of simultaneous items, for one whose time is not known yet."""
+        return next(self._number)
+
+    def put(self, when_s: float, item: Item, ticket: int | None = None) -> None:
+        """Add an item; with a `ticket`, as if it had been added when that was taken."""
+        heapq.heappush(self._heap, (when_s, next(self._number) if ticket is None else ticket, item))
 
     def due(self, now_s: float) -> Iterator[Item]:
         """Take out, one by one, what is due; also what is put meanwhile."""

@@ -171,6 +171,9 @@ class BoardGroup(GroupLearning):
     """Interface of the PSRAM. By default it is `octal` from 8 MB on, as in Espressif's modules."""
     flash: FlashSize | None = None
     """Size of the flash, such as `"16M"`. It replaces the module's."""
+    clock_mhz: Annotated[float, Field(ge=1, le=240)] | None = None
+    """CPU frequency of these boards in modelled times and energies, such as 80, 160 or 240. It replaces
+    `time.clock_mhz`. Only for experiments."""
 
     @property
     def ranges(self) -> tuple[range, ...]:
@@ -194,6 +197,11 @@ class BoardsSection(Section):
     def unused(self) -> tuple[str, ...]:
         """Leave the section out of a file that has no groups."""
         return () if self.groups else ("groups",)
+
+    def without_clocks(self) -> BoardsSection:
+        """Return the same groups with the default clock."""
+        groups = tuple(group.model_copy(update={"clock_mhz": None}) for group in self.groups)
+        return self.model_copy(update={"groups": groups})
 
     def group_of(self, node: int) -> int | None:
         """Return the position of a node's group in `groups`, or None if it has none."""

@@ -253,6 +253,10 @@ def _link(link: LinkSection, network: Model, policy: PolicySection) -> Iterator[
         yield ("link", "bandwidth_kbps"), f"[{low}, {high}] is in descending order", "write the smaller value first"
     if link.jitter_ms > link.delay_ms:
         yield ("link", "jitter_ms"), f"is {link.jitter_ms:g}, above delay_ms {link.delay_ms:g}", "lower it"
+    loss = max((loss for loss in (link.loss, *(own.loss or 0 for own in link.between)) if loss < 1), default=0)
+    if link.burst_frames is not None and link.burst_frames < (least := 1 / (1 - loss)) - 1e-9:
+        what = f"is {link.burst_frames:g}, but even independent losses of {loss:g} average {least:.3g} in a row"
+        yield ("link", "burst_frames"), what, "raise it, or remove it"
     if link.corruption and not link.auth:
         yield ("link", "corruption"), "would go unnoticed, because frames are not authenticated", "set auth = true"
     yield from check_frame_size(link, network, policy)

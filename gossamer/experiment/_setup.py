@@ -98,6 +98,7 @@ class Setup(Section):
             policy=PolicyKind.EPIDEMIC if isinstance(policy, RulesPolicy) and policy.everybody else policy.kind,
             topology=graph_of(self.topology, head.nodes),
             loss24=rng.probability24(link.loss),
+            burst_frames=link.burst_frames,
             away24=rng.probability24(churn.away),
             span=churn.span,
             absences=(*(Absence(leave.node, leave.from_, leave.to) for leave in churn.leave), *faults.absences),

@@ -8,7 +8,9 @@ from gossamer.link.dialogue import Carrier, Dialogue, Patience, Transport
 from gossamer.older_names import find_moved
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.link._events import ENDLESS, EventClock, let_leave
     from gossamer.link._in_process import InProcess
+    from gossamer.link._virtual import check_virtual_clock
 
 share_lazily(globals())
 

@@ -225,6 +225,10 @@ class Dialogue:
                 continue
             yield node, frame.type, frame.round, message
 
+    def key_of(self, node: int, type_: int) -> bytes | None:
+        """Return the key of a node's frames of some type, for a transport that reads them itself."""
+        return self._sessions.key_of(node, type_)
+
     def next_seqs(self) -> NDArray[np.uint32]:
         """Take a sequence number for every node, for messages a transport makes itself; [N], until the next call."""
         self._seq += 1

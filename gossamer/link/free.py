@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 
@@ -21,10 +22,12 @@ from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
 from gossamer.link.journal import Entry, Journal
 from gossamer.place import Row
+from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import MessageType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.messages import Metrics, Peers, Provision
 from gossamer.spec.wire import Header
+from gossamer.timing import Speeds
 
 _POLLS: Final = 1000  # in the time of patience; at most one a second
 
@@ -36,7 +39,8 @@ def check_real_time(experiment: Experiment) -> None:
             "has options that stop nodes and their clocks, which needs virtual time: "
             f"{', '.join(experiment.virtual_only)}"
         )
-        raise GossamerError(what, "the experiment", "run it with --on sim, or remove them")
+        mend = 'run it with --on sim, or --on emu with emu.clock = "counted"; or remove them'
+        raise GossamerError(what, "the experiment", mend)
 
 
 def medium_of(job: Job, presence: Presence | None = None) -> Medium:
@@ -74,9 +78,7 @@ class FreeCoordinator(Coordinator):
         nodes = job.experiment.experiment.nodes
         self._rounds = job.experiment.experiment.rounds
         self._clock_s = clock_s
-        patience = patience or Patience()
-        self._patience_s = patience.work_s + patience.tries * patience.timeout_s  # Nothing is asked twice here.
-        self._poll_s = max(1.0, self._patience_s / _POLLS)
+        self._wait_for_rounds(patience or Patience())
         self._medium = medium or medium_of(job)
         self._journal = journal
         self._windows = [SendWindow(window_frames, partial(self._ask_for_receipt, node)) for node in range(nodes)]
@@ -95,8 +97,27 @@ class FreeCoordinator(Coordinator):
         self._heard_s = [0.0] * nodes
         self._asked_s = [0.0] * nodes  # when each was given the work that it is at
         self._training_s = [0.0] * nodes  # how long that took in its present round
+        self._worked_s = 0.0  # in all reported rounds of all nodes
         self._looked_s = 0.0
         self._begun_s: float | None = None
+
+    def _wait_for_rounds(self, patience: Patience) -> None:
+        """Set how long a node may be silent once the rounds have begun."""
+        self._patience_s = patience.work_s + patience.tries * patience.timeout_s  # Nothing is asked twice here.
+        self._poll_s = max(1.0, self._patience_s / _POLLS)
+
+    @property
+    def facts(self) -> dict[str, Any]:
+        """Describe the clock: `slowdown` is the time that the nodes have worked, divided by the modelled time."""
+        speeds, modelled_s = Speeds(self._job), 0.0
+        with suppress(RulesFaultError):  # The model tries the rules out on made-up values.
+            modelled_s = sum(
+                speeds.work_s(node, type_, number)
+                for node, done in enumerate(self._done)
+                for number in range(done)
+                for type_ in (MessageType.ROUND, MessageType.COMMIT)
+            )
+        return {"slowdown": round(self._worked_s / modelled_s, 2)} if modelled_s else {}
 
     def start(self, committed: int) -> int:
         """Wait for all nodes and start them. Raises RunError; also to continue, as frames under way are forgotten."""
@@ -195,6 +216,7 @@ class FreeCoordinator(Coordinator):
         self._reports[node][number] = report, now_s
         merging_s, self._asked_s[node] = now_s - self._asked_s[node], now_s
         self._keep(Entry("took", node, (number, round(1e6 * self._training_s[node]), round(1e6 * merging_s))))
+        self._worked_s += self._training_s[node] + merging_s
         self._done[node] = number + 1
         self._release(node)
         if number + 1 == self._rounds:

@@ -18,6 +18,7 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.files import write_whole
 from gossamer.formats import check_format
 from gossamer.job import Job
+from gossamer.link._virtual import VirtualCoordinator, check_virtual_clock
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Carrier, Patience
 from gossamer.link.free import FreeCoordinator, check_real_time
@@ -40,6 +41,8 @@ class LinePlace(ABC):
     from its checkpoint; the plan has what that means for the others. A node that is lost otherwise ends the run; unless
     it `revives`: then the node is started anew and does its part of the round again, as if nothing had been; unless it
     is `tolerant`: then the others go on without the node. `tell` hears of all of it.
+
+    If it `is_virtual`, the nodes are emulated and run freely against a virtual clock, and any such loss ends the run.
     """
 
     tolerant = False
@@ -48,8 +51,20 @@ class LinePlace(ABC):
     starters = 1  # nodes that can be started at once
     window_frames: int | None = None  # that a node can buffer, unless its line makes the sender wait
 
-    def __init__(self, job: Job, run_dir: Path, patience: Patience | None = None, tell: Tell = tell_nobody) -> None:
-        check_real_time(job.experiment)
+    def __init__(
+        self,
+        job: Job,
+        run_dir: Path,
+        patience: Patience | None = None,
+        tell: Tell = tell_nobody,
+        *,
+        is_virtual: bool = False,
+    ) -> None:
+        if is_virtual:
+            check_virtual_clock(job.experiment)
+        else:
+            check_real_time(job.experiment)
+        self._is_virtual = is_virtual
         self._job = job
         self._folder = run_dir
         self._state = run_dir / "state"
@@ -90,6 +105,11 @@ class LinePlace(ABC):
         """Describe the nodes."""
 
     @property
+    def _clock_facts(self) -> dict[str, Any]:
+        """Describe the clock of free-running nodes."""
+        return self._coordinator.facts if isinstance(self._coordinator, FreeCoordinator) else {}
+
+    @property
     def arena_bytes(self) -> int:
         """Return what the nodes named, once they did."""
         return 0 if self._coordinator is None else self._coordinator.arena_bytes
@@ -119,6 +139,8 @@ class LinePlace(ABC):
 
     def start(self, committed: int) -> int:
         """Start the nodes; continue from the newest round that all of them kept."""
+        if self._is_virtual:  # Frames under way are not kept, but the run can be repeated.
+            committed = 0
         self._state.mkdir(parents=True, exist_ok=True)
         (self._folder / "nodes").mkdir(exist_ok=True)
         if self._job.starts is None:
@@ -132,7 +154,12 @@ class LinePlace(ABC):
         self._carrier = self.carry(self._lines)
         self.start_all()
         on_lost = self._on_lost if self.tolerant or self.revives else None
-        if self._job.experiment.experiment.pace == "free":  # which revives nobody
+        if self._is_virtual:
+            journal = Journal(self._folder / JOURNAL)
+            self._coordinator = VirtualCoordinator(
+                self._job, self._carrier, self._key, self._patience, self._tell, self._say, journal
+            )
+        elif self._job.experiment.experiment.pace == "free":  # which revives nobody
             self._coordinator = FreeCoordinator(
                 self._job,
                 self._carrier,
@@ -324,7 +351,7 @@ class LinePlace(ABC):
     @property
     def lost(self) -> list[int]:
         """List the nodes that the run goes on without, though no fault of the experiment took them."""
-        return [] if self._coordinator is None else sorted(self._coordinator.gone)
+        return [] if self._coordinator is None or self._is_virtual else sorted(self._coordinator.gone)
 
     # --- keeping -----------------------------------------------------------------------------------------------------
 

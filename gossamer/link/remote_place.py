@@ -59,7 +59,8 @@ class RemotePlace(RoutedPlace):
     @property
     def facts(self) -> dict[str, Any]:
         """Describe the nodes."""
-        return {"engine": "remote", "backend": "remote", "lost": self.lost, "arena_bytes": self.arena_bytes}
+        facts = {"engine": "remote", "backend": "remote", "lost": self.lost, "arena_bytes": self.arena_bytes}
+        return facts | self._clock_facts if self._route is self._job.experiment.emu else facts
 
     def carry(self, lines: Lines) -> Carrier:
         """Reach the nodes by the broker."""

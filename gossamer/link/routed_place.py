@@ -21,7 +21,8 @@ class RoutedPlace(LinePlace):
     def __init__(
         self, job: Job, run_dir: Path, route: RouteSection, patience: Patience | None = None, tell: Tell = tell_nobody
     ) -> None:
-        super().__init__(job, run_dir, patience or Patience(route.patience_s), tell)
+        is_virtual = route is job.experiment.emu and job.experiment.has_virtual_clock
+        super().__init__(job, run_dir, patience or Patience(route.patience_s), tell, is_virtual=is_virtual)
         self.tolerant = route.on_loss == "continue"
         self._route = route
         self._mqtt: MqttCarrier | None = None

@@ -21,6 +21,7 @@ from gossamer.report._markup import grid, heading, legend, tiles
 from gossamer.report._nodes import Nodes, ending, log_section
 from gossamer.report._numbers import clock_time, compact, option_text, percent, score_writer, size
 from gossamer.report._review import answers_section, read_review, unscored_section
+from gossamer.report._stages import stages_section
 from gossamer.report._tally import Tally, noun, run_names
 from gossamer.report._words import score_heading
 from gossamer.spec import Metric, learner_named
@@ -112,6 +113,8 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
         else:
             parts += [_legend(tallies), grid([nodes.graph(), first, nodes.attention(), *others])]
         parts += [_figures(tallies, ()), cost_section(tallies, _POINTS_LEAST)]
+        if run.info.get("finished"):
+            parts.append(stages_section([run], [tally.name]))
         options = nodes.details() + options
     logs = log_section(run, events, by_time=bursts is not None)
     return "".join([*parts, logs, "<h2>Details</h2>", options, _footer(run)])
@@ -132,6 +135,7 @@ def _compared(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> st
     ]
     if any(tally.run.rounds for tally in tallies):
         parts += [_figures(tallies, comparisons), _legend(tallies), grid(_charts(tallies))]
+        parts.append(stages_section([tally.run for tally in tallies], names))
         parts += [cost_section(tallies, _POINTS_LEAST), agreement(names, comparisons)]
     return "".join(parts)
 

@@ -11,6 +11,7 @@ import numpy as np
 from gossamer._results.recorded import Recorded
 from gossamer.comparison import Comparison, FreeDifference, mean
 from gossamer.report._numbers import with_interval
+from gossamer.report._stages import stage_lines
 from gossamer.words import aligned, counted
 
 _KEYS_SHOWN = 12
@@ -86,7 +87,7 @@ def describe(comparison: Comparison) -> list[str]:
         lines.append("  other figures differ, too:" if comparison.parting else "  other figures differ:")
         lines += [f"    {difference}" for difference in comparison.differences[:_DIFFERENCES_SHOWN]]
         lines += [f"    and {more} more"] if more > 0 else []
-    return lines
+    return lines + stage_lines(comparison.first, comparison.second)
 
 
 def _describe_free(comparison: Comparison, found: FreeDifference) -> list[str]:

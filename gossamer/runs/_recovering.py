@@ -17,7 +17,7 @@ from gossamer.spec.nn import F32
 
 def recover_weights(run: Run, job: Job) -> F32:
     """Return the weights [P, N] after the last recorded round. Raises GossamerError."""
-    if run.in_real_time:
+    if run.clock in ("real", "counted"):
         from gossamer.twin_sim.replay import replay
 
         weights = replay(run, job).weights

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from gossamer._system import IS_WINDOWS
 from gossamer.errors import need_linux
-from gossamer.experiment import Experiment
+from gossamer.experiment import Experiment, drains
 from gossamer.job import Job
 from gossamer.place import Place, Tell
 
@@ -69,14 +69,37 @@ def _open_boards(
     return EmuPlace(job, folder, tell=tell)
 
 
+def runs_in_real_time(where: str, experiment: Experiment) -> bool:
+    """Tell whether real clocks would decide the result of an experiment in a place."""
+    is_virtual = where == "sim" or (where == "emu" and experiment.has_virtual_clock)
+    return experiment.experiment.pace == "free" and not is_virtual
+
+
+def lockstep_note(experiment: Experiment) -> str | None:
+    """Return a note for an experiment in lockstep whose links take time, if that cannot change the result."""
+    options = experiment.timed_link_options
+    if experiment.policy.name == "gossipfl":  # It pairs nodes by their bandwidth.
+        options = tuple(name for name in options if name == "link.delay_ms")
+    if experiment.experiment.pace == "free" or not options or drains(experiment):
+        return None
+    return (
+        f"note: in lockstep, every round waits for its frames, so the times of {' and '.join(options)} cannot change "
+        'what is learned; with experiment.pace = "free", they do'
+    )
+
+
 def check_place(where: str, experiment: Experiment) -> None:
-    """Find what nodes need that run in real time: as processes, emulated, or on boards. Raises GossamerError."""
+    """Find what nodes need that are not simulated: as processes, emulated, or on boards. Raises GossamerError."""
     from gossamer import native
+    from gossamer.link import check_virtual_clock
     from gossamer.link.free import check_real_time
 
     if where == "emu" or IS_WINDOWS:  # which cannot wait for a port, or hand a socket to a node
         need_linux(f"--on {where}", instead="use --on sim, which gives the same weights")
-    check_real_time(experiment)
+    if where == "emu" and experiment.has_virtual_clock:
+        check_virtual_clock(experiment)
+    else:
+        check_real_time(experiment)
     if where == "host":
         native.find_compiler()
     if where == "emu":

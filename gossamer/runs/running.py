@@ -31,7 +31,7 @@ from gossamer.runs._recovering import recover_weights
 from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
-from gossamer.runs.places import check_boards, check_place, open_place
+from gossamer.runs.places import check_boards, check_place, lockstep_note, open_place, runs_in_real_time
 from gossamer.runs.watching import Watcher, in_words
 from gossamer.spec.nn import F32
 from gossamer.timing import Workload, table_warnings
@@ -102,6 +102,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         raise ExperimentError(problems)
     if engine == "native" and not is_done and request.on in ("sim", "host"):
         build_core(request.on, watcher)  # before the run's time begins
+    if resumed is None and (note := lockstep_note(experiment)):
+        watcher.say(note)
     start = Recorder.resume if request.resume else Recorder.create
     weights = None
     with Stop(watcher.say) as stop:
@@ -139,7 +141,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 if weights is not None and not reader.read().is_last(weights):
                     weights = None  # Free-running nodes are already beyond the last recorded round.
             elif is_early:
-                free = experiment.experiment.pace == "free" and request.on != "sim"  # frames under way are not kept
+                free = runs_in_real_time(request.on, experiment)  # frames under way are not kept
                 how = (
                     "a free-running run cannot be resumed"
                     if free

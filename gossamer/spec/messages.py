@@ -77,6 +77,16 @@ class Done(_Fixed):
 
 
 @dataclass(frozen=True)
+class Work(_Fixed):
+    """Tell a virtual clock how many instructions the present work has taken so far (SPEC.md 10.7)."""
+
+    LAYOUT = struct.Struct("<QII")
+    instructions: int
+    local_steps: int
+    is_finished: int
+
+
+@dataclass(frozen=True)
 class Provision:
     """Carry a piece of the shard."""
 

@@ -19,6 +19,7 @@ Peers = Sequence[NDArray[np.uint16]]
 Ids = NDArray[np.int64]
 
 _GRAPHS_KEPT = 4
+_LOOK_BACK = 16  # sequence numbers that are searched at a time for the last draw of a link's state
 
 
 @dataclass(frozen=True)
@@ -141,6 +142,7 @@ class Plan:
     partitions: tuple[Partition, ...] = ()
     noises: tuple[Noise, ...] = ()
     own_links: tuple[OwnLink, ...] = ()
+    burst_frames: float | None = None  # the mean length of a burst of losses; None: they are independent
     batteries: Batteries = field(default_factory=Batteries, init=False, repr=False)
     _matchings: list[Links] = field(default_factory=list, init=False, repr=False)
 
@@ -282,11 +284,33 @@ class Plan:
     def lost(self, src: ArrayLike, dst: ArrayLike, round_: int, seq: ArrayLike) -> NDArray[np.bool_]:
         """Tell which data frames the links lose (SPEC.md 7.5); arguments broadcast."""
         src, dst, seq = _frames(src, dst, seq)
-        lost = self._chance(Stream.LINK, src, dst, round_, seq, self._own("loss24", self.loss24, src, dst))
+        loss24 = self._own("loss24", self.loss24, src, dst)
+        if self.burst_frames is None:
+            lost = self._chance(Stream.LINK, src, dst, round_, seq, loss24)
+        else:
+            drawn_at = self._state_drawn_at(src | dst << 16, seq, loss24, self.burst_frames)
+            lost = self._chance(Stream.FADE, src, dst, 1, drawn_at, loss24)
         for cut in self.partitions:
             if cut.first <= round_ < cut.end:
                 lost |= np.isin(src, cut.nodes) != np.isin(dst, cut.nodes)
         return lost
+
+    def _state_drawn_at(self, link: Ids, seq: Ids, loss24: Ids, burst_frames: float) -> Ids:
+        """Return for each frame the last sequence number at which its link drew anew whether it loses frames.
+
+        This gives Gilbert's chain of a good and a bad state, without any state to keep between frames.
+        """
+        kept24 = np.maximum((1 << 24) - np.broadcast_to(loss24, seq.shape).ravel(), 1)
+        redraw24 = np.minimum(np.floor(2.0**48 / (burst_frames * kept24)), 1 << 24).astype(np.int64)
+        links, found, open_ = np.ravel(link), seq.flatten(), np.arange(seq.size)
+        while open_.size:
+            earlier = np.maximum(found[open_, None] - np.arange(_LOOK_BACK), 0)
+            draws = rng.draws(self.seed, Stream.FADE, 0, links[open_, None], earlier)
+            is_drawn = rng.chance(draws, redraw24[open_, None]) | (earlier == 0)
+            is_found = is_drawn.any(axis=1)
+            found[open_] -= np.where(is_found, is_drawn.argmax(axis=1), _LOOK_BACK)
+            open_ = open_[~is_found]
+        return found.reshape(seq.shape)
 
     def corrupted(self, src: ArrayLike, dst: ArrayLike, round_: int, seq: ArrayLike) -> NDArray[np.bool_]:
         """Tell which frames, of those not lost, arrive with a wrong byte (SPEC.md 7.5)."""

@@ -52,12 +52,16 @@ class Clock:
     def __init__(self, experiment: Experiment, workload: Workload, reading: int = READING) -> None:
         self._experiment = experiment
         self._work = workload
+        clocks_mhz = np.array(experiment.clocks_mhz())
         self._currents = Currents.of(experiment)
+        by_clock = {mhz: Currents.of(experiment, mhz) for mhz in set(clocks_mhz.tolist())}
+        self._compute_ma = np.array([by_clock[mhz].compute for mhz in clocks_mhz.tolist()])
+        self._idle_ma = np.array([by_clock[mhz].idle for mhz in clocks_mhz.tolist()])
         retries_losses = reading >= COSTS_CORRECTED
         self.network = (
             SharedChannel(experiment, retries_losses) if experiment.radio.on else SeparateLinks(experiment, workload)
         )
-        self._cycle_s = slowness(experiment) / (experiment.time.clock_mhz * 1e6)
+        self._cycle_s = slowness(experiment) / (clocks_mhz * 1e6)
         self._slowdowns = experiment.slowdowns()
         written_bytes = CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes
         self.sectors = np.ceil(written_bytes / SECTOR_BYTES)  # Each node erases so many for a checkpoint.
@@ -110,19 +114,19 @@ class Clock:
         awake_s = radio_s * 0.0 if self._sleeps else radio_s
         amperes = self._currents
         if self._has_radio and not self._sleeps:  # listening includes the idle processor
-            base_ma = 0.0
+            base_ma = np.zeros_like(self._idle_ma)
             idle_s = np.zeros_like(radio_s)
             asleep_s = duration_s - radio_s
         else:
-            radio_s, base_ma = radio_s * self._has_radio, amperes.idle
+            radio_s, base_ma = radio_s * self._has_radio, self._idle_ma
             idle_s = np.maximum(awake_s - computing_s - flash_s, 0)
             asleep_s = duration_s - radio_s - computing_s - flash_s - idle_s
         charges = {
-            "computing": computing_s * (amperes.compute - amperes.idle + base_ma),
+            "computing": computing_s * (self._compute_ma - self._idle_ma + base_ma),
             "flash": flash_s * (amperes.flash + base_ma),
             "sending": exchange.airtime_s * amperes.send,
             "listening": np.maximum(radio_s - exchange.sending_s, 0) * amperes.listen,
-            "waiting": idle_s * amperes.idle + np.maximum(asleep_s, 0) * amperes.sleep,
+            "waiting": idle_s * self._idle_ma + np.maximum(asleep_s, 0) * amperes.sleep,
         }
         return {cause: mas * self._experiment.energy.volts / 1000 for cause, mas in charges.items()}
 

@@ -32,10 +32,11 @@ class Currents:
     flash: float
 
     @classmethod
-    def of(cls, experiment: Experiment) -> Self:
-        """Return the experiment's own table, or the datasheet's for its clock and its radio."""
+    def of(cls, experiment: Experiment, clock_mhz: float | None = None) -> Self:
+        """Return the experiment's own table, or the datasheet's for its radio and a clock (by default of [time])."""
         if experiment.energy.power is not None:
             return cls(**{state: milliamperes(current) for state, current in experiment.energy.power})
-        compute, idle = (float(np.interp(experiment.time.clock_mhz, _CLOCKS_MHZ, ma)) for ma in (_COMPUTE_MA, _IDLE_MA))
+        clock_mhz = clock_mhz or experiment.time.clock_mhz
+        compute, idle = (float(np.interp(clock_mhz, _CLOCKS_MHZ, ma)) for ma in (_COMPUTE_MA, _IDLE_MA))
         send = _SEND_WIFI_MA if experiment.radio.kind == "wifi" else _SEND_MA
         return cls(send, _LISTEN_MA, compute, idle, _SLEEP_MA, _FLASH_MA)

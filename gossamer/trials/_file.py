@@ -146,6 +146,8 @@ class Trial:
             text.update(STANDARD.read_bytes() + CYCLE_TABLES[cycle_table_of(self.experiment)].read_bytes())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())
+        if self.place == "emu" and self.experiment.has_virtual_clock:
+            text.update(self.experiment.emu.clock.encode())
         return text.hexdigest()[:24]
 
 

@@ -52,7 +52,11 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
         kept.mkdir(parents=True, exist_ok=True)
         mtu = int(job.config["mtu"])
         firmware = node_image(rules_sources(job))
-        left = {node: _Node(node, _last_round(job, node), images[node], kept, mtu, key, firmware) for node in nodes}
+        meter_at = address(firmware, "gs_meter_is_on") if job.experiment.has_virtual_clock else None
+        left = {
+            node: _Node(node, _last_round(job, node), images[node], kept, mtu, key, firmware, meter_at)
+            for node in nodes
+        }
         for node in left.values():
             stack.callback(node.stop)
         status = 0
@@ -87,10 +91,13 @@ def _last_round(job: Job, node: int) -> int:
 class _Node:
     """Hold a node: its emulator while that runs, its checkpoints while it does not."""
 
-    def __init__(self, node: int, last: int, image: Path, kept: Path, mtu: int, key: bytes, firmware: Image) -> None:
+    def __init__(
+        self, node: int, last: int, image: Path, kept: Path, mtu: int, key: bytes, firmware: Image, meter_at: int | None
+    ) -> None:
         self.status = 0  # of an emulator that failed
         self._node, self._last, self._image, self._mtu, self._key = node, last, image, mtu, key
         self._firmware = firmware
+        self._meter_at = meter_at
         self._slots = [kept / f"node-{node:05}.{number}" for number in range(SLOTS)]
         self._emulator: _Emulator | None = None
         self._next_s = 0.0
@@ -113,7 +120,15 @@ class _Node:
         files += [(path, slot_address(self._firmware, at)) for at, path in enumerate(self._slots) if path.exists()]
         secret = identity(self._node, self._image, self._key), address(self._firmware, "gs_identity")
         ethernet_at = address(self._firmware, "gs_ethernet")
-        boot = Boot(self._firmware.elf, files, secret, self._mtu, counted=False, ethernet_at=ethernet_at)
+        boot = Boot(
+            self._firmware.elf,
+            files,
+            secret,
+            self._mtu,
+            counted=False,
+            ethernet_at=ethernet_at,
+            meter_at=self._meter_at,
+        )
         self._emulator = _Emulator(self._node, boot, line)
 
     def is_over(self) -> bool:

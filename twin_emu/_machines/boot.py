@@ -25,6 +25,7 @@ class Boot:
     mtu: int  # bytes of a frame on its line
     counted: bool
     ethernet_at: int | None = None  # the address of `gs_ethernet`, or None for a line over the UART
+    meter_at: int | None = None  # the address of `gs_meter_is_on`, for a node that reports to a virtual clock
 
     def stream(self, wire: Stream) -> Stream:
         """Return the node's byte stream, given our end of the emulator's socket."""
@@ -58,6 +59,8 @@ def arguments(boot: Boot, files: Sequence[tuple[str, int]], line: str, control: 
         backend = f"socket,{line}" if line.startswith("fd=") else f"stream,server=off,addr.type=unix,addr.{line}"
         words += ["-netdev", f"{backend},id=line", "-net", "nic,netdev=line"]
         words += ["-device", f"loader,addr={boot.ethernet_at:#x},data=1,data-len=4"]
+    if boot.meter_at is not None:
+        words += ["-device", f"loader,addr={boot.meter_at:#x},data=1,data-len=4"]
     if control is not None:
         words += ["-chardev", f"socket,id=control,{control}", "-mon", "chardev=control,mode=control"]
     for file, address in files:

@@ -28,8 +28,9 @@ gs_shard_end = gs_shard + 16M;
 gs_psram = gs_shard_end;
 gs_psram_end = gs_psram + 16M;
 
-/* The state of gs_ethernet.c, which a board does not have. */
-gs_ethernet = gs_psram_end;
+/* The switch of gs_meter.c and the state of gs_ethernet.c, which a board does not have. */
+gs_meter_is_on = gs_psram_end;
+gs_ethernet = gs_meter_is_on + 16;
 
 /* For those who tell what is left. */
 gs_code_bytes = LENGTH(code);

@@ -370,6 +370,11 @@ class FleetLoader(OtherLoader):
         if isinstance(schedule, FleetSchedule):
             for finding in schedule.problems():
                 self._note(*finding)
+        boards = sections["boards"]
+        for at, group in enumerate(boards.groups if isinstance(boards, BoardsSection) else ()):
+            if group.clock_mhz is not None:
+                mend = "remove it, and set the boards' clock in their sdkconfig"
+                self._note(("boards", at, "clock_mhz"), "does not apply to fleets", mend)
         if isinstance(link, FleetLink) and not link.auth and self._run_files:
             self._note(("link", "auth"), "is false, but boards only start with authenticated frames", "remove it")
 

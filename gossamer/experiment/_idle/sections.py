@@ -31,6 +31,8 @@ def in_sections(e: Setup) -> Iterator[Idle]:
         yield from if_given(e, "churn", "span", 'with pace = "free"', "set churn.up_s and churn.down_s instead")
     elif not e.churn.away:
         yield from if_given(e, "churn", "span", "without random absences", "set churn.away above 0")
+    if not e.link.loss and not any(own.loss for own in e.link.between):
+        yield from if_given(e, "link", "burst_frames", "without losses", "set link.loss above 0")
     if not e.faults.event:
         yield from if_given(e, "faults", "groups", "without events", "add a [[faults.event]]")
     if e.emu.backend == "process":

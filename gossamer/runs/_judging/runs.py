@@ -97,7 +97,12 @@ def _check_equal(other: Run, run: Run) -> Check:
     message = f"{same} as --equal-to {other.folder}"
     if found.agrees and other.rounds == run.rounds:
         return Check("--equal-to", True, f"{message}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
-    if found.parting:
+    if found.free is not None and not found.agrees:
+        ours, theirs = (own.metric.show(mean(own.score_after(found.rounds))) for own in (run, other))
+        message += f": {ours} instead of {theirs}"
+        if run.in_real_time and run.place == "emu":
+            message += '; with emu.clock = "modelled", an emulation has the bits of the simulation'
+    elif found.parting and found.free is None:
         message += f": {found.parting}"
     elif other.rounds != run.rounds:
         message += f": {counted(run.rounds, 'round')} instead of {other.rounds}"

@@ -1,4 +1,4 @@
-"""Say when simulated nodes are awake: who sleeps in turn, leaves, or falls out. Counts time in whole nanoseconds."""
+"""Say when nodes in virtual time are awake: they may sleep, leave and return. Counts whole nanoseconds."""
 
 from __future__ import annotations
 

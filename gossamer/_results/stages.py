@@ -1,0 +1,63 @@
+"""Set an emulated run beside the cost model and the simulation: its phases, and its score over virtual time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.experiment import Experiment
+from gossamer.spec.constants import PHASES
+
+F64 = NDArray[np.float64]
+
+_TOLERATED: Final = 1.5  # The factor by which times may differ from the model without a warning.
+_NOTICED_SHARE: Final = 0.1  # The part of a predicted round that a phase's excess must reach too.
+
+
+class Phase(NamedTuple):
+    """The mean seconds that a node spends in one phase of a round."""
+
+    name: str
+    predicted_s: float
+    counted_s: float
+
+
+def phases_of(facts: Mapping[str, Any]) -> list[Phase]:
+    """List the phases in which the nodes of a run worked; none unless they were emulated in virtual time."""
+    predicted, counted = facts.get("predicted_s"), facts.get("counted_s")
+    if not isinstance(predicted, dict) or not isinstance(counted, dict):
+        return []
+    phases = [Phase(name, predicted.get(name, 0.0), counted.get(name, 0.0)) for name in PHASES]
+    return [phase for phase in phases if phase.predicted_s or phase.counted_s]
+
+
+def scores_at(scores: F64, at_s: F64, times_s: F64) -> F64:
+    """Return each node's newest score at some times, [T, N], from scores and times [R, N]; NaN before its first."""
+    found = np.full((len(times_s), scores.shape[1]), np.nan)
+    for node, (own, own_s) in enumerate(zip(scores.T, at_s.T, strict=True)):
+        is_tested = ~np.isnan(own)
+        reports = np.searchsorted(own_s[is_tested], times_s, side="right")
+        found[:, node] = np.concatenate([[np.nan], own[is_tested]])[reports]
+    return found
+
+
+def clock_warnings(experiment: Experiment, facts: Mapping[str, Any]) -> Iterator[str]:
+    """Yield where emulated nodes took much longer than the model says, if that matters for the result."""
+    phases = phases_of(facts)
+    noticed_s = _NOTICED_SHARE * sum(phase.predicted_s for phase in phases)
+    for name, predicted_s, counted_s in phases:
+        if counted_s > max(_TOLERATED * predicted_s, predicted_s + noticed_s):
+            yield (
+                f"the phase {name} took {1000 * counted_s:.3g} ms per round by its counted instructions, and the cost "
+                f'model predicts {1000 * predicted_s:.3g} ms; trust a run with emu.clock = "counted" over a simulation'
+            )
+    slowdown = facts.get("slowdown", 1.0)
+    if not 1 / _TOLERATED <= slowdown <= _TOLERATED and (experiment.timed_link_options or experiment.radio.on):
+        yield (
+            f"the emulated nodes computed {slowdown:g} times as long as the modelled chip while the links kept real "
+            f"time, so delays and bandwidth had too {'little' if slowdown > 1 else 'much'} effect, and the result "
+            'depends on the load of this machine; set emu.clock = "counted"'
+        )
