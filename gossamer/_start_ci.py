@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from urllib.request import url2pathname
 
 from gossamer._git import add_lines
+from gossamer._pins import CONSTRAINTS, PYTHON, constraints
 
 REQUIREMENTS: Final = "requirements.txt"
 NO_ADDRESS: Final = "ADDRESS-OF-GOSSAMER"
@@ -41,12 +42,12 @@ _JOB: Final = """
           name: {name}
           path: "{kept}"
 """
-_WITH_PYTHON: Final = """\
+_WITH_PYTHON: Final = f"""\
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.12\""""
+          python-version: "{PYTHON}\""""
 _WITH_IDF: Final = """\
     container: espressif/idf:v5.5.4 # It has ESP-IDF, Espressif's QEMU and Python 3.12.
     steps:
@@ -58,10 +59,19 @@ _CHIP: Final = """\
       - run: gossamer fleet try {file} --on chip --seconds 120 --junit runs/chip.xml"""
 _PYTEST: Final = "      - run: pytest --junitxml runs/tests.xml"
 _TRY: Final = "      - run: gossamer fleet try {file} {thresholds} --junit runs/scores.xml"
+_NETWORK: Final = "--set experiment.rounds=8 --set experiment.pace=free --set link.loss=0.1 --set link.delay_ms=5"
 _CLUSTER: Final = """\
-      - run: gossamer run {file} --set experiment.rounds=5 --out runs/sim
-      - run: gossamer emu manifest {file} compose --set experiment.rounds=5 --out cluster
-      - run: docker build -t gossamer:latest cluster
+      # Nodes run freely over links that lose and delay frames. In virtual time, the firmware must equal the simulation.
+      - run: gossamer run {file} {network} --out runs/sim
+      - run: gossamer emu manifest {file} compose {network} --set emu.clock=modelled --out cluster
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/build-push-action@v6
+        with:
+          context: cluster
+          tags: gossamer:latest
+          load: true
+          cache-from: type=gha
+          cache-to: type=gha,mode=max
       - id: coordinator
         run: docker compose -f cluster/compose.yaml run --rm coordinator
       - run: gossamer run cluster/runs/run --equal-to runs/sim --junit cluster/runs/cluster.xml
@@ -72,7 +82,7 @@ def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: b
     """Write the workflow and what it installs. Only a fleet has `thresholds`, for `fleet try`. Raises OSError."""
     jobs = [_job("tests", _PYTEST)]
     if thresholds is None:
-        jobs.append(_job("cluster", _CLUSTER.format(file=file), kept="cluster/runs"))
+        jobs.append(_job("cluster", _CLUSTER.format(file=file, network=_NETWORK), kept="cluster/runs"))
         add_lines(folder / ".gitignore", "Results, and a cluster's files with their key.", ["/runs/", "/cluster/"])
     else:
         jobs.append(_job("scores", _TRY.format(file=file, thresholds=thresholds)))
@@ -82,7 +92,8 @@ def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: b
     package = "gossamer-twin[emu]" if thresholds is None else "gossamer-twin"
     files = {
         ".github/workflows/ci.yml": _HEAD + "".join(jobs),
-        REQUIREMENTS: f"{package} @ {_source() or f'git+{NO_ADDRESS}'}\npytest>=8\n",
+        REQUIREMENTS: f"{package} @ {_source() or f'git+{NO_ADDRESS}'}\npytest>=8\n-c {CONSTRAINTS}\n",
+        CONSTRAINTS: constraints([package, "pytest"]),
         "pytest.ini": _PYTEST_INI,
     }
     for name, text in files.items():

@@ -1,18 +1,22 @@
 """The jobs of each new project pass as they are written, and fail for the faults that they are there for."""
 
 import json
+import platform
 import re
 import shlex
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace
 
+import numpy as np
+import pydantic_core
 import pytest
 import yaml
 
 from gossamer import _start_ci
 from gossamer.cli import main
 from gossamer.fleet._flashing import idf
+from gossamer.record import read_run
 from gossamer.starts import STARTS
 from tests.messages import mentions
 from tests.test_pytest_plugin import run_pytest
@@ -34,6 +38,11 @@ def commands(job):
     install, *others = (shlex.split(step["run"]) for step in steps if "run" in step)
     assert install[:3] == ["pip", "install", "-r"] and Path(install[3]).is_file()
     return others
+
+
+def image_build():
+    steps = yaml.safe_load(Path(".github/workflows/ci.yml").read_text())["jobs"]["cluster"]["steps"]
+    return next(step["with"] for step in steps if "build-push" in step.get("uses", ""))
 
 
 def run_tests_job():
@@ -60,14 +69,17 @@ def test_the_jobs_pass(new, kind):
         ((_, *arguments),) = commands("scores")
         assert main(arguments) == 0 and Path("runs/scores.xml").is_file()
     else:
-        simulate, manifest, build, compose, judge = commands("cluster")
+        simulate, manifest, compose, judge = commands("cluster")
         assert main(simulate[1:]) == 0 and main(manifest[1:]) == 0
         assert (
-            Path(build[-1], "Dockerfile").is_file()
+            Path(image_build()["context"], "Dockerfile").is_file()
             and compose[-1] in yaml.safe_load(Path(compose[3]).read_text())["services"]
         )
         assert main(["run", "cluster/experiment.toml", "--out", "cluster/runs/run"]) == 0  # in the place of Docker
         assert main(judge[1:]) == 0
+        cluster = read_run(Path("cluster/runs/run"))
+        assert cluster.experiment.has_virtual_clock and cluster.experiment.link.delay_ms
+        assert cluster.columns["frames_lost"].any() and cluster.columns["messages_merged"].any(axis=0).all()
 
 
 @pytest.mark.long
@@ -135,11 +147,29 @@ def test_the_page_shows_the_docker_commands_of_the_workflow(new):
     (text,) = (
         block for block in re.findall(r"```sh\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL) if "docker" in block
     )
-    assert [shlex.split(line) for line in text.splitlines()] == commands("cluster")
+    expected, build = commands("cluster"), image_build()
+    expected.insert(2, ["docker", "build", "-t", build["tags"], build["context"]])
+    assert [shlex.split(line) for line in text.splitlines()] == expected
+    assert build["load"] and build["cache-from"] == "type=gha" and "mode=max" in build["cache-to"]
+
+
+def test_the_jobs_pin_the_installed_packages_and_those_that_they_need(new):
+    new("digits")
+    assert Path("requirements.txt").read_text().endswith("\n-c constraints.txt\n")
+    python = ".".join(platform.python_version_tuple()[:2])
+    assert f'python-version: "{python}"' in Path(".github/workflows/ci.yml").read_text()
+    pins = Path("constraints.txt").read_text()
+    for name, version in (
+        ("numpy", np.__version__),
+        ("pydantic-core", pydantic_core.__version__),
+        ("pytest", pytest.__version__),
+    ):
+        assert f'\n{name}=={version} ; python_version == "{python}"\n' in pins
+    assert "gossamer-twin" not in pins and "mypy==" not in pins, "only the extras that the jobs install count"
 
 
 def installed_from(monkeypatch, origin):
-    record = SimpleNamespace(read_text=lambda name: origin and json.dumps(origin))
+    record = SimpleNamespace(read_text=lambda name: origin and json.dumps(origin), version="1", requires=[])
     monkeypatch.setattr(_start_ci.metadata, "distribution", lambda name: record)
 
 

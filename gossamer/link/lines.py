@@ -98,6 +98,7 @@ class NodeLog:
         self.path = path
         self._from = path.stat().st_size if path.exists() else 0
         self._noise_bytes = 0
+        self.on_words: Callable[[str], None] = lambda words: None  # is given a copy of what `note` keeps
 
     @classmethod
     def of(cls, folder: Path, node: int) -> NodeLog:
@@ -108,7 +109,9 @@ class NodeLog:
         """Keep what came over the line and is no frame: a boot log, or words of the node. A flood is cut off."""
         if self._noise_bytes > _NOISE_BYTES_MAX:
             return
-        text = stamped(garbage.strip(b"\xff\r\n").decode("utf-8", "replace"))
+        words = garbage.strip(b"\xff\r\n").decode("utf-8", "replace")
+        self.on_words(words)
+        text = stamped(words)
         self._noise_bytes += len(text)
         if self._noise_bytes > _NOISE_BYTES_MAX:
             text = text[:_NOISE_BYTES_MAX].rstrip("\n") + "\n" + stamped("(further output of this kind is omitted)")

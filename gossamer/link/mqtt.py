@@ -9,7 +9,7 @@ both ends say what they have and give again what is missing.
 | topic | |
 |---|---|
 | gossamer/RUN/node/N/in, out | frames to and from node N |
-| gossamer/RUN/ctl/END | what an end has (JSON); from the gateway also which node ended, and why |
+| gossamer/RUN/ctl/END | what an end has (JSON); from the gateway also what a node logs, and why it ended |
 | gossamer/RUN/ctl/change | a coordinator came, or leaves |
 | gossamer/RUN/node/N/metrics | node N's figures after each round (JSON), for any MQTT tool |
 
@@ -311,7 +311,7 @@ def _send_without_delay(client: Any, userdata: Any, connection: Any) -> None:
 class End:
     """Send frames one way and receive them the other; hide what brokers do to messages.
 
-    `lost` is called with what the other end tells of a node that ended.
+    `lost` is called with what the other end tells of a node that ended, and `on_log` with a node's words for people.
     """
 
     def __init__(
@@ -321,7 +321,8 @@ class End:
         self.dropped = 0  # messages that were none of ours
         self.is_over = False  # the other end, with which there were words, is another one now, or gone
         self.watches_gateway = False  # Whether a gateway that stops answering is an error.
-        self._has_heard_gateway = False
+        self.on_log: Callable[[int, str], None] = lambda node, text: None
+        self.has_heard_gateway = False
         self._asked_s: float | None = None  # The time of the oldest question after which nothing has come.
         self._sends, self._hears = sends, "out" if sends == "in" else "in"
         self._nodes = nodes
@@ -351,6 +352,10 @@ class End:
         """Tell the other end that a node ended."""
         self._tell({"lost": node, "why": why})
 
+    def tell_log(self, node: int, text: str) -> None:
+        """Give the other end some lines of a node's log."""
+        self._tell({"log": node, "text": text})
+
     def receive(self, timeout_s: float) -> list[tuple[int, bytes]]:
         """Return frames that came, in order, each with its node; waits so long for the first. Raises RunError."""
         came: list[tuple[int, bytes]] = []
@@ -370,7 +375,7 @@ class End:
             # A broker whose queue is full drops silently, and behind the last frame no gap shows.
             self._quiet_since_s, self._quiet_s = time.monotonic(), min(2 * self._quiet_s, _QUIET_MOST_S)
             self._say_what_we_have(ask=True)
-        if self.watches_gateway and self._has_heard_gateway and self._got:
+        if self.watches_gateway and self.has_heard_gateway and self._got:
             self._check_gateway()
         return came
 
@@ -429,6 +434,8 @@ class End:
             words = json.loads(payload)
             if "lost" in words and self._lost is not None:
                 self._lost(int(words["lost"]), str(words["why"]))
+            if "log" in words and 0 <= int(words["log"]) < self._nodes:
+                self.on_log(int(words["log"]), str(words["text"]))
             if "receipt" in words:
                 for node in self._nodes_of(end):
                     receipt = _ENVELOPE.pack(self._session, 0) + _ENVELOPE.pack(*self._got.get(node, (0, 0)))
@@ -436,7 +443,7 @@ class End:
             if "have" in words:
                 have = {int(node): (int(session), int(number)) for node, (session, number) in words["have"].items()}
                 self._asked_s = None
-                self._has_heard_gateway |= end == _GATEWAY
+                self.has_heard_gateway |= end == _GATEWAY
                 self._give_again(have, self._nodes_of(end))
                 if words.get("ask"):
                     self._say_what_we_have(ask=False)
@@ -507,6 +514,8 @@ class MqttCarrier:
         self._revive = revive
         self._told_away = False
         self._ended: deque[NodeLostError] = deque()
+        self._nodes = nodes
+        self._closed: set[int] = set()  # Nodes whose end a gateway has told.
         if gateway is not None:
             client.on_arrival = gateway.end.client.on_arrival
 
@@ -535,9 +544,12 @@ class MqttCarrier:
 
     def hear_out(self, timeout_s: float) -> None:
         """Wait until the nodes have all that was sent, and listen to them until they end."""
-        if self._gateway is None:
-            return
         deadline_s = time.monotonic() + timeout_s
+        if self._gateway is None:
+            with suppress(RunError):  # The run is complete, and only the last lines of its logs are at stake.
+                while self._end.has_heard_gateway and len(self._closed) < self._nodes and time.monotonic() < deadline_s:
+                    self._end.receive(_POLL_S)
+            return
         while not self._gateway.end.has_all(self._end) and time.monotonic() < deadline_s:
             self._gateway.pump(0.05)
         self._gateway.carrier.hear_out(max(0.0, deadline_s - time.monotonic()))
@@ -552,6 +564,10 @@ class MqttCarrier:
         """Make `receive` raise RunError once a gateway in another process has stopped answering."""
         self._end.watches_gateway = True
 
+    def keep_logs(self, keep: Callable[[int, str], None]) -> None:
+        """Call a function with the lines that a gateway in another process passes on from a node's log."""
+        self._end.on_log = keep
+
     def announce(self) -> None:
         """Tell gateways that a coordinator comes or goes: nodes that were with one start again, for the next."""
         self._end.client.publish(f"ctl/{_CHANGE}", b"{}")
@@ -562,6 +578,8 @@ class MqttCarrier:
         client.publish(f"ctl/{client.name}", json.dumps({"restart": True}).encode())
 
     def _note_lost(self, node: int, why: str) -> None:
+        self._closed.add(node)
+        self._end.on_log(node, f"gateway: {why}")
         self._ended.append(NodeLostError([node], why, mend="--resume continues from the last committed round"))
 
     def _watch_broker(self) -> None:

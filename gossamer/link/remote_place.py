@@ -70,6 +70,8 @@ class RemotePlace(RoutedPlace):
         self._mqtt = self._closing.enter_context(opened)
         if route is self._job.experiment.emu:  # Boards with a network of their own have no gateway.
             self._mqtt.watch_gateway()
+            logs = [NodeLog.of(self._folder / "nodes", node) for node in range(self._nodes)]
+            self._mqtt.keep_logs(lambda node, text: logs[node].note(text.encode(errors="replace")))
         self._mqtt.announce()
         self._closing.callback(self._mqtt.announce)
         return self._mqtt

@@ -18,6 +18,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
+import pydantic
 import pytest
 import yaml
 
@@ -264,6 +265,10 @@ def test_the_image_has_the_code_but_not_the_folder_of_the_studies_data(tmp_path:
     manifest.write(load_experiment(EXAMPLE, SMALL), "compose", tmp_path / "cluster", "example/gossamer:1")
     with tarfile.open(tmp_path / "cluster" / "code.tar.gz") as archive:
         names = archive.getnames()
+        assert {entry.mtime for entry in archive} == {0}, "with dates, Docker could not reuse the layer"
+    assert (tmp_path / "cluster" / "code.tar.gz").read_bytes()[4:8] == bytes(4), "gzip's own date (RFC 1952)"
+    assert f"pydantic=={pydantic.__version__} " in (tmp_path / "cluster" / "constraints.txt").read_text()
+    assert "-c /opt/gossamer/constraints.txt" in (tmp_path / "cluster" / "Dockerfile").read_text()
     assert "gossamer/twin_emu/place.py" in names
     assert not [name for name in names if name.startswith("gossamer/studies/")]
 

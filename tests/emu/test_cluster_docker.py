@@ -22,7 +22,9 @@ import pytest
 import yaml
 
 from gossamer.cli import main
+from gossamer.comparison import compare
 from gossamer.experiment import load_experiment
+from gossamer.record import read_run
 from gossamer.toolchain._install import cache_folder
 from gossamer.twin_emu._clusters import manifest
 from gossamer.twin_emu._containers import _docker
@@ -38,6 +40,16 @@ pytestmark = [
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
 ]
 OWN_RULES = [f"--set=policy.name={RULES}/one_peer.py:OnePeer", f"--set=schedule.policy={RULES}/patient.py:Patient"]
+VIRTUAL = [
+    f"--set={text}"
+    for text in (
+        "experiment.pace=free",
+        "experiment.rounds=4",
+        "emu.clock=modelled",
+        "link.loss=0.1",
+        "link.delay_ms=50",
+    )
+]
 COMPOSE = shutil.which("docker-compose")
 HOLLOW = "gossamer-test/hollow:1"
 PROJECT = Path(__file__).parents[2]
@@ -118,7 +130,11 @@ def write_cluster(folder: Path, hollow: str, sets: list[str]) -> list[str]:
 @needs_mosquitto
 @pytest.mark.usefixtures("chain")
 @pytest.mark.skipif(COMPOSE is None, reason="no docker-compose: apt-get install docker-compose")
-@pytest.mark.parametrize("own", [[], pytest.param(OWN_RULES, marks=pytest.mark.slow)], ids=["built-in", "own rules"])
+@pytest.mark.parametrize(
+    "own",
+    [[], VIRTUAL, pytest.param(OWN_RULES, marks=pytest.mark.slow)],
+    ids=["built-in", "virtual time", "own rules"],
+)
 def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     tmp_path: Path, client: Any, hollow: str, own: list[str]
 ) -> None:
@@ -146,15 +162,19 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     assert all(path.stat().st_uid == os.getuid() for path in (folder / "runs").rglob("*"))
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "sim"), *sets]) == 0
     assert main(["compare", str(tmp_path / "sim"), str(folder / "runs" / "run")]) == 0
+    assert compare([read_run(tmp_path / "sim"), read_run(folder / "runs" / "run")])[0].equal.all()
+    logs = sorted((folder / "runs" / "run" / "nodes").iterdir())
+    assert len(logs) == 5 and all("stack: " in log.read_text() for log in logs)
 
 
 @needs_mosquitto
 @pytest.mark.slow
 @pytest.mark.usefixtures("chain")
 @pytest.mark.skipif(COMPOSE is None, reason="no docker-compose: apt-get install docker-compose")
-def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: str) -> None:
+@pytest.mark.parametrize("own", [[], VIRTUAL], ids=["lockstep", "virtual time"])
+def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: str, own: list[str]) -> None:
     folder = tmp_path / "cluster"
-    compose = write_cluster(folder, hollow, [*SETS, "--set=experiment.rounds=16"])
+    compose = write_cluster(folder, hollow, [*SETS, *own, "--set=experiment.rounds=16"])
     record = folder / "runs" / "run"
     words = [*compose, "run", "--rm", "-T", "coordinator"]
     try:
@@ -170,6 +190,11 @@ def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: s
             said, _ = job.communicate(timeout=600)
     finally:
         subprocess.run([*compose, "down", "--volumes"], capture_output=True, timeout=600)
+    assert "closed its line" in (record / "nodes" / "node-00001.log").read_text()
+    if own:
+        assert job.returncode == 2 and "node 1: it closed its line" in said, said
+        assert main(["run", str(record), "--max-lost", "1"]) == 130
+        return
     assert job.returncode == 3 and "failed: the run ended without node 1" in said, said
     assert main(["run", str(record), "--junit", str(tmp_path / "junit.xml")]) == 3
     assert "without node 1" in (junit := (tmp_path / "junit.xml").read_text()) and "closed its line" in junit

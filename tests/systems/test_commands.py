@@ -43,6 +43,7 @@ set = { "link.loss" = 0.2 }
 # These hold times, absolute paths, the system's name, a new key, MP3, or cycles, which need the ESP32-S3's compiler.
 OWN = (
     *("run.json", "events.jsonl", "*.html", "*.log", "gossamer.cmake", "requirements.txt", "*.pyc"),
+    *("constraints.txt", "ci.yml"),  # They name the versions of Python and of its packages.
     *("*.key", "key-fingerprint.txt", "identity*.bin"),
     *("state/*", "fit.json", "review.json"),
 )

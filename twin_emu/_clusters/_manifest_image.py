@@ -7,6 +7,7 @@ is sent to the builder, and of git.
 from __future__ import annotations
 
 import glob
+import gzip
 import hashlib
 import importlib.metadata
 import io
@@ -16,6 +17,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._pins import CONSTRAINTS, PYTHON
 from gossamer.errors import RunError
 from gossamer.native import FIRMWARE, added_sources
 from gossamer.rules import c_source, load
@@ -38,7 +40,7 @@ _INSTALLER_MODULES: Final = (
 
 DOCKERFILE: Final = f"""\
 # All parts of the cluster but the broker: docker build -t gossamer:latest DIR
-FROM python:3.11-slim-trixie
+FROM python:{PYTHON}-slim-trixie
 ENV PYTHONPATH=/opt/gossamer PYTHONUNBUFFERED=1 XDG_CACHE_HOME=/var/cache/tools HOME=/tmp
 
 # The cross compiler and the emulator come before the code, so that other versions of gossamer share their layer.
@@ -47,8 +49,8 @@ RUN apt-get update \\
  && PYTHONPATH=/opt/installer python -c 'from gossamer.toolchain._install import install; install()' \\
  && rm -rf /var/lib/apt/lists/* /tmp/* && chmod -R a+rX /var/cache/tools
 
-COPY {REQUIREMENTS} /opt/gossamer/
-RUN pip install --no-cache-dir -r /opt/gossamer/{REQUIREMENTS}
+COPY {REQUIREMENTS} {CONSTRAINTS} /opt/gossamer/
+RUN pip install --no-cache-dir -r /opt/gossamer/{REQUIREMENTS} -c /opt/gossamer/{CONSTRAINTS}
 
 # The nodes' program. Only new files are made readable, because chmod would copy the others into this layer.
 ADD {CODE} /opt/gossamer/
@@ -90,14 +92,17 @@ def ignored_files(secret: Sequence[str]) -> dict[str, str]:
     """Return the lists of what Docker and git are not to take; Docker gets what it is to take alone."""
     private = "".join(f"/{name}\n" for name in (*secret, CODE, INSTALLER, "runs"))
     return {
-        ".dockerignore": "*\n" + "".join(f"!{name}\n" for name in (INSTALLER, REQUIREMENTS, CODE, DATA)),
+        ".dockerignore": "*\n" + "".join(f"!{name}\n" for name in (INSTALLER, REQUIREMENTS, CONSTRAINTS, CODE, DATA)),
         ".gitignore": f"# keys, and files that can be regenerated\n{private}",
     }
 
 
 def write_code(path: Path) -> None:
-    """Pack the code that runs here; in a clone, packages of it are links."""
-    with tarfile.open(path, "w:gz", compresslevel=1, dereference=True) as archive:
+    """Pack the code that runs here, without dates, so that Docker reuses its layer. In a clone, packages are links."""
+    with (
+        gzip.GzipFile(path, "wb", compresslevel=1, mtime=0) as packed,
+        tarfile.open(fileobj=packed, mode="w", dereference=True) as archive,
+    ):
         for part in _PARTS:
             archive.add(FIRMWARE.parent / part, part, filter=_of_nobody)
 
@@ -126,10 +131,10 @@ def code_digest() -> str:
 
 
 def _of_nobody(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
-    """Leave out the studies, what Python compiled, and who owns the files here."""
+    """Leave out the studies, what Python compiled, and the files' owners and dates."""
     if "__pycache__" in entry.name or entry.name == _LEFT_OUT:
         return None
-    entry.uid = entry.gid = 0
+    entry.uid = entry.gid = entry.mtime = 0
     entry.uname = entry.gname = ""
     entry.mode = 0o755 if entry.isdir() or entry.mode & 0o100 else 0o644
     return entry

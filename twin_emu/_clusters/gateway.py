@@ -8,6 +8,7 @@ import queue
 import socket
 import threading
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -174,6 +175,7 @@ def _let_in(door: Door, lines: Lines, gateway: Gateway, mtu: int, logs: Path, to
             guest = door.guests.get_nowait()
             lines.cut(guest.node)  # a node that comes again has left its old line
             log = NodeLog.of(logs, guest.node)
+            log.on_words = partial(gateway.end.tell_log, guest.node)
             lines.add(Line(guest.node, guest.socket, Elsewhere(), log, mtu))
             gateway.end.send(guest.node, guest.frames)
             told(f"node {guest.node} is here")

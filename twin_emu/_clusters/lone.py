@@ -82,6 +82,9 @@ def _happened(nodes: Mapping[int, _Node]) -> set[int]:
 
 def _last_round(job: Job, node: int) -> int:
     """Return the rounds that are done when a node has done its last; 0 where nobody goes on with a run."""
+    if job.experiment.has_virtual_clock:
+        leaves = any(absence.node == node and absence.returns_s is None for absence in job.experiment.churn.absent)
+        return 0 if leaves else job.experiment.experiment.rounds
     if job.experiment.experiment.pace == "free":
         return 0
     rounds = range(job.experiment.experiment.rounds, 0, -1)

@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._pins import CONSTRAINTS, constraints
 from gossamer.errors import RunError
 from gossamer.experiment import BOX_FORMATS, Experiment
 from gossamer.spec.constants import KEY_BYTES, LAYERS_MAX
@@ -91,7 +92,8 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str, flags: Se
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
     table = experiment.data.table_format
     extras = ["emu", table.extra] if table and table.extra else ["emu"]
-    texts |= {REQUIREMENTS: "".join(f"{line}\n" for line in requirements(extras))}
+    needed = list(requirements(extras))
+    texts |= {REQUIREMENTS: "".join(f"{line}\n" for line in needed), CONSTRAINTS: constraints(needed)}
     texts = {**ignored_files(secret), **texts, _KEY_FILE: f"{key}\n"}  # no key is written before .gitignore
     try:
         folder.mkdir(parents=True)
