@@ -36,6 +36,7 @@ _PROBE_INSTRUCTIONS: Final = range(1000, 1100)  # The loop of gs_meter.c, and th
 _SILENCE_S: Final = 20.0
 _REMOTE_SILENCE_S: Final = 90.0  # Long enough for a gateway that has failed to be blamed first.
 _EMULATION_SLOWDOWN: Final = 100
+_POLL_S: Final = 1.0
 
 
 @dataclass
@@ -141,13 +142,15 @@ class EmulatedTime(EventClock):
 
     def _await_report(self) -> None:
         """Wait in real time for news of any node. Raises NodeLostError if there is none."""
+        silent_s, poll_s = 0.0, min(self._emu.patience_s, _POLL_S)
         began_s = time.monotonic()
-        wait_s = min(self._emu.patience_s, _SILENCE_S)  # No patience is shorter, and it is worked out only if needed.
-        while not self._sort(self._carrier.receive(wait_s)):
-            patience_s = self._patience_s()
-            if (wait_s := began_s + patience_s - time.monotonic()) <= 0:
+        while not self._sort(self._carrier.receive(poll_s)):
+            now_s = time.monotonic()
+            silent_s += min(now_s - began_s, poll_s)  # If it took longer, this process or its broker was held up.
+            began_s = now_s
+            if silent_s >= poll_s and silent_s >= (patience_s := self._patience_s()):
                 nodes = sorted(self._working)
-                what = f"it hangs: its emulator has reported no progress for {patience_s:.0f} s"
+                what = f"it hangs: its emulator has reported no progress for {patience_s:.3g} s"
                 where = f"node {', '.join(map(str, nodes))}, round {self._working[nodes[0]].round}"
                 raise NodeLostError(nodes, what, where, "see its log; if it is only slow, raise emu.patience_s")
 

@@ -7,6 +7,7 @@ import struct
 import time
 from collections.abc import Sequence
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -57,13 +58,14 @@ def started(folder: Path, probes: Sequence[int] = (1010, 1010), **sections: Any)
     options = {
         "experiment": {"pace": "free"},
         "time": {"clock_mhz": 1},
-        "emu": {"clock": "counted", "patience_s": 0.05},
+        "emu": {"clock": "counted"},
     }
     job = small_job(folder, nodes=2, **options | sections)
     script = Script(*(work(node, count) for node, count in enumerate(probes)))
     clock = EmulatedTime(job, script, Speeds(job), Timetable(job.experiment))
     clock.key_of = lambda node, type_: KEY
-    assert not clock.receive(0.02)
+    while script.said:
+        assert not clock.receive(0.001)
     clock.begin()
     for node in range(2):
         clock.send(node, [frame(node, MessageType.ROUND)])
@@ -99,11 +101,19 @@ def test_a_board_with_half_the_clock_takes_twice_as_long(tmp_path: Path) -> None
 
 
 def test_only_the_silent_node_is_blamed_and_a_report_with_another_key_does_not_count(tmp_path: Path) -> None:
-    clock, script = started(tmp_path)
-    script.said = [done(0), work(0, 1000), done(1), work(1, 10, key=bytes(32))]
+    clock, script = started(tmp_path, emu={"clock": "counted", "patience_s": 0.05})
+    script.said = [work(0, 1000), work(1, 10, key=bytes(32))]
     with pytest.raises(NodeLostError, match="hangs") as caught:
         clock.receive(1.0)
     assert caught.value.nodes == (1,) and clock.clock_s() == 0
+
+
+def test_a_coordinator_that_was_suspended_blames_no_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock, script = started(tmp_path)
+    script.said = [done(0), work(0, 1000), done(1), work(1, 2000)]
+    hours = itertools.count(step=3600.0)
+    monkeypatch.setattr("gossamer.link._emulated_time.time", SimpleNamespace(monotonic=hours.__next__))
+    assert clock.receive(1.0) == [done(0)]
 
 
 def test_an_error_waits_for_no_time(tmp_path: Path) -> None:
