@@ -167,8 +167,10 @@ def test_both_stages_are_compared_and_a_slow_rule_shows(tmp_path: Path, capsys: 
 
 
 def test_an_interrupted_run_is_resumed_to_the_same_rows(tmp_path: Path) -> None:
-    free_job(tmp_path, "counted", link=LINKS)
+    free_job(tmp_path, "counted", link=LINKS, churn={"absent": [{"node": 2, "leaves_s": 0.03}]})
     assert command(tmp_path, "run", "--on", "emu") == 0
+    done = read_run(tmp_path / "run")
+    assert done.weights() is not None and done.columns["present"][-1].tolist() == [True, True, False]
     rows = tmp_path / "run" / "metrics.jsonl"
     whole = rows.read_text()
     rows.write_text("".join(whole.splitlines(keepends=True)[:6]))
