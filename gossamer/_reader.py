@@ -29,9 +29,11 @@ from gossamer._results.recorded import (
 )
 from gossamer.errors import RunError
 from gossamer.place import Row
-from gossamer.report import framed, render, write_report
+from gossamer.report import framed, render, run_figure, write_report
 
 if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
     from gossamer.models import Predictor
 
 _Model = TypeVar("_Model")
@@ -47,6 +49,13 @@ class Run(Recorded):
         out = self.folder / "report.html" if path is None else Path(path)
         write_report([self], out)
         return out
+
+    def figure(self, x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds") -> Figure:
+        """Draw the nodes' mean score over `x`, in a band from the worst node to the best, as a matplotlib figure.
+
+        It is as wide as a column of a paper, and needs the extra `figures`. Raises GossamerError.
+        """
+        return run_figure(self, x)
 
     def predict(self, x: Any, node: int | Literal["mean"] | None = None, *, outputs: bool = False) -> NDArray[Any]:
         """Apply the last round's weights to unscaled samples [n, ...], in the form of the experiment's data.

@@ -20,6 +20,7 @@ import json
 import math
 import os
 import platform
+import re
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -36,6 +37,7 @@ from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._reader import Run, RunReader, read_run
+from gossamer._results.longer import is_longer
 from gossamer._results.recorded import (
     EVENTS,
     EXPERIMENT,
@@ -95,6 +97,7 @@ class Recorder:
         self.folder = folder
         self.experiment = experiment
         self.committed = committed  # whole rounds recorded
+        self.is_extended = False  # Whether resuming has raised the number of rounds.
         self._info = info
         self.time_by(time.monotonic)
         self._seconds_before = float(info["seconds"])
@@ -145,7 +148,7 @@ class Recorder:
 
     @classmethod
     def resume(cls, folder: Path, experiment: Experiment, place: str, engine: str) -> Self:
-        """Continue a record; a round that is not whole is cut off.
+        """Continue a record; a round that is not whole is cut off. The experiment may have more rounds than before.
 
         Raises: RunError if the folder holds no run, or one of another experiment, place, spec or wire version.
         """
@@ -158,7 +161,9 @@ class Recorder:
                     what, str(folder), "start a new run with another --out, or resume with the gossamer it began with"
                 )
         resolved = experiment.resolved()
-        keys, going_on = different_keys(recorded, resolved), way_on(folder, recorded, info.get("rounds", 0))
+        is_extended = is_longer(resolved, recorded, folder)
+        keys = {} if is_extended else different_keys(recorded, resolved)
+        going_on = way_on(folder, recorded, info.get("rounds", 0))
         for key, (then, now) in keys.items():
             if ", rules " in str(then) and str(then).split(",")[0] == str(now).split(",")[0]:
                 what = f"was recorded with other rules: {str(now).split(',')[0]} has changed since ({key})"
@@ -177,7 +182,20 @@ class Recorder:
             ends = round_ends(folder / METRICS, recorded.experiment.nodes, check=True)
             recorder = cls(folder, resolved, info, len(ends) - 1, lock)
             recorder.truncate(recorder.committed)
+            if is_extended:
+                recorder._extend()
         return recorder
+
+    def _extend(self) -> None:
+        """Make the record that of an interrupted run of the longer experiment."""
+        self.is_extended = True
+        self.reopen()
+        for name in ("last_scores", "references"):
+            self._info.pop(name, None)
+        self._save_info()
+        path, rounds = self.folder / EXPERIMENT, self.experiment.experiment.rounds
+        # Only this line changes, so that the paths of the folder's own copies stay as they are.
+        _write_whole(path, re.sub(r"(?m)^rounds = \d+", f"rounds = {rounds}", path.read_text("utf-8"), count=1))
 
     def __enter__(self) -> Self:
         return self

@@ -29,6 +29,7 @@ from gossamer.experiment import (
     describe_choices,
     describe_untrained,
     ranges,
+    unmet_by_data,
 )
 from gossamer.job import Job
 from gossamer.models import partition
@@ -126,7 +127,7 @@ def _check_throughput(channel: Channel) -> None:
 def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     """Build the job of data that is dealt already. Raises: ExperimentError."""
     dataset, test = dealt.dataset, dealt.test
-    plan = experiment.plan()
+    plan = experiment.plan(reading)
     config = experiment.resolved().config_words(
         test_count=len(test),
         shard_max=max(partition.SHARD_MIN, len(dealt.common) + max(map(len, dealt.shards))),
@@ -160,7 +161,8 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         for at, node in boards.first_nodes(experiment.experiment.nodes).items()
     }
     doubts = (*_axes_warnings(experiment, dataset), *_board_warnings(experiment, image, roles, placements))
-    warnings = (*dealt.warnings(), *empty_node_warnings(experiment, plan, empty), *doubts)
+    assumed = unmet_by_data(experiment, dealt.counts)
+    warnings = (*dealt.warnings(), *empty_node_warnings(experiment, plan, empty), *assumed, *doubts)
     return Job(
         experiment=experiment,
         config=config,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,9 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
+from gossamer._measuring import reference_training
 from gossamer._measuring import references as training
+from gossamer._measuring.reference_training import choose_training
 from gossamer._measuring.simulating import final_weights
 from gossamer.cli import main
 from gossamer.experiment import dump
@@ -60,7 +63,8 @@ def test_a_run_trains_its_references_on_request(capfd: pytest.CaptureFixture[str
     assert main(["run", "e.toml", *faults, "--references", "--json", "--out", "run"]) == 0
     out, err = capfd.readouterr()
     references = json.loads(out)["references"]
-    alone = gs.run(BASE, set={"policy.name": "local"}, show=False)
+    chosen = {f"train.{name}": value for name, value in asdict(choose_training(gs.check(BASE))).items()}
+    alone = gs.run(BASE, set={"policy.name": "local", "schedule.policy": "cosine", **chosen}, show=False)
     assert references["alone"] == pytest.approx(alone.final_accuracy.mean()) and list(alone.references) == ["constant"]
     assert mentions(err, "pooled samples", "nodes alone") and gs.load("run").references == references
     assert Path("run/report.html").read_text("utf-8").count('class="reference"') >= 2
@@ -76,16 +80,49 @@ def test_a_study_shows_the_references_of_its_best_case_beside_its_results(capfd:
     assert [place.name for place in done.ranking[""]] == ["usual", "slow"]
     for name in ("summary.md", "summary.svg", "report.html"):
         assert mentions(Path("out", name).read_text("utf-8"), "pooled samples", "nodes alone", "constant answer")
-    assert Path("out/references.csv").read_text("utf-8").startswith("case,seed,pooled,alone,constant\nusual,1,0.")
+    assert (
+        Path("out/references.csv")
+        .read_text("utf-8")
+        .startswith("case,seed,pooled,alone,constant,optimizer,lr,weight_decay\nusual,1,0.")
+    )
     assert main(["study", "s.toml", "--out", "out", "--json"]) == 0
     out, err = capfd.readouterr()
     assert json.loads(out)["situations"][0]["references"] == done.references[""]
     assert "(pooled samples)" in err and "training the references" not in err
 
 
-def test_situations_that_differ_only_in_their_links_share_references() -> None:
-    found = study("[grid]", '"link.loss" = [0.0, 0.1]', "[[case]]", 'name = "a"').references
-    assert found["link.loss=0.0"] == found["link.loss=0.1"] and len(list(Path("out/references").iterdir())) == 1
+def test_situations_that_differ_only_in_links_and_rates_share_references() -> None:
+    found = study("[grid]", '"link.loss" = [0.0, 0.1]', '"train.lr" = [0.2, 50]', "[[case]]", 'name = "a"').references
+    first, *others = found.values()
+    assert others == [first] * 3 and first["pooled"] > 0.9
+    assert len(list(Path("out/references").iterdir())) == 2  # One file has the settings, and one the scores.
+
+
+def test_the_settings_are_chosen_without_the_test_samples(monkeypatch: pytest.MonkeyPatch) -> None:
+    jobs: list[Job] = []
+    monkeypatch.setattr(
+        reference_training, "final_weights", lambda job, threads: jobs.append(job) or final_weights(job)
+    )
+    choose_training(experiment := gs.check(BASE))
+    tests = {row.tobytes() for row in models.prepare(experiment).test_x}
+    for job in jobs:
+        validated, trained = ({row.tobytes() for row in x} for x in (job.test_x, job.shards[0][0]))
+        assert validated and not validated & trained and not (validated | trained) & tests
+    assert len({job.experiment.train.lr for job in jobs}) > 3
+
+
+def test_a_pooled_reference_behind_the_nodes_gets_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    def is_warned(warnings: list[str]) -> bool:
+        return any(mentions(text, "pooled training", "no limit") for text in warnings)
+
+    longer = {"experiment.rounds": 34}  # A run of fewer than 100 steps is not judged.
+    for pooled in (1.0, 0.1):
+        monkeypatch.setattr(training, "_pooled_score", lambda *_, pooled=pooled: pooled)
+        assert is_warned(gs.run(BASE, set=longer, references=True, show=False).warnings) == (pooled < 1)
+    done = study('set = { "experiment.rounds" = 34 }')
+    assert (
+        is_warned(done.warnings) and is_warned([str(done)]) and is_warned([Path("out/report.html").read_text("utf-8")])
+    )
 
 
 def test_references_are_scored_on_the_samples_that_rank_the_cases() -> None:

@@ -137,7 +137,7 @@ def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pyt
         (
             ["[[case]]", 'names = "a"'],
             "2",
-            "allowed name, experiment, place, set; did you mean",
+            "allowed name, experiment, place, set, grid; did you mean",
         ),
         (["[[case]]"], "2", "FILE:6: case.0.name: is missing"),
         (["[grid]", '"link.los" = [0.1]'], "2", "link.los: unknown key"),

@@ -79,4 +79,7 @@ def test_deploy_a_model(tmp_path: Path) -> None:
 
 
 def test_test_an_algorithm(tmp_path: Path) -> None:
+    pytest.importorskip("matplotlib")
     follow("test-an-algorithm.md", tmp_path, until=ON_HARDWARE)
+    included = re.findall(r"\{(runs/\S+)\}", (TUTORIALS / "test-an-algorithm.md").read_text("utf-8"))
+    assert len(included) == 2 and all((tmp_path / path).is_file() for path in included)

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_sim._batteries import with_batteries as with_batteries
+    from gossamer.twin_sim._longer import carry_state_over as carry_state_over
 
 share_lazily(globals())
 

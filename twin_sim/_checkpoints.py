@@ -5,6 +5,7 @@ Most of a checkpoint is the FIFO's empty places. So each is padded to whole bloc
 checkpoint_lengths   [N], in bytes
 is_kept_K            [nodes, blocks] for the K-th group of nodes: which blocks are stored
 blocks_K             [stored blocks, words]
+image_crc            [4] bytes that replace the image CRC in each checkpoint, if the run has taken more rounds
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from numpy.typing import NDArray
 from gossamer.twin_sim.native_nodes import NativeNodes
 
 _BLOCK_WORDS: Final = 32  # of 8 bytes
+_IMAGE_CRC_AT: Final = 12  # This is the offset in a checkpoint's head, which its own CRC does not cover.
 _GROUP_BYTES: Final = 1 << 22  # of the checkpoints that are in memory at a time, or one if it is larger
 
 
@@ -39,7 +41,18 @@ def packed_checkpoints(nodes: NativeNodes) -> Iterator[tuple[str, NDArray[Any]]]
 
 
 def stored_slots(stored: Mapping[str, NDArray[Any]]) -> Iterator[tuple[bytes, bytes]]:
-    """Yield what each node's two checkpoint slots hold."""
+    """Return what each node's two checkpoint slots hold."""
+    if "image_crc" not in stored:
+        return _slots(stored)
+    crc = stored["image_crc"].tobytes()
+    return ((_with_image_crc(first, crc), _with_image_crc(second, crc)) for first, second in _slots(stored))
+
+
+def _with_image_crc(checkpoint: bytes, crc: bytes) -> bytes:
+    return checkpoint and checkpoint[:_IMAGE_CRC_AT] + crc + checkpoint[_IMAGE_CRC_AT + len(crc) :]
+
+
+def _slots(stored: Mapping[str, NDArray[Any]]) -> Iterator[tuple[bytes, bytes]]:
     if "slots" in stored:  # format 1
         pieces = np.split(stored["slots"], np.cumsum(stored["slot_lengths"])[:-1])
         yield from ((a.tobytes(), b.tobytes()) for a, b in zip(pieces[::2], pieces[1::2], strict=True))

@@ -78,6 +78,7 @@ class OwnRules(Policy):
             rounds=settings.rounds,
             seed=settings.seed,
             id=number,
+            prints=True,
             model=settings.model,
             batch=settings.batch,
         )
@@ -285,7 +286,10 @@ class OwnRules(Policy):
                 column, covers = arrivals.src[row], arrivals.covers(np.array([row]))[:, 0]
                 sender = _place(state, number, sources[column])
                 lost = None if arrivals.lost is None or self._rules.indexed else arrivals.lost[:, row]
-                waiting.append(Message(sender, arrivals.weight[row], arrivals.values[:, column], covers, lost))
+                sent = covers if lost is None else covers | lost
+                whole = len(covers) if self._rules.indexed else np.count_nonzero(sent)
+                share = float(np.float32(np.count_nonzero(covers)) / np.float32(whole))
+                waiting.append(Message(sender, arrivals.weight[row], arrivals.values[:, column], covers, lost, share))
             self._call(self._sharing[number], number, "merge", waiting)
 
     def _weights(self, entry: str, nodes: I64, given: F32) -> F32:

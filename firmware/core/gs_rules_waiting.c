@@ -69,6 +69,28 @@ uint32_t gs_rules_sender(gs_rules_node_t *view, uint32_t message, const char *wh
     return is_message(view, message, where) ? place_of_sender(view->node, message) : 0;
 }
 
+float gs_rules_arrived(gs_rules_node_t *view, uint32_t message, const char *where)
+{
+    const gs_node_t *node = view->node;
+    if (!is_message(view, message, where)) {
+        return 0.0f;
+    }
+    gs_reader_t reader;
+    gs_run_t run;
+    float buffer[GS_RUN];
+    gs_fifo_read(node, message, &reader);
+    uint32_t whole = view->parameters;
+    if (node->facts.coding == GS_CODING_RANGE) {
+        const gs_range_t part = gs_segment_range(node, reader.segment.part);
+        whole = part.end - part.first;
+    }
+    uint32_t count = 0;
+    while (gs_reader_run(node, &reader, &run, buffer) != NULL) {
+        count += run.count;
+    }
+    return (float)count / (float)whole;
+}
+
 float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_t len, const char *where)
 {
     const gs_node_t *node = view->node;

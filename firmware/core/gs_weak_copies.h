@@ -33,6 +33,7 @@
 #pragma weak gs_rank
 #pragma weak gs_rank_encode
 #pragma weak gs_rules_answer
+#pragma weak gs_rules_arrived
 #pragma weak gs_rules_ask
 #pragma weak gs_rules_asked
 #pragma weak gs_rules_begin_round

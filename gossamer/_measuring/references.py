@@ -21,7 +21,7 @@ from gossamer.spec.nn import F32
 if TYPE_CHECKING:
     from gossamer.models import Dealt
 
-_SHARD_MAX: Final = 65535  # SPEC.md 4.1
+SHARD_MAX: Final = 65535  # SPEC.md 4.1
 
 
 def train_references(
@@ -61,7 +61,7 @@ def missing_references(found: Mapping[str, float] | str) -> str:
     if isinstance(found, str):
         return f"note: the references could not be trained: {found}"
     if "pooled" not in found:
-        return f"note: there is no pooled reference, because it overflowed or needs more than {_SHARD_MAX:,} samples"
+        return f"note: there is no pooled reference, because it overflowed or needs more than {SHARD_MAX:,} samples"
     return ""
 
 
@@ -73,19 +73,23 @@ def _constant(job: Job, is_local: bool) -> float | None:
 
 def _pooled_job(job: Job, dealt: Dealt) -> Job | None:
     """Return the job of one node that holds each sample of the nodes once; None if they are too many."""
+    union = np.unique(np.concatenate(dealt.shards))
+    if len(union) + len(dealt.common) > SHARD_MAX:
+        return None
+    return one_node_job(job, in_one_place(job.experiment, int(job.local_steps.sum())), replace(dealt, shards=[union]))
+
+
+def one_node_job(job: Job, experiment: Experiment, dealt: Dealt) -> Job:
+    """Return the job of an experiment with one node, which starts from the weights of the first node of `job`."""
     from gossamer.models.prepare import job_of
 
-    union = np.unique(np.concatenate(dealt.shards))
-    if len(union) + len(dealt.common) > _SHARD_MAX:
-        return None
-    experiment = in_one_place(job.experiment, int(job.local_steps.sum()))
     with TemporaryDirectory(prefix="gossamer-") as folder:
         if experiment.model.node_weights is not None and job.starts is not None:
             first = Path(folder) / "first.npy"
             np.save(first, job.starts[:, :1])
             model = experiment.model.model_copy(update={"node_weights": str(first)})
             experiment = experiment.model_copy(update={"model": model})
-        return job_of(experiment, replace(dealt, shards=[union]), job.reading)
+        return job_of(experiment, dealt, job.reading)
 
 
 def _pooled_score(job: Job, pooled: Job, is_local: bool, engine: str | None) -> float | None:

@@ -9,11 +9,13 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import (
     FREE_CORRECTED,
+    HEALS_NAMED,
     METHODS_CORRECTED,
     STATISTICS_APART,
     TESTS_DRAWN,
     Experiment,
     RulesPolicy,
+    has_partial_heal,
     statistics_fault,
 )
 
@@ -47,6 +49,8 @@ def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any], 
             faults.append("Krum left out fewer models than policy.suspects")
     if reading < STATISTICS_APART and (fault := statistics_fault(experiment)):
         faults.append(fault)
+    if reading < HEALS_NAMED and has_partial_heal(experiment.faults, experiment.experiment.rounds):
+        faults.append("heal also healed nodes that it did not name")
     data = experiment.data
     is_in_file_order = bool(data.test_file or data.split) and data.score_on == "test"
     if 1 < reading < TESTS_DRAWN and is_in_file_order and tested == data.most_tests(experiment.experiment.nodes):

@@ -1,8 +1,9 @@
-"""Warn about runs that end no better than a constant answer, or far below their own best score."""
+"""Warn about runs that end no better than a constant answer, or that collapsed on the way."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from typing import Final
 
 import numpy as np
@@ -23,6 +24,7 @@ _FEWEST_MISTAKES: Final = 5
 _NEAR_FRACTION: Final = 0.1  # This share of the constant score, or of what it lacks to 1, counts as no gain.
 _NEAR_ERROR: Final = 0.01  # The same for errors.
 _COLLAPSED: Final = 0.5  # A run has collapsed if it lost this share of its best gain over the constant answer.
+_RECOVERED_FRACTION: Final = 0.03  # A score that is near 1 cannot be expected to halve its errors again.
 _STANDARD_ERRORS: Final = 3.0  # A smaller fall may be the noise of the test samples.
 _PERSONAL_METHODS: Final = frozenset({"FedPer", "DisPfl", "Pens"})
 _HIGH_MERGE_MOMENTUM: Final = 0.5
@@ -57,7 +59,47 @@ def learning_warnings(
         what = f"the final {metric.label} of {metric.show(final)} is no real gain over a constant answer"
         fix = _likely_fix(experiment) or f"{_rate_fix(experiment)}, and check that the features can predict the targets"
         return [f"{what}, which scores {metric.show(constant)}; {fix}"]
+    if fall := _lasting_fall(metric, means[measured].tolist(), constant, samples):
+        peak, low = (f"{metric.show(means[measured[at]])} in round {measured[at]}" for at in fall)
+        what = f"the {metric.label} collapsed from {peak} to {low}, and may not have recovered at {metric.show(final)}"
+        return [f"{what}; {_likely_fix(experiment) or 'lower train.lr'}"]
     return []
+
+
+def pooled_warnings(experiment: Experiment, references: Mapping[str, float], score: float) -> list[str]:
+    """Warn if the pooled reference is worse than the nodes' mean score, so that nobody takes it for their limit."""
+    metric, pooled = experiment.network.objective.metric, references.get("pooled")
+    if pooled is None or _is_short(experiment, experiment.experiment.rounds):
+        return []
+    if not metric.merit(pooled) < metric.merit(score) or metric.show(pooled) == metric.show(score):
+        return []
+    if "constant" in references and metric.merit(score) <= metric.merit(references["constant"]):
+        return []  # Neither has learned anything.
+    return [
+        f"pooled training ends at {metric.show(pooled)}, behind the nodes' {metric.show(score)}, so it is no limit "
+        "here; a small gap may be chance, and otherwise tune a run with experiment.nodes = 1 yourself"
+    ]
+
+
+def _lasting_fall(metric: Metric, scores: list[float], constant: float, samples: int) -> tuple[int, int] | None:
+    """Return the indices of the peak and the bottom of the deepest collapse that may have lasted."""
+    peak, falls = 0, []
+    for at, score in enumerate(scores):
+        if metric.merit(score) > metric.merit(scores[peak]):
+            peak = at
+        elif _has_collapsed(metric, scores[peak], score, constant, samples):
+            falls.append((peak, at))
+    lasting = [fall for fall in falls if not _has_recovered(metric, scores[fall[0]], scores[-1], constant)]
+    return max(lasting, key=lambda fall: abs(scores[fall[0]] - scores[fall[1]]), default=None)
+
+
+def _has_recovered(metric: Metric, peak: float, final: float, constant: float) -> bool:
+    """Tell whether a run has gone well beyond its peak before a collapse. Merely regaining it may be half the way."""
+    if abs(final - constant) >= 2 * abs(peak - constant):
+        return True
+    if metric.is_fraction:
+        return 1 - final <= (1 - peak) / 2 + _RECOVERED_FRACTION
+    return final <= peak
 
 
 def _is_short(experiment: Experiment, rounds: int) -> bool:

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 from gossamer import __version__
 from gossamer._results.corrected import corrected_since
 from gossamer._results.last_scores import untested_nodes, untested_warnings, with_last_scores
-from gossamer._results.learning import learning_warnings
+from gossamer._results.learning import learning_warnings, pooled_warnings
 from gossamer._results.references import stored_references
 from gossamer._results.stages import clock_warnings
 from gossamer._results.standing import standing_scores
@@ -254,6 +254,8 @@ class Recorded:
         untested = [node for node in untested_nodes_of(self) if node not in last]
         found += untested_warnings(untested, self.experiment.experiment.eval_every)
         scores, samples = with_last_scores(self.score, last), int(self.columns["test_count"].max())
+        if "pooled" in self.references and not np.isnan(self.final_score).all():
+            found += pooled_warnings(self.experiment, self.references, float(np.nanmean(self.final_score)))
         return found + learning_warnings(self.experiment, scores, self.references.get("constant"), samples)
 
     def _record_warnings(self) -> Iterator[str]:

@@ -184,3 +184,11 @@ Json = Annotated[
     bool, typer.Option("--json", help="Print the result as one JSON object, and all other output to standard error.")
 ]
 Folders = Annotated[list[Path], typer.Argument(metavar="RUN...", help="Run folders.", show_default=False)]
+Figures = Annotated[
+    bool,
+    typer.Option(
+        "--figures",
+        help="Also write the score over rounds, bytes, seconds and joules as PDF and SVG, for a paper. This needs the"
+        " extra `figures`.",
+    ),
+]

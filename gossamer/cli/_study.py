@@ -26,6 +26,7 @@ from gossamer.trials import (
     ranking,
     reference_intervals,
     reference_means,
+    setting_lines,
     warnings_of,
     write_p,
     write_score,
@@ -64,6 +65,8 @@ def _run(request: StudyRequest, thresholds: Thresholds, cases: Sequence[str]) ->
     is_fleet = is_fleet_study(request.study)
     if cases or any(thresholds.given()):
         check_study(load_fleet_study(request.study) if is_fleet else load_study(request.study), thresholds, cases)
+    if is_fleet and request.figures:
+        raise ExperimentError([Problem(str(request.study), "--figures", "does not apply to a fleet", "leave it out")])
     if is_fleet:
         from gossamer.runs import run_fleet_study
 
@@ -76,7 +79,7 @@ def _describe_study(ending: StudyEnding | FleetEnding) -> dict[str, Any]:
         warnings = ending.warnings
         situations = ending.situations()
     else:
-        warnings = warnings_of(ending.found)
+        warnings = warnings_of(ending.found, ending.references)
         situations = [_describe(where, cases, ending) for where, cases in grouped(ending.found).items()]
     return {
         "study": ending.study.name,
@@ -111,8 +114,10 @@ class _StudyPrinter(Printer):
                 rows.append([f"({REFERENCES[name]})", write_score(score, metric), *[""] * 5])
             print()
             print_table(rows, left=range(7), least=[0, 15, 16, 8])
+            for line in setting_lines(cases):
+                print(in_line(line))
         if ending.references:
-            print("\nthe references in brackets use the data and the training settings of the best case")
+            print("\nthe references in brackets take as many steps as the best case, with validated settings")
         if target is not None:
             print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
         out = ending.folder
@@ -128,6 +133,7 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
             "case": place.name,
             metric: place.value.mean,
             f"{metric}_half": place.value.half,  # of its 95 % interval
+            **({"setting": dict(setting)} if (setting := cases[place.name][0][0].setting) else {}),
             "p": place.p,
             "level_with_best": place.level,
             "bytes_node": _node_bytes(cases[place.name]),

@@ -17,6 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._given_form import FORM_FILE, GivenForm
+from gossamer._results.longer import is_longer
 from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer.door._datasets import without_datasets
 from gossamer.door._frames import Frames
@@ -30,6 +31,7 @@ from gossamer.experiment import (
     Experiment,
     as_toml_line,
     dump,
+    inherited_warnings,
     load_experiment,
     names_rules,
     with_overrides,
@@ -91,12 +93,14 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         return
     with written(files) as (path, made):
         asked = replace(request, experiment=path, overrides=overrides(options, made))
-        load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
+        loaded = load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
         folder = folder_of(asked)
         if files.file is None and options:  # The file must be the experiment that runs.
             named = {key: _rules_name(value) if isinstance(value, type) else value for key, value in options.items()}
             files.sections = with_overrides(path, overrides(named))
             files.write(made)
+            # The new file no longer shows which of its options were meant for another policy.
+            request = replace(request, untold=inherited_warnings(loaded))
         if request.resume and is_run(folder):
             if _changed_file(files, folder / GIVEN) and (reading := recorded_reading(folder)) < READING:
                 # That version decoded the pictures of a data set in another way.
@@ -175,11 +179,17 @@ def _check_same(files: Files, path: Path, before: Path) -> None:
     recorded = read_recorded_experiment(before.parent, info)  # runs none of the folder's files
     asked = as_begun(load_experiment(path), before.parent).resolved()
     keys = different_keys(asked, recorded).keys() - {"model.weights", "model.node_weights"}
-    if keys:
+    if keys and not is_longer(_with_weights_of(recorded, asked), recorded, before.parent):
         mend = way_on(before.parent, recorded, info.get("rounds", 0)) or mend
         raise RunError(
             f"was recorded with another experiment ({', '.join(sorted(keys))} differ)", str(before.parent), mend
         )
+
+
+def _with_weights_of(recorded: Experiment, asked: Experiment) -> Experiment:
+    """Name the recorded copies of the first weights, which were compared already."""
+    files = {key: getattr(recorded.model, key) for key in ("weights", "node_weights")}
+    return asked.model_copy(update={"model": asked.model.model_copy(update=files)})
 
 
 def overrides(options: Options, folder: Path = Path()) -> tuple[str, ...]:
@@ -282,7 +292,7 @@ def _as_files(experiment: Given, reading: int) -> Files:
         raise ExperimentError([Problem("", "metrics.callback", "is a function", mend)])
     if names_rules(callback):
         files.sections["metrics"]["callback"] = str(Path(str(callback)).resolve())
-    files.sections = {name: {key: _plain(v) for key, v in part.items()} for name, part in files.sections.items()}
+    files.sections = {name: plain_options(part) for name, part in files.sections.items()}
     return files
 
 
@@ -444,6 +454,11 @@ def _npy(array: NDArray[Any]) -> bytes:
     content = io.BytesIO()
     np.save(content, array, allow_pickle=False)
     return content.getvalue()
+
+
+def plain_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return options with only the values that TOML has. Raises GossamerError."""
+    return {key: _plain(value) for key, value in options.items()}
 
 
 def _plain(value: Any) -> Any:

@@ -2,26 +2,36 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from gossamer import runs
+from gossamer.door._given_study import study_name, write_study
 from gossamer.door._watch import choose
+from gossamer.errors import GossamerError
+from gossamer.record import GIVEN
 from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
 from gossamer.table import Table
 from gossamer.trials import (
     FleetEnding,
     Rank,
+    chosen_settings,
     grouped,
     is_fleet_study,
+    latex_table,
     page,
     ranking,
     reference_means,
+    study_figure,
     summary,
     table_rows,
     warnings_of,
 )
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
 
 
 @dataclass(frozen=True)
@@ -46,7 +56,7 @@ class StudyResult:
         """Warnings about cases that may not have done what was intended, as in `Run.warnings`."""
         if isinstance(self.ending, FleetEnding):
             return self.ending.warnings
-        return warnings_of(self.ending.found)
+        return warnings_of(self.ending.found, self.ending.references)
 
     @property
     def table(self) -> Table:
@@ -66,11 +76,40 @@ class StudyResult:
     def references(self) -> dict[str, dict[str, float]]:
         """The means over seeds of the scores in `Run.references`, with the same keys as `ranking`.
 
-        They use the data and the training settings of the best case. A study of a fleet has none.
+        They take as many steps as the best case, with settings chosen on validation samples. A study of a fleet
+        has none.
         """
         if isinstance(self.ending, FleetEnding):
             return {where: {} for where in self.ranking}
         return {where: reference_means(self.ending.references, where) for where in grouped(self.ending.found)}
+
+    @property
+    def settings(self) -> dict[str, dict[str, Mapping[str, Any]]]:
+        """The best validated setting of each case that has a `grid`, by the keys of `ranking` and then by case."""
+        if isinstance(self.ending, FleetEnding):
+            return {where: {} for where in self.ranking}
+        return chosen_settings(self.ending.found)
+
+    def figure(
+        self, x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds", situation: str | None = None
+    ) -> Figure:
+        """Draw each case's mean score over `x`, with its 95 % interval over seeds, as a matplotlib figure.
+
+        It is as wide as a column of a paper, and needs the extra `figures`. With a grid, `situation` is a key of
+        `ranking`. Raises GossamerError.
+        """
+        ending = self._of_experiments()
+        return study_figure(ending.study, ending.found, ending.references, situation, x)
+
+    def latex(self) -> str:
+        """Return the ranking as a LaTeX `tabular`, as in `ranking.tex`. Raises GossamerError for a fleet."""
+        ending = self._of_experiments()
+        return latex_table(ending.study, ending.found, ending.references)
+
+    def _of_experiments(self) -> StudyEnding:
+        if isinstance(self.ending, FleetEnding):
+            raise GossamerError("a study of a fleet has no figures or LaTeX", str(self.folder), "use its `table`")
+        return self.ending
 
     def __str__(self) -> str:
         if isinstance(self.ending, FleetEnding):
@@ -86,7 +125,7 @@ class StudyResult:
 
 
 def study(
-    file: str | Path,
+    file: str | Path | Mapping[str, Any],
     *,
     out: str | Path | None = None,
     cache: str | Path | None = None,
@@ -98,10 +137,15 @@ def study(
 ) -> StudyResult:
     """Run a study as `gossamer study` does, skipping the trials that already have a result.
 
+    `file` can also be a mapping of the study's tables. Its experiments may then be all that `run` takes, and its
+    options may be rule classes. They are written to the folder `given` among the results.
+
     `jobs` is the number of parallel trials; the default is one per core. Trials run in separate processes, so a script
     must call this under `if __name__ == "__main__":`. Raises GossamerError.
     """
     folders = [None if path is None else Path(path) for path in (out, cache)]
+    if isinstance(file, Mapping):
+        file = write_study(file, (folders[0] or Path("runs") / f"{study_name(file)}-study") / GIVEN)
     request = StudyRequest(Path(file), folders[0], folders[1], jobs, engine, ray_address, track)
     if is_fleet_study(request.study):
         return StudyResult(runs.run_fleet_study(request, choose(show)))

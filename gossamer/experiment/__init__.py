@@ -11,6 +11,7 @@ from gossamer.experiment._data import (
     COSTS_CORRECTED,
     FREE_CORRECTED,
     HEADERS_CORRECTED,
+    HEALS_NAMED,
     LOGS_CORRECTED,
     METHODS_CORRECTED,
     READING,
@@ -28,7 +29,7 @@ from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._energy import milliamperes
 from gossamer.experiment._experiment_file import load_data, load_experiment, place_problems
 from gossamer.experiment._explain import explain, explain_unknown
-from gossamer.experiment._faults import Fault
+from gossamer.experiment._faults import Fault, has_partial_heal
 from gossamer.experiment._fleets.backbone_file import read_backbone
 from gossamer.experiment._fleets.config import POLICY_DEFAULTS, FleetConfig, class_crc
 from gossamer.experiment._fleets.fleet import Fleet, FleetLoader, FleetSection, load_fleet, load_stored_fleet
@@ -68,8 +69,9 @@ from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._assumptions import unmet_by_data
     from gossamer.experiment._data import CYCLES_OF_LISTS, CYCLES_REFITTED, STATISTICS_APART
-    from gossamer.experiment._experiment_file import with_overrides
+    from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
     from gossamer.experiment._fleets.as_data import (
         fleet_tables,
         learning_tables,
@@ -107,7 +109,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         remedies,
         shortage,
     )
-    from gossamer.experiment._references import in_one_place, without_sharing
+    from gossamer.experiment._references import Training, in_one_place, trained_with, without_sharing
 
 share_lazily(globals())
 

@@ -6,6 +6,9 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
+from numpy.typing import NDArray
+
 from gossamer.errors import GossamerError
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._setup import Setup
@@ -21,6 +24,7 @@ _PUBLIC_NOISE: Final = "noise drawn from the experiment's seed protects nobody o
 
 _BUILT_IN: Final = {"choco": ("no loss", "fixed graph")}  # the `assumes` of policies that have no class
 _SPARSE: Final = ("gist", "topk", "segmented_gossip")  # their messages hold only some coordinates
+_ONE_CLASS: Final = 0.9  # A node with this share of one class counts as having only that one.
 _GRAPHS_MAX: Final = 20  # of a changing topology, in which liars are counted
 
 # What a run counts, with how to say it and the fix.
@@ -41,6 +45,7 @@ class _Assumption:
     required_if: Callable[[Setup], bool] = lambda _: False  # the same, for some experiments
     on_boards: str | None = None  # why it cannot hold in a fleet
     broken_by: tuple[str, ...] = ()  # the `_MISHAPS` of a run that break it
+    in_data: Callable[[NDArray[np.int64]], Breach] | None = None  # It judges the counts of `unmet_by_data`.
 
 
 def assumed_by(program: Program) -> tuple[str, ...]:
@@ -70,6 +75,14 @@ def unmet_assumptions(experiment: Setup) -> Iterator[str]:
         yield f"policy.name: {what}; {mend}"
     if breach := _overrun_merge(experiment):
         yield f'policy.robust: "{experiment.policy.robust}" {breach[0]}; {breach[1]}'
+
+
+def unmet_by_data(experiment: Setup, count: Callable[[], NDArray[np.int64]]) -> Iterator[str]:
+    """Warn of assumptions that the dealt samples do not meet. `count` returns their numbers, [nodes, classes]."""
+    policy, assumed = _declared(experiment)
+    for assumption in filter(None, map(ASSUMPTIONS.get, assumed)):
+        if assumption.in_data and experiment.network.objective.has_classes and (breach := assumption.in_data(count())):
+            yield f"policy.name: {policy} assumes {assumption.text}, but {breach[0]}; {breach[1]}"
 
 
 def broken_assumptions(experiment: Setup, totals: Mapping[str, int]) -> Iterator[str]:
@@ -169,10 +182,12 @@ def _full_precision(e: Setup) -> Breach:
     return (f"policy.bits is {e.policy.bits}", "set it to 32, or use beer") if e.policy.bits < 32 else None
 
 
-def _several_classes(e: Setup) -> Breach:
-    if e.data.partition == "labels" and e.data.labels_per_node == 1:
-        return "data.labels_per_node is 1", "choose gist with a head, as in `gossamer new`"
-    return None
+def _several_classes(counts: NDArray[np.int64]) -> Breach:
+    held = counts[counts.any(axis=1)]
+    if not (single := int((held.max(axis=1) >= _ONE_CLASS * held.sum(axis=1)).sum())):
+        return None
+    what = f"one class makes up at least {_ONE_CLASS:.0%} of the samples on {single} of {len(held)} nodes"
+    return what, "choose gist with a head, as in `gossamer new`"
 
 
 def _liars(e: Setup) -> Breach:
@@ -283,7 +298,9 @@ ASSUMPTIONS: Final = {
     "plain SGD": _Assumption("plain SGD", _plain_sgd),
     "one step": _Assumption("one local step per round", _one_step),
     "32 bits": _Assumption("unquantized messages", _full_precision),
-    "several classes": _Assumption("that each node has samples of several classes", _several_classes),
+    "several classes": _Assumption(
+        "that each node has samples of several classes", lambda _: None, in_data=_several_classes
+    ),
     "liars": _Assumption("attackers", _liars, on_boards="no board lies"),
     "honest majority": _Assumption("at least 2 * suspects + 2 neighbours", _honest_majority),
     "few liars": _Assumption("at most policy.suspects liars and some honest nodes among the neighbours", _few_liars),

@@ -51,6 +51,7 @@ CYCLES_REFITTED: Final = 5  # from this reading on, the clock uses the second ta
 CYCLES_OF_LISTS: Final = 6  # from this reading on, it uses the third
 TESTS_DRAWN: Final = 7  # from this reading on, a limited test set is a random sample, and not the first samples
 LOGS_CORRECTED: Final = 7  # from this reading on, a monitor's timestamp hides no feature, and R's header is read
+HEALS_NAMED: Final = 7  # from this reading on, `heal` ends a fault only for the nodes that it names
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 FORMAT_OPTIONS: Final = {name: one.options for name, one in FORMATS.items()}

@@ -11,6 +11,7 @@ from gossamer.experiment._checks import check
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._fleets.as_data import add_fleet_defaults, named_fleet, sampled_digest
 from gossamer.experiment._graphs import misfits as graph_misfits
+from gossamer.experiment._inherited import inheritance
 from gossamer.experiment._kept_files import find_moved_files
 from gossamer.experiment._limits import check_links
 from gossamer.experiment._load import OtherLoader, Tables
@@ -23,18 +24,26 @@ from gossamer.experiment._section import Section
 _OTHER_FILES = {"fleet": "fleet try", "study": "study"}  # a section that only they have -> their command
 
 
-def load_experiment(path: Path | str, overrides: Sequence[str] = (), *, run_files: bool = True) -> Experiment:
+def load_experiment(
+    path: Path | str, overrides: Sequence[str] = (), *, run_files: bool = True, inherit: bool = True
+) -> Experiment:
     """Read an experiment file, and the classes of rules that it names, whose files are run as Python.
 
     The experiment of a run's folder is an exception: its classes are read from their text, and no file is run.
     Without `run_files` the classes are not even read, and the experiment is only good for looking at.
 
     An override is `section.key=value` with a TOML value; a word needs no quotes. One that picks another policy,
-    topology or partition leaves the file's options behind that only the old one knew.
+    topology or partition leaves the file's options behind that only the old one knew. Without `inherit`, one that
+    names a policy also leaves behind all options that would change its method.
 
     Raises: ExperimentError, which names every problem with its line, or the override it came from.
     """
-    return _Loader(Path(path), run_files).load(overrides)
+    return _Loader(Path(path), run_files).load(overrides, inherit)
+
+
+def inherited_warnings(experiment: Experiment) -> tuple[str, ...]:
+    """Return those of an experiment's warnings that follow from its overrides, and not from its values."""
+    return experiment._inheritance.warnings
 
 
 def load_data(path: Path | str, overrides: Sequence[str] = ()) -> DataSection | None:
@@ -69,7 +78,7 @@ class _Loader(OtherLoader):
         self._override(tables, overrides)
         return tables
 
-    def load(self, overrides: Sequence[str]) -> Experiment:
+    def load(self, overrides: Sequence[str], inherit: bool = True) -> Experiment:
         tables = self._read()
         for other, command in _OTHER_FILES.items():
             if other in tables and "experiment" not in tables:
@@ -77,11 +86,17 @@ class _Loader(OtherLoader):
                 raise ExperimentError([Problem(str(self._path), "", f"is a {other}, not an experiment", mend)])
         forget_written_default(tables)
         self._add_fleet_defaults(tables, overrides)
+        policy = tables["policy"] if isinstance(tables.get("policy"), dict) else {}
+        name = policy.get("name")
         self._override(tables, overrides)
+        inherited = self._inherited(policy)
+        while inherited and not inherit:
+            del policy[inherited.pop()]
         sections = self._validate(tables)
         if self._run_files:
             sections = self._read_rules(sections)
         experiment = Experiment.model_validate(self._check_all(sections))
+        experiment._inheritance = inheritance(name, policy, inherited)
         if self._run_files:
             too_large = list(check_links(experiment.topology, experiment.experiment.nodes, experiment.plan().policy))
             for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):

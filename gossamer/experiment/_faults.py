@@ -62,8 +62,13 @@ def schedule(section: FaultsSection) -> list[Fault]:
     return [Fault(event.round, event.do, nodes_of(event.nodes, section.groups)) for event in events]
 
 
-def effects(section: FaultsSection, rounds: int) -> Effects:
-    """Follow the faults through a run of so many rounds."""
+def has_partial_heal(section: FaultsSection, rounds: int) -> bool:
+    """Tell whether a `heal` names only some nodes of a fault. Earlier versions healed the others too."""
+    return effects(section, rounds) != effects(section, rounds, heals_whole=True)
+
+
+def effects(section: FaultsSection, rounds: int, heals_whole: bool = False) -> Effects:
+    """Follow the faults through a run of so many rounds. With `heals_whole`, healing one node ends its whole fault."""
     result = Effects()
     away: dict[int, tuple[str, int]] = {}  # node -> by what, since which round
     cuts: list[tuple[int, tuple[int, ...], FaultEvent]] = []  # what is not healed yet: since when, whose
@@ -80,6 +85,9 @@ def effects(section: FaultsSection, rounds: int) -> Effects:
                 )
             cuts = [cut for cut in cuts if cut not in healed]
             _close(healed, event.round, result)
+            for _, affected, cause in healed if nodes and not heals_whole else ():
+                if others := tuple(node for node in affected if node not in nodes):
+                    cuts.append((event.round, others, cause))
         else:
             result.problems += _move(number, event, nodes, away, result)
     _close(cuts, rounds, result)

@@ -2,10 +2,33 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict, dataclass
+from typing import Literal
+
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._policies import LocalPolicy
+from gossamer.experiment._sections import ScheduleSection, TrainSection
 from gossamer.experiment._topologies import RingTopology
 from gossamer.spec.local import most_steps
+
+
+@dataclass(frozen=True)
+class Training:
+    """The options of [train] that are chosen for the references."""
+
+    optimizer: Literal["sgd", "adam"]
+    lr: float
+    weight_decay: float = 0.0
+
+    def __str__(self) -> str:
+        return f"{self.optimizer}, a cosine schedule from {self.lr:g}, and a weight decay of {self.weight_decay:g}"
+
+
+def trained_with(experiment: Experiment, training: Training) -> Experiment:
+    """Return an experiment that takes the same steps, but with these settings and a cosine schedule."""
+    kept = ("batch", "local_steps", "local_epochs", "trainable", "task", "task_options")
+    train = TrainSection(**{name: getattr(experiment.train, name) for name in kept}, **asdict(training))
+    return experiment.model_copy(update={"train": train, "schedule": ScheduleSection(policy="cosine")})
 
 
 def without_sharing(experiment: Experiment) -> Experiment:

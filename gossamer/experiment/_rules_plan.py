@@ -90,7 +90,9 @@ def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:
     head, peers = experiment.experiment, max(1, experiment.plan().peers_max)
     sizes = {"nodes": head.nodes, "peers": peers, "parameters": experiment.network.parameters, "rounds": head.rounds}
     values, network = experiment.own_values("policy"), experiment.network
-    node = program.node(values, **sizes, seed=head.seed, id=0, model=network, batch=experiment.train.batch)
+    node = program.node(
+        values, **sizes, seed=head.seed, id=0, model=network, batch=experiment.train.batch, prints=False
+    )
     rates = dict.fromkeys(("rate", "first_rate"), experiment.train.lr)
     node.begin(peers=peers, round=0, samples=1, success=1, validation_loss=1, floor=experiment.schedule.floor, **rates)
     for entry in entries:

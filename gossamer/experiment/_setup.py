@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from gossamer.experiment._boards import BoardsSection
-from gossamer.experiment._data import DataSection
+from gossamer.experiment._data import HEALS_NAMED, READING, DataSection
 from gossamer.experiment._energy import EnergySection
 from gossamer.experiment._faults import effects
 from gossamer.experiment._metrics import MetricsSection
@@ -87,10 +87,10 @@ class Setup(Section):
         own = isinstance(self.policy, OwnRules) or isinstance(self.schedule, OwnRules)
         return SPEC_VERSION if own else SPEC_VERSION_PLAIN
 
-    def plan(self) -> Plan:
+    def plan(self, reading: int = READING) -> Plan:
         """Return the plan, which says which nodes are linked in each round (SPEC.md 7)."""
         head, policy, link, churn = self.experiment, self.policy, self.link, self.churn
-        faults = effects(self.faults, head.rounds)
+        faults = effects(self.faults, head.rounds, heals_whole=reading < HEALS_NAMED)
         return Plan(
             seed=head.seed,
             nodes=head.nodes,

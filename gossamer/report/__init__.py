@@ -36,6 +36,16 @@ from gossamer.report._holdings import holdings_page
 from gossamer.report._markup import card, grid, heading, legend
 from gossamer.report._numbers import percent, score_writer, size
 from gossamer.report._page import Growing, body, document, page, warning_card
+from gossamer.report._paper import (
+    Axis,
+    Curve,
+    check_matplotlib,
+    draw_curves,
+    positions,
+    run_figure,
+    write_figures,
+    write_run_figures,
+)
 from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
 from gossamer.report._spread import Spread, SpreadBoard
 from gossamer.report._words import accuracy_text, describe, event_words, figures_table

@@ -19,6 +19,16 @@ from gossamer.rules._read_method import Rewrites
 from gossamer.rules._table import FUNCTIONS
 from gossamer.rules.author import Rules, steps_of_range, take_steps
 
+
+def _show(rules: Rules, call_print: Callable[[], None]) -> None:
+    if not rules._state.prints:
+        return
+    try:
+        call_print()
+    except (AttributeError, NameError) as error:  # Nothing checks that what is only printed exists at that point.
+        print(f"print: `{error.name}` has no value here")
+
+
 # No author can write these names.
 _SCOPE: Final[dict[str, Any]] = {
     **{f"#{name}": function.python for name, function in FUNCTIONS.items()},
@@ -31,6 +41,7 @@ _SCOPE: Final[dict[str, Any]] = {
     "#range": steps_of_range,
     "#step": take_steps,
     "#locals": locals,
+    "#show": _show,
 }
 _UNCOUNTED: Final[dict[str, Any]] = {
     "#range": lambda rules, *ends: np.arange(*map(int, ends), dtype=np.uint32),
@@ -71,6 +82,17 @@ class _Typed(ast.NodeTransformer):
             self._scope[name] = self._rewrites.constants[id(node)]
             return ast.copy_location(_name(name), node)
         return super().visit(node)
+
+    def visit_Expr(self, node: ast.Expr) -> ast.AST:
+        """Print only in a simulation, and not where a class is rehearsed to plan its memory or its time."""
+        self.generic_visit(node)
+        if id(node) not in self._rewrites.prints:
+            return node
+        assert isinstance(node.value, ast.Call)
+        node.value.func = ast.copy_location(_name("print"), node.value.func)
+        nothing = ast.arguments(posonlyargs=[], args=[], kwonlyargs=[], kw_defaults=[], defaults=[])
+        node.value = _call("#show", node, _name(self._self), ast.Lambda(nothing, node.value))
+        return node
 
     def visit_AnnAssign(self, node: ast.AnnAssign) -> ast.AST:
         """Leave the type away."""

@@ -13,7 +13,7 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._lookup import NOTHING, Nothing, is_zero, keyword, kind_of, suggest, text_of, type_named
-from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, PLANS, SETTABLE, VERBS
+from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, PLANS, QUIET, SETTABLE, VERBS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
 from gossamer.rules.errors import Source
@@ -58,6 +58,7 @@ class Rewrites:
     constants: dict[int, Any] = field(default_factory=dict)
     widened: set[int] = field(default_factory=set)  # elements of u16
     functions: dict[int, str] = field(default_factory=dict)  # what a call calls
+    prints: set[int] = field(default_factory=set)  # statements that call `print`
 
 
 class MethodReader:
@@ -99,6 +100,10 @@ class MethodReader:
         match n:
             case ast.Pass() | ast.Expr(value=ast.Constant(value=str())):
                 return ()
+            case ast.Expr(value=ast.Call() as call) if self._called(call.func) is print:
+                self.rewrites.prints.add(id(n))
+                for shown in (*call.args, *(one.value for one in call.keywords)):
+                    self._shown(shown)
             case ast.Expr(value=ast.Call() as call):
                 return (tree.Do(self._expr(call, as_statement=True), at=n),)
             case ast.Expr():
@@ -142,6 +147,26 @@ class MethodReader:
             case _:
                 self.wrong(n, f"rules have no `{keyword(n)}`", f"they have {_STATEMENTS}")
         return ()
+
+    def _shown(self, n: ast.expr) -> None:
+        """Check an argument of `print`. C leaves it out, so computing it must change nothing."""
+        match n:
+            case ast.Constant():
+                return
+            case ast.JoinedStr(values=parts):
+                for part in parts:
+                    self._shown(part)
+            case ast.FormattedValue(value=value, format_spec=form):
+                for part in filter(None, (value, form)):
+                    self._shown(part)
+            case ast.Subscript(value=array, slice=ast.Slice(lower=lower, upper=upper, step=step)):
+                for part in filter(None, (array, lower, upper, step)):
+                    self._shown(part)
+            case _:
+                read = self._expr(n)
+                for piece in tree.inside(self._settle(read, "u32") if read.type == "whole" else read):
+                    if isinstance(piece, tree.Helper) or (isinstance(piece, tree.Verb) and piece.name not in QUIET):
+                        self.wrong(piece.at, "would be called only by the numpy engine", "assign it to a name first")
 
     def _for(self, n: ast.For) -> Sequence[Piece]:
         match n:

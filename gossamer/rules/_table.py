@@ -92,6 +92,7 @@ VERBS: Final[dict[str, Deed]] = {
     "normal": Deed("f32", ((),)),
     "read": Deed("f32", (("u32", "f32[]"),)),
     "sender": Deed("u32", (("u32",),)),
+    "arrived": Deed("f32", (("u32",),)),
     "compute": Deed("none", ((),)),
     "validate": Deed("f32", ((),)),
     "peer": Deed("u32", (("u32",),)),
@@ -106,12 +107,12 @@ _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", 
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {
     *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
-    *("local_steps", "charge"),
+    *("local_steps", "charge", "arrived"),
     *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
 }
 
 # Verbs that change nothing that rules can see; the others need a statement of their own.
-QUIET: Final = _ANYWHERE | {"draw", "asked", "sender"}
+QUIET: Final = _ANYWHERE | {"draw", "asked", "sender", "arrived"}
 
 _DRAWS: Final = frozenset({"draw", "next", "choose", "normal"})
 _SENDS: Final = frozenset({"pack", "pack_part", "send"})
@@ -128,7 +129,7 @@ ENTRIES: Final[dict[str, Entry]] = {
     "heard": Entry("none", ("u32", "f32"), _KEEPS),
     "message_weight": Entry("f32", ("f32",), _ANYWHERE),
     "own_weight": Entry("f32", ("f32",), _ANYWHERE),
-    "merge": Entry("none", (), _MOVES | {"start", "messages", "read", "sender"}),
+    "merge": Entry("none", (), _MOVES | {"start", "messages", "read", "sender", "arrived"}),
 }
 
 # Ordinary Python that plans a class's memory; never compiled.

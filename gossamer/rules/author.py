@@ -45,7 +45,7 @@ class Packed:
 class Message:
     """A message that waits: its sender's place, its weight field, and `values` [P] where `covers` [P] is true.
 
-    `lost` [P] marks the coordinates of a range that were in lost frames.
+    `lost` [P] marks the coordinates of a range that were in lost frames. `arrived` is what the verb returns.
     """
 
     sender: int
@@ -53,6 +53,7 @@ class Message:
     values: F32
     covers: NDArray[np.bool_]
     lost: NDArray[np.bool_] | None = None
+    arrived: float = 1.0
 
 
 class Engine(Protocol):
@@ -94,6 +95,7 @@ class State:
     costly_calls: dict[str, int] = field(default_factory=dict)  # in this call, by verb
     sets_steps_at: str | None = None  # the file and line where the class sets `local_steps`
     local_steps_max: int = LOCAL_STEPS_MAX
+    prints: bool = False  # whether `print` has an effect
     engine: Engine = field(init=False, compare=False, repr=False)
 
 
@@ -264,6 +266,14 @@ class Rules:
     def sender(self, message: Any) -> Any:
         """Return the place of the peer that a waiting message came from."""
         return np.uint32(_waiting(self, message).sender)
+
+    def arrived(self, message: Any) -> Any:
+        """Return the share of a waiting message's values that arrived, which only independent frames can lower.
+
+        A receiver does not know how many values `pack_units` packed, so a class that uses it gets their share of all
+        parameters instead.
+        """
+        return np.float32(_waiting(self, message).arrived)
 
     def choose(self, count: Any, *where: Any) -> Any:
         """Choose distinct peers at random, and write their places to `out` in ascending order.

@@ -16,6 +16,7 @@ import numpy as np
 from gossamer.rules import _c_class
 from gossamer.rules._checks import check
 from gossamer.rules._file import read_file, read_text
+from gossamer.rules._imported import imported_numbers
 from gossamer.rules._layout import HOMES, arrays, count, home_bytes, metrics, needs, option_words, sets_steps_at, uses
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python_form import python_form
@@ -81,6 +82,7 @@ class Program:
         self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
         self.metrics = {name: TYPE_NAMES[read.fields[name].type] for name in metrics(read)}  # with their types
         self.sets_steps_at = sets_steps_at(read)
+        self.prints = any(author.rewrites.prints for author in read.authors.values())
         self.everybody = bool(read.cls.everybody)
 
     def __reduce__(self) -> Any:
@@ -209,13 +211,15 @@ class Program:
         id: int,
         model: Model | None = None,
         batch: int = 1,
+        prints: bool = False,
     ) -> Node:
-        """Create one node that runs these rules as Python."""
+        """Create one node that runs these rules as Python. Their `print` has an effect only with `prints`."""
         plan = self.plan(values, nodes=nodes, peers=peers, parameters=parameters, rounds=rounds, model=model)
         stream = Stream.SHARE if self.role == "policy" else Stream.SCHEDULE
         state = State(seed, int(stream), id, plan.parts, plan.largest_part)
         state.layers, state.moves = _layers(model, parameters), "share" in self._blamed
         state.sets_steps_at = self.sets_steps_at
+        state.prints = prints
         if model is not None:
             state.local_steps_max = most_steps(model, batch)
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
@@ -259,10 +263,11 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
         raise RulesError([RulesProblem(source, 0, 0, 0, "", "names no class", f"write {source}:OnePeer")])
     path = (Path(folder) / file).resolve()
     text, run = read_text(path, source), run or is_trusted(path)
-    key = str(path), text, name, role, run
+    key = str(path), text, name, role, run, imported_numbers(text)
     if key not in _LOADED:
         read = read_file(path, text, name, role, run)
         check(read)
+        key = *key[:-1], imported_numbers(text)  # The file may have been the first to import a module.
         _LOADED[key] = Program(read, role, source, path, run)
     found = _LOADED[key]
     return found if found.source == source else Program(found.read, role, source, path, run)
@@ -296,7 +301,7 @@ def rules_hash(policy: Program | None, schedule: Program | None) -> int:
     return _hash(repr((policy and policy.hash, schedule and schedule.hash)))
 
 
-_LOADED: dict[tuple[str, str, str, str, bool], Program] = {}
+_LOADED: dict[tuple[str, str, str, str, bool, str], Program] = {}
 
 
 def _refuse(option: Option, value: Any) -> tuple[str, str] | None:

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, TypeVar
 
+from gossamer._measuring.reference_training import CANDIDATES, choose_training
 from gossamer._measuring.references import missing_references, train_references
 from gossamer._results.references import stored_references
 from gossamer.errors import RunError
+from gossamer.experiment import Training, trained_with
 from gossamer.runs._findings import Found
 from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
 from gossamer.trials import ReferenceCache, References, Trial, grouped, ranking, reference_key
+
+_T = TypeVar("_T")
 
 
 def find_references(found: Found, cache: ReferenceCache, workers: Workers | None, watcher: Watcher) -> References:
@@ -18,37 +25,75 @@ def find_references(found: Found, cache: ReferenceCache, workers: Workers | None
 
     Without `workers`, they are trained in this process.
     """
-    keyed = [(trial, reference_key(trial)) for trial in _best_trials(found)]
-    scores = {key: cache.load(key) for _, key in keyed}
-    missing = list({key: trial for trial, key in keyed if not scores[key]}.items())
-    notes = []
-    if missing:
-        watcher.say("training the references; `references = false` in [study] leaves them out")
-    try:
-        for number, result in _train([trial for _, trial in missing], workers):
-            notes.append(missing_references(result))
-            if not isinstance(result, str):
-                key = missing[number][0]
-                scores[key] = stored_references(result)
-                cache.save(key, scores[key])
-    except RunError as error:
-        notes.append(missing_references(str(error)))
-    for note in filter(None, dict.fromkeys(notes)):
+    finder = _Finder(cache, workers, watcher)
+    references = finder.scored(finder.tuned(list(_best_cases(found))))
+    for note in filter(None, dict.fromkeys(finder.notes)):
         watcher.say(note)
-    return [(trial, scores[key]) for trial, key in keyed if scores[key]]
+    return references
 
 
-def _best_trials(found: Found) -> Iterator[Trial]:
+@dataclass
+class _Finder:
+    cache: ReferenceCache
+    workers: Workers | None
+    watcher: Watcher
+    notes: list[str] = field(default_factory=list)
+    has_begun: bool = False
+
+    def tuned(self, cases: Sequence[Sequence[Trial]]) -> list[Trial]:
+        """Give the trials of each case the settings that its first seed chooses, whatever the case's own are."""
+        keys = [reference_key(_with_training(trials[0], CANDIDATES[0])) for trials in cases]
+        chosen = {key: self.cache.load_training(key) for key in keys}
+        missing = {key: (own[0].experiment,) for key, own in zip(keys, cases, strict=True) if chosen[key] is None}
+        for key, training in self._results(choose_training, missing):
+            chosen[key] = training
+            self.cache.save_training(key, training)
+        return [
+            _with_training(trial, settings)
+            for key, trials in zip(keys, cases, strict=True)
+            if (settings := chosen[key]) is not None
+            for trial in trials
+        ]
+
+    def scored(self, trials: Sequence[Trial]) -> References:
+        keyed = [(trial, reference_key(trial)) for trial in trials]
+        scores = {key: self.cache.load(key) for _, key in keyed}
+        missing = {key: (trial.experiment, trial.is_local) for trial, key in keyed if not scores[key]}
+        train = train_references if self.workers else partial(train_references, threads=None)
+        for key, result in self._results(train, missing):
+            self.notes.append(missing_references(result))
+            scores[key] = stored_references(result)
+            self.cache.save(key, scores[key])
+        return [(trial, scores[key]) for trial, key in keyed if scores[key]]
+
+    def _results(self, work: Callable[..., _T | str], calls: dict[str, Any]) -> Iterator[tuple[str, _T]]:
+        """Yield the keys and results of the calls that succeed, and note the others."""
+        if not calls:
+            return
+        if not self.has_begun:
+            self.has_begun = True
+            self.watcher.say("training the references; `references = false` in [study] leaves them out")
+        keys, arguments = list(calls), list(calls.values())
+        try:
+            results = self.workers.map(work, arguments) if self.workers else enumerate(work(*one) for one in arguments)
+            for number, result in results:
+                if isinstance(result, str):
+                    self.notes.append(missing_references(result))
+                else:
+                    yield keys[number], result
+        except RunError as error:
+            self.notes.append(missing_references(str(error)))
+
+
+def _with_training(trial: Trial, training: Training) -> Trial:
+    return replace(trial, experiment=trained_with(trial.experiment, training))
+
+
+def _best_cases(found: Found) -> Iterator[list[Trial]]:
     """Yield the trials of each situation's best case. A case with one node is a reference itself, and is skipped."""
     for cases in grouped(found).values():
         for place in ranking(cases):
             trials = [trial for trial, _ in cases[place.name]]
             if trials[0].experiment.experiment.nodes > 1:
-                yield from trials
+                yield trials
                 break
-
-
-def _train(trials: list[Trial], workers: Workers | None) -> Iterator[tuple[int, dict[str, float] | str]]:
-    if workers is None:
-        return enumerate(train_references(trial.experiment, trial.is_local, threads=None) for trial in trials)
-    return workers.map(train_references, [(trial.experiment, trial.is_local) for trial in trials])

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from gossamer._measuring.built_in import Callback
 from gossamer._measuring.last_scores import common_scores, last_weights
 from gossamer._measuring.place import callbacks_of, measured
+from gossamer._measuring.reference_training import choose_training
 from gossamer._measuring.references import missing_references, train_references
 from gossamer._results.constant import constant_score
 from gossamer._results.extra_columns import node_means
@@ -19,7 +20,7 @@ from gossamer._results.recorded import last_scores_of, untested_nodes_of
 from gossamer._results.references import labelled
 from gossamer._system import quoted
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import READING, Experiment, trained_with
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine, recorded_reading
@@ -62,6 +63,7 @@ class RunRequest:
     warnings: tuple[str, ...] = ()  # for the record; given already while the experiment was written in Python
     stop_at: float | None = None  # Finish as soon as the mean score reaches this value.
     references: bool = False  # Also train on the pooled samples, and the nodes alone.
+    untold: tuple[str, ...] = ()  # Warnings that the file does not show, and that were not given yet.
 
 
 @dataclass(frozen=True)
@@ -96,8 +98,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
     tracker = reach(request.track)
-    is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, request.stop_at)
+    is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, experiment, request.stop_at)
     engine = "native" if is_done else choose_engine(request, folder, experiment, watcher)
+    _note_prints(experiment, engine, watcher)
     if not is_done and (problems := place_misfits(job, request.on)):
         raise ExperimentError(problems)
     if engine == "native" and not is_done and request.on in ("sim", "host"):
@@ -108,9 +111,11 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     weights = None
     with Stop(watcher.say) as stop:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
-            for warning in (of_table := table_warnings(job)):
+            if recorder.is_extended:
+                _carry_over(job, folder, request.on, watcher)
+            for warning in (untold := [*request.untold, *table_warnings(job)]):
                 watcher.warn(warning)
-            recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *of_table])
+            recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *untold])
             if (constant := constant_score(job, job.test_x, job.test_y)) is not None:
                 recorder.note_references({"constant": constant})
             workload = Workload.of(job)
@@ -165,6 +170,20 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     return Ending(folder, finished=True, may_lose=experiment.may_lose_nodes(request.on), run=run)
 
 
+def _carry_over(job: Job, folder: Path, where: str, watcher: Watcher) -> None:
+    from gossamer.twin_sim import carry_state_over
+
+    carry_state_over(job, folder)
+    if where != "sim":
+        watcher.say("note: only the simulator keeps its state for a longer run, so these nodes begin again at round 0")
+
+
+def _note_prints(experiment: Experiment, engine: str, watcher: Watcher) -> None:
+    programs = filter(None, (experiment.policy.program, experiment.schedule.program))
+    if engine != "numpy" and any(program.prints for program in programs):
+        watcher.say("note: `print` in rules is left out of C; to see its output, use --on sim --engine numpy")
+
+
 def _keep_model(job: Job, recorder: Recorder) -> None:
     from gossamer.models import dump_kept
 
@@ -197,18 +216,22 @@ def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, watch
 
 def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: Watcher) -> None:
     watcher.say("training the references")
-    found = train_references(job.experiment, threads=threads, reading=job.reading)
+    training = choose_training(job.experiment, job.reading)
+    if isinstance(training, str):
+        watcher.say(missing_references(training))
+        return
+    watcher.say(f"the references use {training}, which did best on validation samples")
+    found = train_references(trained_with(job.experiment, training), threads=threads, reading=job.reading)
     if note := missing_references(found):
         watcher.say(note)
     if not isinstance(found, str):
         recorder.note_references(found)
 
 
-def _needs_no_round(folder: Path, stop_at: float | None) -> bool:
+def _needs_no_round(folder: Path, experiment: Experiment, stop_at: float | None) -> bool:
     """Tell whether a recorded run can be concluded without its nodes, their broker or their tools."""
     reader = RunReader(folder)
-    run = reader.read()
-    return run.rounds == run.experiment.experiment.rounds or has_reached(reader, stop_at)
+    return reader.read().rounds == experiment.experiment.rounds or has_reached(reader, stop_at)
 
 
 def missing_nodes(ending: Ending, run: Run) -> tuple[list[int], str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -29,7 +29,7 @@ from gossamer.experiment import (
 )
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
-from gossamer.report import write_page
+from gossamer.report import check_matplotlib, write_page
 from gossamer.runs._findings import Found as Found
 from gossamer.runs._findings import StudyEnding as StudyEnding
 from gossamer.runs._profiles import misfits, place_misfits
@@ -52,12 +52,15 @@ from gossamer.trials import (
     best_of_experiments,
     curves,
     figure,
+    latex_table,
     load_study,
     page,
     references_table,
     summary,
     table,
     warnings_of,
+    with_best_settings,
+    write_study_figures,
     write_winners,
 )
 from gossamer.words import counted
@@ -75,23 +78,26 @@ class StudyRequest:
     address: str | None  # of a Ray cluster
     track: str | None = None  # an MLflow server or store
     live: bool = False  # show it in a browser while it goes on
+    figures: bool = False  # Also write figures for a paper.
 
 
 def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
     """Run what is missing, write tables and report. Raises GossamerError."""
     study = load_study(request.study)
     tracker = reach(request.track)
+    if request.figures:
+        check_matplotlib()
     out, cache = kept_in(study, request.out, request.cache)
+    study, failed = _tuned(request, study, cache, out, watcher)
     outcomes = _known(study, cache, watcher)
     missing = [number for number, outcome in enumerate(outcomes) if outcome is None]
     total = len(study.trials)
     watcher.say(f"{study.name}: {total} runs, {total - len(missing)} of them cached")
-    failed: list[str] = []
     references: References = ()
     try:
         with _workers(request, len(missing), watcher) if missing else contextlib.nullcontext() as workers:
             if workers is not None:
-                failed = _run(request, study, cache, out, missing, outcomes, workers, watcher)
+                failed += _run(request, study, cache, out, missing, outcomes, workers, watcher)
             found = [(trial, one) for trial, one in zip(study.trials, outcomes, strict=True) if one is not None]
             if study.references:
                 references = find_references(found, ReferenceCache(out / "references"), workers, watcher)
@@ -105,13 +111,35 @@ def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
     if found:
         _write(study, found, references, out)
         watcher.sum_up(ending)
-        for text in warnings_of(found):
+        if request.figures:
+            write_study_figures(study, found, references, out / "figures")
+            watcher.conclude(f"figures: {out / 'figures'}")
+        for text in warnings_of(found, references):
             watcher.warn(text)
         for line in write_winners(best_of_experiments(found, watcher.warn), out):
             watcher.conclude(line)
         if tracker is not None:
             _track(tracker, ending, watcher)
     return ending
+
+
+def _tuned(request: StudyRequest, study: Study, cache: Cache, out: Path, watcher: Watcher) -> tuple[Study, list[str]]:
+    """Validate the candidates of cases that have a grid. Return the study of the best ones, and the errors."""
+    if not study.validation:
+        return study, []
+    candidates = replace(study, trials=study.validation)
+    outcomes = _known(candidates, cache, watcher)
+    missing = [number for number, outcome in enumerate(outcomes) if outcome is None]
+    total = len(outcomes)
+    watcher.say(f"{study.name}: {total} runs on validation samples, {total - len(missing)} of them cached")
+    failed = []
+    if missing:
+        with _workers(request, len(missing), watcher) as workers:
+            failed = _run(replace(request, live=False), candidates, cache, out, missing, outcomes, workers, watcher)
+    found = [(trial, one) for trial, one in zip(candidates.trials, outcomes, strict=True) if one is not None]
+    if found:
+        _write_files(out, {"validation.csv": table(found, study.target)})
+    return with_best_settings(study, found), failed
 
 
 def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]:
@@ -389,21 +417,31 @@ def on_this_machine(jobs: int | None, calls: int, watcher: Watcher) -> Iterator[
 
 
 def _write(study: Study, found: Found, references: References, out: Path) -> None:
-    """Write table, curves and report."""
+    """Write the tables, the summaries and the report."""
+    texts = {
+        "table.csv": table(found, study.target),
+        "curves.csv": curves(found),
+        "summary.md": summary(study, found, references),
+        "summary.svg": figure(study, found, references),
+        "ranking.tex": latex_table(study, found, references),
+        "references.csv": references_table(references) if references else None,
+    }
+    _write_files(out, texts)
+    write_page(page(study, found, references), out / "report.html")
+
+
+def _write_files(out: Path, texts: Mapping[str, str | None]) -> None:
+    """Write texts by their names. None removes a file, which would describe an earlier form of the study."""
     _make(out)
     try:
-        (out / "table.csv").write_text(table(found, study.target), "utf-8", newline="\n")
-        (out / "curves.csv").write_text(curves(found), "utf-8", newline="\n")
-        (out / "summary.md").write_text(summary(study, found, references), "utf-8", newline="\n")
-        (out / "summary.svg").write_text(figure(study, found, references), "utf-8", newline="\n")
-        if references:
-            (out / "references.csv").write_text(references_table(references), "utf-8", newline="\n")
-        else:
-            (out / "references.csv").unlink(missing_ok=True)  # It would describe an earlier form of the study.
+        for name, text in texts.items():
+            if text is None:
+                (out / name).unlink(missing_ok=True)
+            else:
+                (out / name).write_text(text, "utf-8", newline="\n")
     except OSError as error:
         mend = f"{close_it(error)}choose another --out; finished runs are kept"
         raise RunError(f"cannot be written: {error.strerror or error}", str(error.filename or out), mend) from error
-    write_page(page(study, found, references), out / "report.html")
 
 
 def _make(out: Path) -> None:

@@ -62,7 +62,7 @@ class Clock:
             SharedChannel(experiment, retries_losses) if experiment.radio.on else SeparateLinks(experiment, workload)
         )
         self._cycle_s = slowness(experiment) / (clocks_mhz * 1e6)
-        self._slowdowns = experiment.slowdowns()
+        self._slowdowns = experiment.slowdowns(reading)
         written_bytes = CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes
         self.sectors = np.ceil(written_bytes / SECTOR_BYTES)  # Each node erases so many for a checkpoint.
         pages = np.ceil(written_bytes / PAGE_BYTES) + 1  # The head is programmed last, and on its own (gs_flash.c).

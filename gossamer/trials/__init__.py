@@ -6,6 +6,8 @@ from gossamer.trials._costs import Usage
 from gossamer.trials._file import Study, StudyFile, Trial, is_fleet_study, load_study
 from gossamer.trials._fleet_report import FleetEnding
 from gossamer.trials._fleets import FleetOutcome, FleetStudy, FleetTrial, load_fleet_study
+from gossamer.trials._latex import latex_table
+from gossamer.trials._paper import study_figure, write_study_figures
 from gossamer.trials._references import (
     ReferenceCache,
     References,
@@ -20,6 +22,7 @@ from gossamer.trials._report import (
     modelled_costs,
     page,
     ranking,
+    setting_lines,
     warnings_of,
     write_interval,
     write_p,
@@ -28,6 +31,7 @@ from gossamer.trials._report import (
 from gossamer.trials._results import Cache, Outcome, TimedOutcome, curves, table, table_rows
 from gossamer.trials._summary import figure, summary
 from gossamer.trials._text import in_line
+from gossamer.trials._tuning import chosen_settings, with_best_settings
 
 __all__ = [
     "Cache",

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import hashlib
 import itertools
+import math
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import cached_property
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Annotated, Any, Literal, TypeVar
 
@@ -28,6 +29,7 @@ from gossamer.experiment import (
     line_of,
     load_experiment,
     locate,
+    names_rules,
 )
 from gossamer.spec import ACCURACY, Metric
 from gossamer.timing import CYCLE_TABLES, STANDARD, cycle_table_of
@@ -40,6 +42,7 @@ Name = Annotated[str, Field(min_length=1, max_length=64)]
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
 _T = TypeVar("_T")
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour")
+_VALIDATED = "data.score_on=validation"
 TRIALS_MAX = 1_000_000
 SEEDS_MAX = 10_000
 _Seeds = Annotated[int, Field(ge=1, le=SEEDS_MAX)] | Annotated[tuple[int, ...], Field(min_length=1)]
@@ -74,7 +77,11 @@ class Head(Section):
     it is the figure that ranks the cases. The default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
     references: bool = True
     """Compare the cases with training on the union of the nodes' samples, and with nodes that share nothing. This
-    takes up to two further runs per situation and seed. A study of a fleet has no references."""
+    takes up to two further runs per situation and seed, and eight short ones that choose their settings. A study of a
+    fleet has no references."""
+    published_defaults: bool = False
+    """A case that sets `policy.name` gets that policy's defaults for all options that change the method, such as
+    `merge_momentum`, instead of the experiment file's values. Those of the transport, such as `bits`, are kept."""
 
 
 class Case(Section):
@@ -88,6 +95,9 @@ class Case(Section):
     """Where the nodes run, as with `gossamer run --on`."""
     set: dict[str, Any] = {}
     """Experiment options to override in this case."""
+    grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
+    """Experiment options with a list of candidates each. All combinations are run with `data.score_on = "validation"`,
+    and only the best one in each situation is tested and reported."""
 
 
 class StudyFile(Section):
@@ -112,6 +122,8 @@ class Trial:
     overrides: tuple[str, ...]
     place: str = "sim"
     is_local: bool = False  # scored on each node's own test samples
+    setting: Options = field(default_factory=dict)  # of its case's own grid
+    tuned_case: str = ""  # the case of which it is a candidate, as long as no setting has been chosen
 
     @property
     def label(self) -> str:
@@ -127,7 +139,7 @@ class Trial:
     @property
     def where(self) -> str:
         """Name the situation for people; empty if there is but one."""
-        return ", ".join(f"{key}={as_toml_line(value)}" for key, value in self.situation.items())
+        return options_line(self.situation)
 
     @cached_property
     def digest(self) -> str:
@@ -160,6 +172,12 @@ class Study:
     trials: tuple[Trial, ...]
     metric: Metric = ACCURACY  # of all trials
     references: bool = True  # Whether they are wanted.
+    validation: tuple[Trial, ...] = ()  # The candidates among the trials once more, scored on validation samples.
+
+
+def options_line(options: Options) -> str:
+    """Write options as people read them."""
+    return ", ".join(f"{key}={as_toml_line(value)}" for key, value in options.items())
 
 
 def load_study(path: Path) -> Study:
@@ -174,7 +192,8 @@ def load_study(path: Path) -> Study:
         where = f"{path}:{line_of(lines, ('study', 'rank_by'))}"
         fix = 'choose "common_test" or "local_test"'
         raise ExperimentError([Problem(where, "study.rank_by", "applies only to fleets", fix)])
-    loaded = load_trials(path, file, "experiment.seed", load_experiment)
+    load = partial(load_experiment, inherit=not file.study.published_defaults)
+    loaded = load_trials(path, file, "experiment.seed", load)
     trials = [replace(drawn, experiment=experiment) for drawn, experiment in loaded]
     lacking = [trial for trial in trials if "local_test" not in (trial.experiment.metrics.built_in or ())]
     if lacking and file.study.rank_by == "local_test":
@@ -183,7 +202,13 @@ def load_study(path: Path) -> Study:
         raise ExperimentError([Problem(where, "study.rank_by", what, mend)])
     if not lacking and file.study.rank_by != "common_test":
         trials = [replace(trial, is_local=True) for trial in trials]
-    study = Study(file.study.name, file.study.target, tuple(trials), trials[0].metric, file.study.references)
+    validation = tuple(
+        replace(trial, experiment=load(trial.source, (*trial.overrides, _VALIDATED)), place="sim")
+        for trial in trials
+        if trial.tuned_case
+    )
+    head = file.study
+    study = Study(head.name, head.target, tuple(trials), trials[0].metric, head.references, validation)
     _check_metric(study, path, lines)
     return study
 
@@ -287,13 +312,15 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
             found.append(
                 problem(("case", number, "name"), f"is '{name}', the name of another case", "give each its own name")
             )
-    for key, values in file.grid.items():
-        twice = [value for number, value in enumerate(values) if value in values[:number]]
-        if twice:
-            found.append(problem(("grid", key), f"has {as_toml(twice[0])} twice", "name each value once"))
+    grids: list[tuple[tuple[str | int, ...], Mapping[str, Any]]] = [(("grid",), file.grid)]
+    grids += [(("case", number, "grid"), case.grid) for number, case in enumerate(file.case)]
+    for place, grid in grids:
+        for key, values in grid.items():
+            if twice := [value for number, value in enumerate(values) if value in values[:number]]:
+                found.append(problem((*place, key), f"has {as_toml(twice[0])} twice", "name each value once"))
     given: list[tuple[tuple[str | int, ...], Mapping[str, Any]]] = [(("study", "set"), file.study.set)]
     given += [(("case", number, "set"), case.set) for number, case in enumerate(file.case)]
-    given.append((("grid",), file.grid))
+    given += grids
     for place, options in given:
         for key in options:
             if "." not in key:
@@ -304,7 +331,11 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
         for key in case.set.keys() & file.grid.keys():
             what = "is also set by the grid, which would override it"
             found.append(problem(("case", number, "set", key), what, "give it in one place"))
-    trials = max(len(file.case), 1) * len(file.study.seeds)
+        for key in case.grid.keys() & (case.set.keys() | file.grid.keys()):
+            what = "is also set by the case or by the study's grid"
+            found.append(problem(("case", number, "grid", key), what, "give it in one place"))
+    settings = sum(math.prod(map(len, case.grid.values())) for case in file.case)
+    trials = max(settings, 1) * len(file.study.seeds)
     for values in file.grid.values():
         trials *= len(values)
     if trials > TRIALS_MAX:
@@ -316,18 +347,34 @@ def _drawn(folder: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
     """List the trials; their experiments are still to be loaded."""
     head = file.study
     cases = file.case or (Case(name=head.name),)
-    for values in itertools.product(*file.grid.values()):
-        point = dict(zip(file.grid, values, strict=True))
+    for point, shown in _points(file.grid):
         for case in cases:
-            name, situation = case.name, point
-            if not file.case and point:
-                name, situation = ", ".join(f"{key}={as_toml_line(value)}" for key, value in point.items()), {}
-            for seed in head.seeds:
-                whole = {"emu.on_loss": "stop"} if case.place == "emu" else {}  # all nodes, or no result
-                options = {**whole, **head.set, **case.set, **point, seed_key: seed}
-                overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
-                source = folder / (case.experiment or head.experiment)
-                yield Trial(name, situation, seed, _NOT_LOADED, source, overrides, case.place)
+            name, situation = (options_line(shown), {}) if point and not file.case else (case.name, shown)
+            for candidate, setting in _points(case.grid):
+                for seed in head.seeds:
+                    whole = {"emu.on_loss": "stop"} if case.place == "emu" else {}  # all nodes, or no result
+                    options = {**whole, **head.set, **case.set, **candidate, **point, seed_key: seed}
+                    overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
+                    source = folder / (case.experiment or head.experiment)
+                    trial = Trial(name, situation, seed, _NOT_LOADED, source, overrides, case.place)
+                    if setting:
+                        label = f"{name}, {options_line(setting)}"
+                        trial = replace(trial, case=label, setting=setting, tuned_case=name)
+                    yield trial
+
+
+def _points(grid: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Options, Options]]:
+    """Yield each combination of a grid, and the same as it is shown. An empty grid has one, which is empty."""
+    axes = [list(zip(values, _shown(values), strict=True)) for values in grid.values()]
+    for pairs in itertools.product(*axes):
+        named = list(zip(grid, pairs, strict=True))
+        yield {key: value for key, (value, _) in named}, {key: shown for key, (_, shown) in named}
+
+
+def _shown(values: Sequence[Any]) -> Sequence[Any]:
+    """Leave out the folders of rule files that have an absolute path, unless only these tell the classes apart."""
+    short = [Path(value).name if names_rules(value) and Path(value).is_absolute() else value for value in values]
+    return values if any(value in short[:number] for number, value in enumerate(short)) else short
 
 
 _PARTS: dict[str, type[Section]] = {"study": Head, "case": Case}

@@ -5,24 +5,27 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Final
 
+from pydantic import TypeAdapter
+
 from gossamer._results.references import REFERENCES, stored_references
-from gossamer.experiment import without_sharing
+from gossamer.experiment import Training, without_sharing
 from gossamer.files import write_whole
 from gossamer.statistics import Interval, one_interval
 from gossamer.trials._file import Trial
 from gossamer.trials._results import as_csv
 
-References = Sequence[tuple[Trial, Mapping[str, float]]]  # Each has the trial whose data and training it shares.
+References = Sequence[tuple[Trial, Mapping[str, float]]]  # Each has the trial whose data and training it used.
 
 REFERENCES_NOTE: Final = (
     "For comparison: the union of the nodes' samples trained in one place, nodes that share nothing, and the best "
-    "answer that ignores the input. They use the data and the training settings of the best case."
+    "answer that ignores the input. They take as many steps as the best case, with an optimizer, a rate and a weight "
+    "decay that were chosen on validation samples."
 )
-_REVISION: Final = 2  # Raise it when references are trained differently, so that stored ones are not used.
+_REVISION: Final = 3  # Raise it when references are trained differently, so that stored ones are not used.
 
 
 def reference_key(trial: Trial) -> str:
@@ -46,9 +49,23 @@ class ReferenceCache:
 
     def save(self, key: str, scores: Mapping[str, float]) -> None:
         """Keep scores, if the folder allows it. Otherwise they are trained again the next time."""
+        self._write(f"{key}.json", scores)
+
+    def load_training(self, key: str) -> Training | None:
+        """Return the settings that were chosen before; None if their file is missing or damaged."""
+        try:
+            return TypeAdapter(Training).validate_json((self._folder / f"{key}-training.json").read_bytes())
+        except (OSError, ValueError):
+            return None
+
+    def save_training(self, key: str, training: Training) -> None:
+        """Keep chosen settings, if the folder allows it."""
+        self._write(f"{key}-training.json", asdict(training))
+
+    def _write(self, name: str, values: Mapping[str, object]) -> None:
         with suppress(OSError):
             self._folder.mkdir(parents=True, exist_ok=True)
-            write_whole(self._folder / f"{key}.json", json.dumps(scores) + "\n")
+            write_whole(self._folder / name, json.dumps(values) + "\n")
 
 
 def reference_intervals(references: References, where: str) -> dict[str, Interval]:
@@ -68,6 +85,7 @@ def references_table(references: References) -> str:
     rows = [
         {"case": trial.case, **trial.situation, "seed": trial.seed}
         | {name: scores.get(name, float("nan")) for name in REFERENCES}
+        | {name: getattr(trial.experiment.train, name) for name in ("optimizer", "lr", "weight_decay")}
         for trial, scores in references
     ]
     return as_csv(rows)

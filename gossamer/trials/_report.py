@@ -10,6 +10,7 @@ from html import escape
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.learning import pooled_warnings
 from gossamer._results.references import REFERENCES
 from gossamer.experiment import shared_idle_options
 from gossamer.report import (
@@ -34,9 +35,10 @@ from gossamer.report import (
 from gossamer.spec import ACCURACY, Metric
 from gossamer.statistics import Interval, Rank, interval, one_interval, rank
 from gossamer.trials._extra import extra_cell, extra_heading, side_by_side
-from gossamer.trials._file import Study, Trial
+from gossamer.trials._file import Study, Trial, options_line
 from gossamer.trials._references import REFERENCES_NOTE, References, reference_intervals, reference_means
 from gossamer.trials._results import Outcome, extra_names
+from gossamer.trials._text import in_line
 from gossamer.words import counted
 
 Found = Sequence[tuple[Trial, Outcome]]
@@ -69,7 +71,7 @@ def body(study: Study, found: Found, *, ended: bool, references: References = ()
         done = f"{len(found)} of {len(study.trials)} runs are done"
         note = "The ranking uses the seeds that every case has completed."
         parts.append(f'<p class="card verdict other"><b>{done}</b><span>{note}</span></p>')
-    parts += map(warning_card, warnings_of(found) if ended else ())
+    parts += map(warning_card, warnings_of(found, references) if ended else ())
     for where, cases in grouped(found).items():
         if where:
             parts.append(f"<h2>{escape(where)}</h2>")
@@ -78,6 +80,7 @@ def body(study: Study, found: Found, *, ended: bool, references: References = ()
             _charts(cases, study.metric, reference_means(references, where)),
             _references(reference_intervals(references, where), study.metric),
             _ranking(cases, study.target, study.metric),
+            *(f'<p class="card note">{escape(line)}.</p>' for line in (setting_lines(cases) if ended else ())),
             _extra(cases),
         ]
     parts.append(
@@ -97,7 +100,7 @@ def grouped(found: Found) -> Groups:
     return groups
 
 
-def warnings_of(found: Found) -> list[str]:
+def warnings_of(found: Found, references: References = ()) -> list[str]:
     """Say which cases may not have done what was meant; of a case's seeds, the first with a kind of warning speaks."""
     lines: list[str] = []
     speakers: dict[tuple[str, str, str], int] = {}
@@ -109,7 +112,19 @@ def warnings_of(found: Found) -> list[str]:
             kind = re.sub(r"nodes?|[^a-z]", "", text)  # without counts and lists of nodes
             if speakers.setdefault((trial.case, trial.where, kind), trial.seed) == trial.seed:
                 lines.append(f"{trial.label}: {text}")
+    for where, cases in grouped(found).items() if references else ():
+        best = ranking(cases)[0]
+        trial, _ = cases[best.name][0]
+        if not trial.is_local:  # Personal models are meant to beat one model for all.
+            texts = pooled_warnings(trial.experiment, reference_means(references, where), best.value.mean)
+            lines += [f"{in_line(', '.join(filter(None, (best.name, where))))}: {text}" for text in texts]
     return lines
+
+
+def setting_lines(cases: Mapping[str, Found]) -> list[str]:
+    """Say which setting each case with a grid of its own has."""
+    settings = {name: own[0][0].setting for name, own in cases.items()}
+    return [f"{name} validated best with {options_line(setting)}" for name, setting in settings.items() if setting]
 
 
 def ranking(cases: dict[str, list[tuple[Trial, Outcome]]]) -> list[Rank]:

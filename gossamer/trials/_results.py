@@ -23,7 +23,7 @@ from gossamer._results.last_scores import untested_nodes, with_last_scores
 from gossamer._results.learning import learning_warnings
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import RunError
-from gossamer.experiment import READING, STATISTICS_APART, Experiment, statistics_fault
+from gossamer.experiment import HEALS_NAMED, READING, STATISTICS_APART, Experiment, has_partial_heal, statistics_fault
 from gossamer.files import whole_file
 from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
@@ -31,7 +31,7 @@ from gossamer.place import Row
 from gossamer.spec import ACCURACY, Metric
 from gossamer.timing import Cost, cost_of
 from gossamer.trials._costs import Usage
-from gossamer.trials._file import Trial
+from gossamer.trials._file import Trial, options_line
 from gossamer.trials._text import in_csv
 
 _FORMAT: Final = 1  # of a trial's file
@@ -117,7 +117,9 @@ class Outcome:
         return found + traffic_warnings(experiment, sums)
 
     def is_outdated(self, experiment: Experiment) -> bool:
-        """Tell whether an earlier version mistreated running statistics, or left the last weights of nodes untested."""
+        """Tell whether an earlier version healed too many nodes, mistreated statistics, or left weights untested."""
+        if self.reading < HEALS_NAMED and has_partial_heal(experiment.faults, experiment.experiment.rounds):
+            return True
         if self.reading < STATISTICS_APART and experiment.network.statistics.size:
             rejected = self.traffic is not None and self.traffic[COUNTED.index("messages_rejected")].any()
             if rejected or statistics_fault(experiment):
@@ -322,10 +324,11 @@ def table(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> str:
 
 def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> list[dict[str, Any]]:
     """Return the rows of that table."""
-    names = extra_names(found)
+    names, is_tuned = extra_names(found), any(trial.setting for trial, _ in found)
     return [
         {"case": trial.case, **trial.situation, "seed": trial.seed, **outcome.figures(target)}
         | {name: float(outcome.extra_means(name)[-1]) for name in names}
+        | ({"setting": options_line(trial.setting)} if is_tuned else {})
         | {"digest": trial.digest}
         for trial, outcome in found
     ]

@@ -19,6 +19,7 @@ from gossamer.trials._report import (
     grouped,
     modelled_costs,
     ranking,
+    setting_lines,
     warnings_of,
     worst_heading,
     write_cost,
@@ -40,7 +41,7 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
     note = "Means with 95 % intervals over seeds; "
     note += "bold: not significantly worse than the best at 5 % (paired t-test, Holm)."
     lines = [f"# {study.name}", "", f"{len(found)} runs, seeds {seeds}. {note}"]
-    for text in warnings_of(found):
+    for text in warnings_of(found, references):
         lines += ["", f"**Warning:** {in_markdown(text)}"]
     names = ["case", study.metric.heading, "p", worst_heading(study.metric), "kB per node and round"]
     if study.target is not None:
@@ -60,6 +61,8 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
             cells += [extra_cell(name, cases[rank.name]) for name in extra]
             cells += [_same_bits(cases[first], cases[rank.name])] if across else []
             lines.append(f"| {' | '.join(cells)} |")
+        for text in setting_lines(cases):
+            lines += ["", f"{in_markdown(text)}."]
     lines += _reference_table(list(grouped(found)), references, study.metric)
     return "\n".join(lines) + "\n"
 

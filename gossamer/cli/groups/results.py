@@ -9,6 +9,7 @@ import typer
 
 from gossamer.cli._options import (
     PARTED_EXIT,
+    Figures,
     Folders,
     Jobs,
     Json,
@@ -192,6 +193,7 @@ def study(
     junit: Junit = None,
     min_found: MinFound = None,
     max_false_alarms: MaxFalseAlarms = None,
+    figures: Figures = False,
 ) -> None:
     """Run many experiments and rank the results.
 
@@ -202,7 +204,7 @@ def study(
     from gossamer.runs import Thresholds, check_engine
 
     check_engine(engine.value, jobs, ray_address)
-    request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live)
+    request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live, figures)
     thresholds = Thresholds(
         min_accuracy=min_accuracy,
         target=target,

@@ -13,6 +13,7 @@ from gossamer.cli._options import (
     Desk,
     Engine,
     ExperimentFile,
+    Figures,
     Hurt,
     Jobs,
     Json,
@@ -170,15 +171,25 @@ def run(
             " nothing.",
         ),
     ] = False,
+    figures: Figures = False,
 ) -> None:
     """Run an experiment and record the results.
 
     Given a run folder instead, it runs nothing and judges the recorded results.
     """
-    from gossamer.cli._run import RunRequest, check_thresholds, judged, run_experiment, run_thresholds, stop_score
+    from gossamer.cli._run import (
+        RunRequest,
+        check_thresholds,
+        judged,
+        run_experiment,
+        run_thresholds,
+        stop_score,
+        write_figures,
+    )
     from gossamer.cli._verdicts import judging
     from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
+    from gossamer.report import check_matplotlib
 
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
@@ -192,8 +203,12 @@ def run(
         raise typer.BadParameter(f"{experiment} is a run folder, which is only judged: {mend}")
     with judging("run", experiment, json_, junit) as results:
         thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
+        if figures:
+            check_matplotlib()
         if is_recorded:
             results.append(judged(read_run(experiment), thresholds))
+            if figures:
+                write_figures(read_run(experiment))
             return
         if experiment.is_dir():
             mend = "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
@@ -205,6 +220,8 @@ def run(
         stop_at = stop_score(thresholds, stop_at_target)
         ending = run_experiment(replace(request, stop_at=stop_at, references=references))
         results.append(judged(ending.read(), thresholds, ending.may_lose))
+        if figures and ending.finished:
+            write_figures(ending.read())
 
 
 def worst(

@@ -27,7 +27,7 @@ def check_study(study: Study | FleetStudy, thresholds: Thresholds, cases: Collec
         thresholds.check_metric(study.trials[0].experiment.network.objective.metric)
     if cases and not any(thresholds.given()):
         raise GossamerError("selects the cases to judge, but no threshold is given", "--case", "add one")
-    known = dict.fromkeys(trial.case for trial in study.trials)
+    known = dict.fromkeys(getattr(trial, "tuned_case", "") or trial.case for trial in study.trials)
     for name in cases:
         if name not in known:
             mend = f"choose among {', '.join(map(repr, known))}"

@@ -1,0 +1,42 @@
+"""Find the options that a file chose for its own policy, and that an override hands on to another one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from gossamer.experiment._dump import as_toml_line
+from gossamer.experiment._policies import RulesPolicy
+from gossamer.experiment._section import Section
+
+# These describe the transport or the policy's file, and leave the method what it is.
+_NEUTRAL: Final = frozenset({"name", "bits", "frames", "fifo", "max_norm", "hash", "everybody", "asks"})
+
+
+@dataclass(frozen=True)
+class Inheritance:
+    """The warnings about how an experiment was loaded. They make it no other experiment, so all compare as equal."""
+
+    warnings: tuple[str, ...] = field(default=(), compare=False)
+
+
+def inherited_options(policy: Mapping[str, Any], overridden: Collection[str], kind: type[Section] | None) -> list[str]:
+    """Name the options of [policy] that change the method, and that no override gave. `kind` is None for rules."""
+    fields = (kind or RulesPolicy).model_fields
+    return [
+        key
+        for key, value in policy.items()
+        if key not in _NEUTRAL and key not in overridden and key in fields and value != fields[key].default
+    ]
+
+
+def inheritance(before: object, policy: Mapping[str, Any], options: Collection[str]) -> Inheritance:
+    """Warn if the `options` were meant for a policy with another name, which the file had `before`."""
+    old, new = (str(name).rpartition(":")[2] for name in (before, policy.get("name")))
+    if not options or new in (old, "local"):
+        return Inheritance()
+    listed = ", ".join(f"{key} = {as_toml_line(policy[key])}" for key in options)
+    what = f"policy.name: {new} inherits {listed} from the file's {old}, so it is not the plain method"
+    fix = "override such an option too, to keep or to reset it; in a study, set published_defaults = true"
+    return Inheritance((f"{what}; {fix}",))
