@@ -21,9 +21,15 @@ TUNED = {
     "steady": ("Steady", "#1d4ed8"),
     "gossipfl": ("GossipFL", "#047857"),
     "gist": ("Gist, tuned", GIST_COLOUR),
-    "gist_few_bytes": ("Gist, few bytes", GIST_COLOUR),
+    "gist_head": ("Gist, head", GIST_COLOUR),
 }
-LABEL_PLACES = {"Steady": ("end", -9, 4), "Gist, published": ("middle", 0, -10)}  # Others stand to the right.
+# Other labels stand to the right.
+LABEL_PLACES = {
+    "Steady": ("start", 9, 9),
+    "GossipFL": ("end", -9, 4),
+    "Gist, head": ("end", -9, 2),
+    "Gist, published": ("middle", 0, -10),
+}
 
 
 @dataclass(frozen=True)
@@ -70,7 +76,7 @@ def draw_axes(panel: Panel) -> Iterator[str]:
         yield f'<path d="M{panel.x(mark)},{TOP}V{BOTTOM}" stroke="#e2e5ea"/>'
         yield f'<text x="{panel.x(mark)}" y="{BOTTOM + 18}" text-anchor="middle">{mark:g}</text>'
     yield f'<text x="{(LEFT + RIGHT) / 2}" y="{BOTTOM + 36}" text-anchor="middle">MB sent per node, log scale</text>'
-    references = read(f"tinygist_{panel.task}_pooled", "references.csv")
+    references = read(f"tinygist_{panel.task}_tuned", "references.csv")
     pooled = panel.y(100 * fmean(float(row["pooled"]) for row in references))
     yield f'<path d="M{LEFT},{pooled}H{RIGHT}" stroke="#1d2430" stroke-dasharray="5 4"/>'
     yield f'<text x="{RIGHT}" y="{pooled - 6}" text-anchor="end">pooled samples</text>'
@@ -79,7 +85,7 @@ def draw_axes(panel: Panel) -> Iterator[str]:
 def draw_methods(panel: Panel) -> Iterator[str]:
     """Yield a labelled dot for each method, and a ring for its lossy case."""
     study = f"tinygist_{panel.task}"
-    methods = [(study, "gist", "Gist, published", GIST_COLOUR)]
+    methods = [(f"{study}_schedule", "gist", "Gist, published", GIST_COLOUR)]
     methods += [(f"{study}_tuned", case, label, colour) for case, (label, colour) in TUNED.items()]
     for source, case, label, colour in methods:
         if (clean := means(source, case)) is None:

@@ -82,7 +82,7 @@ def test_the_studies_of_tinygist_set_up_its_nodes(
         labels = struct.pack(">2I", 0x801, count) + bytes(range(10)) * (count // 10)
         (data / f"{part}-images-idx3-ubyte.gz").write_bytes(gzip.compress(images))
         (data / f"{part}-labels-idx1-ubyte.gz").write_bytes(gzip.compress(labels))
-    for suffix, runs in (("_tuned", 7 * 5), ("_pooled", 5), ("", 3 * 5 * 3), ("_schedule", 6 * 5)):
+    for suffix, runs in (("_tuned", 9 * 5), ("", 3 * 5 * 3), ("_schedule", 6 * 5)):
         name = f"tinygist_{task}{suffix}"
         trials = load_study(Path(shutil.copy(STUDIES / f"{name}.toml", tmp_path))).trials
         rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))

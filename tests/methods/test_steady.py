@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
 from tests.methods.tiny import RATE, assert_close, experiment, run
@@ -71,11 +72,14 @@ def test_a_wrong_default_of_a_class_is_refused(pair: str, said: str, tmp_path: P
         experiment(tmp_path, "mine.py:Mine")
 
 
-def test_one_class_per_node_gets_a_warning(tmp_path: Path) -> None:
-    data = {"partition": "labels", "labels_per_node": 1}
-    (warning,) = experiment(tmp_path, "steady", data=data).warnings()
-    assert "labels_per_node is 1" in warning and "gist" in warning
-    assert not experiment(tmp_path, "steady", data=data | {"labels_per_node": 2}).warnings()
+@pytest.mark.parametrize("partition", ["labels", "shards"])
+def test_one_class_per_node_gets_a_warning(partition: str) -> None:
+    def warnings(per_node: int) -> tuple[str, ...]:
+        options = ["policy.name=steady", "policy.merge_momentum=0", f"data.partition={partition}"]
+        return models.prepare(load_experiment(STARTER, [*options, f"data.{partition}_per_node={per_node}"])).warnings
+
+    (warning,) = warnings(1)
+    assert "one class" in warning and "gist" in warning and not warnings(4)
 
 
 def accuracy_with_two_classes(folder: Path, changes: dict[str, Any]) -> float:
@@ -86,11 +90,13 @@ def accuracy_with_two_classes(folder: Path, changes: dict[str, Any]) -> float:
 @pytest.mark.long
 def test_the_drift_correction_helps_on_a_lossy_radio(tmp_path: Path) -> None:
     lossy = {"policy.name": "steady", "policy.sends": 3, "policy.merge_momentum": 0.0, "link.loss": 0.2}
+    lossy |= {"experiment.rounds": 80, "train.local_steps": 8, "train.lr": 0.5}  # Long rounds make nodes drift.
     corrected = accuracy_with_two_classes(tmp_path / "with", lossy)
     assert corrected > 0.85
     assert corrected > accuracy_with_two_classes(tmp_path / "without", lossy | {"policy.gain": 0.0}) + 0.03
 
 
 @pytest.mark.long
-def test_the_starter_learns_with_two_classes_per_node(tmp_path: Path) -> None:
-    assert accuracy_with_two_classes(tmp_path / "run", {}) > 0.93
+@pytest.mark.parametrize("deeper", [{}, {"model.layers": [64, 32, 32, 10], "experiment.seed": 21}])
+def test_the_starter_learns_with_two_classes_per_node(deeper: dict[str, Any], tmp_path: Path) -> None:
+    assert accuracy_with_two_classes(tmp_path / "run", deeper) > 0.93
