@@ -49,6 +49,7 @@ def _files(rules: str | None) -> dict[str, bytes]:
     headers = {path.name: path for folder in ("core", "q8") for path in (FIRMWARE / folder).glob("*.h")}
     others = [*headers.values(), *_NODE.glob("*/*.[ch]"), *_BARE.glob("gs_flash.*"), _BARE / "gs_board.h"]
     files |= {f"src/{path.name}": path.read_bytes() for path in others}
+    files |= {f"src/samplewise/{path.name}": path.read_bytes() for path in (FIRMWARE / "core/samplewise").glob("*.h")}
     if rules is not None:
         files[_RULES] = (_FLAGS + rules).encode()
         files["src/gs_has_rules.h"] = b"/* There are rules of an author: rules.c. */\n"

@@ -12,6 +12,7 @@ files: # of this folder, what the component is built of
   include:
     - CMakeLists.txt
     - core/*
+    - core/samplewise/*
     - f32/*
     - q8/*
     - signal/*

@@ -44,6 +44,15 @@ _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it i
 class Run(Recorded):
     """A recorded run with R complete rounds of N nodes. A notebook displays it as its report."""
 
+    @property
+    def privacy(self) -> dict[str, Any] | None:
+        """The guarantee of private training, or None without it.
+
+        `epsilon` lists what each node spends in all rounds of the experiment, at `delta`. `noise`, `clip`,
+        `repeatable` and `accountant` say how it was reached.
+        """
+        return self.info.get("privacy")
+
     def report(self, path: Path | str | None = None) -> Path:
         """Write the HTML report, by default into the run folder, and return its path. Raises RunError."""
         out = self.folder / "report.html" if path is None else Path(path)

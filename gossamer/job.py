@@ -11,8 +11,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._interface import Interface
-from gossamer.experiment import READING, Experiment, Placement
-from gossamer.spec import Roles, TaskDefinition
+from gossamer.experiment import READING, Experiment, Placement, Privacy
+from gossamer.spec import Roles, TaskDefinition, node_secret
 from gossamer.spec.image import NodeImages
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.nn import Model
@@ -49,6 +49,11 @@ class Job:
     recorded_warnings: tuple[str, ...] = ()  # the same as `warnings`, which a run's record keeps
     reading: int = READING  # an older one computes as the version did that recorded a run
     interface: Callable[[], Interface] = _undescribed  # returns what the model's inputs and outputs mean
+    privacy: Privacy | None = None  # the guarantee and the secret of private training
+
+    def secret_of(self, node: int) -> bytes:
+        """Return what a node draws its private batches and noise from; nothing unless training is private."""
+        return b"" if self.privacy is None else node_secret(self.privacy.secret, node)
 
     @cached_property
     def local_steps(self) -> NDArray[np.int64]:

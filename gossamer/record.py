@@ -276,6 +276,11 @@ class Recorder:
         """Add scores to `Run.references`. They reach the disk with the next change of the record."""
         self._info["references"] = stored_references(self._info.get("references")) | dict(scores)
 
+    def note_privacy(self, guarantee: Mapping[str, Any]) -> None:
+        """Keep `Run.privacy`."""
+        self._info["privacy"] = dict(guarantee)
+        self._save_info()
+
     def note_last_scores(self, scores: Mapping[int, float]) -> None:
         """Keep the scores of nodes that missed the last round, by node. An error that overflowed becomes null."""
         if scores:

@@ -28,6 +28,7 @@ from gossamer.experiment import (
     choose_roles,
     describe_choices,
     describe_untrained,
+    privacy_of,
     ranges,
     unmet_by_data,
 )
@@ -143,6 +144,9 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         config["convex"] = 1
     if reading < STATISTICS_APART and experiment.policy.frames != "independent":
         config = {name: word for name, word in config.items() if name not in ("frames", "statistics")}
+    privacy = privacy_of(experiment, config, [len(shard) for shard in dealt.shards])
+    if privacy is not None:
+        config |= privacy.words()
     test_x, test_y = dataset.samples(test)
     given, starts = _given(experiment), node_weights(experiment)
 
@@ -180,6 +184,7 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         recorded_warnings=warnings,
         reading=reading,
         interface=partial(interface_of, experiment, dataset),
+        privacy=privacy,
     )
 
 

@@ -93,7 +93,7 @@ def test_a_missing_option_takes_its_default(write) -> None:
         "name": "gist", "bits": 32, "error_feedback": False, "frames": None, "fifo": None, "max_norm": 1000.0,
         "own_weight": 1.0, "merge_momentum": 0.0, "robust": "none", "trim": 1, "clip": 0.5,
         "segments": 5, "sends": 7, "head": 0.0, "threshold": 5,
-        "unit": "parameter", "score": "update", "reduce": "l2", "score_ema": 0.9, "base": 1.0,
+        "unit": "parameter", "score": "update", "probes": 10, "reduce": "l2", "score_ema": 0.9, "base": 1.0,
         "spread": "uniform_with_replacement", "success": "sender", "success_base": 1.0,
     }  # fmt: skip
     assert experiment.schedule.policy == "constant" and experiment.schedule.patience == (0.30, 0.20, 0.20, 0.10)

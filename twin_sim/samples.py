@@ -41,6 +41,10 @@ class Samples:
         """Return features [d, ...] and targets of samples [...]."""
         return np.take(self.features, columns, axis=1), np.take(self.labels, columns, axis=-1)
 
+    def training_of(self, node: int) -> tuple[F32, Array]:
+        """Return the features and targets of all of a node's training samples, in order."""
+        return self.take(self.training[: self.n_train[node], node])
+
 
 def to_float(job: Job, x: np.ndarray) -> F32:
     """Turn stored features [n, d] into what the model reads, [d, n] (SPEC.md 3.3)."""

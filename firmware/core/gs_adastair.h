@@ -12,8 +12,8 @@
        rounds   0 to 79    80 to 129    130 to 149    150 to 199
        rate     0.01       0.00125      0.000156      0.0000195
 
-   The rule is that of the authors' code (github.com/TinyGist/tinyGist, commit dcb17b6), which we read but did not
-   run. Their gesture firmware steps later, in rounds 88, 143 and 165. They give AdaStair only to Gist, whereas here
+   The rule is that of the authors' code (github.com/TinyGist/tinyGist, commit dcb17b6), whose firmware steps later
+   on both its tasks, in rounds 88, 143 and 165. They give AdaStair only to Gist, whereas here
    it works with every policy, and docs/results/claims.md shows how much each gains. SPEC.md 8 defines the arithmetic.
 
    In this file, a method `name` is the function adastair_name, and stands before its callers.

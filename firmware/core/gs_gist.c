@@ -18,13 +18,12 @@
 
    Start reading at `share`, which a node calls once per round. SPEC.md 6.4 defines every operation and its order.
 
-   Our reference for the details is the authors' code (github.com/TinyGist/tinyGist, commit dcb17b6), which we read
-   but did not run. We differ from it as follows, and docs/results/claims.md has the measurements.
+   Our reference for the details is the authors' code (github.com/TinyGist/tinyGist, commit dcb17b6), whose functions
+   give the same weights as ours within 1e-6 (docs/results/real-boards.md). We differ from it as follows.
 
    - The defaults differ. Their firmware ranks parameters by magnitude, and sends 6 messages from 3 segments. That is
      `score = "weight"`, `sends = 6` and `segments = 3`. We rank by the change in this round, and send 7 from 5.
-   - Our scores `gradient`, `taylor` and `fisher` are moving averages over the batches of one round. They compute
-     theirs per sample after training, can average them across rounds, and also have scores from the Hessian.
+   - `_scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
    - `success_base` is raised to a merge weight as it is, whereas they first normalize the weights.
    - By default, a node measures its success on a part of its own samples. Their nodes share a set with all classes.
    - The head, the score `pending` and `success = "verified"` go beyond the three ideas, and are off by default.

@@ -122,7 +122,7 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
         return batchwise_gradient((pass_t){model, w, &drops, NULL, NULL, choices}, batch, g, scratch);
     }
     scratch = aligned_values(model, scratch);
-    const pass_t pass = {model, w, &drops, scratch, scratch + shared_at(model), choices};
+    const pass_t pass = {model, w, dropout ? &drops : NULL, scratch, scratch + shared_at(model), choices};
 #if GS_LANES > 1
     if (group_size(model, batch->count) > 1) {
         sweep_groups(pass, batch, g, &loss, NULL);

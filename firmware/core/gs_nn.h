@@ -20,7 +20,7 @@ void gs_nn_init(const gs_model_t *model, uint32_t init, const uint32_t seed[2], 
 
 /* Write the gradient g[gs_model_trained] of a batch and return its loss (SPEC.md 3.5, 3.6). `dropout` stands at stream DROPOUT of the round
    and the node, `first_draw` is the batch's first draw, step * count * model->dropped; for models without DROPOUT they may be
-   NULL and 0. */
+   NULL and 0. With NULL, a model that trains no BATCH_NORM drops nothing. */
 float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *batch, gs_rng_t *dropout,
                      uint32_t first_draw, float *g, float *scratch);
 

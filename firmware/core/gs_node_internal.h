@@ -42,6 +42,14 @@ struct gs_lean {
     void (*merge_whole)(gs_node_t *node, float own);
 };
 
+/* Work on single samples (samplewise/gs_samplewise.h). A table has one of the two functions, and NULL for the other. */
+struct gs_samplewise {
+    /* Score batch number `batch` of the training samples. Returns true once node->average holds the scores. */
+    bool (*score_batch)(gs_node_t *node, uint32_t batch);
+    /* Write this step's private gradient to node->gradient. */
+    void (*gradient)(gs_node_t *node, const gs_samples_t *samples);
+};
+
 /* gs_node_init and gs_node_arena_bytes; `lean` may be NULL. */
 gs_err_t gs_node_start(gs_node_t *node, uint16_t id, const uint8_t key[GS_KEY_BYTES], const gs_port_t *port,
                        const uint8_t *image, size_t image_len, void *arena, size_t arena_len, const gs_lean_t *lean);
@@ -145,9 +153,14 @@ static inline float gs_node_gradient(gs_node_t *node, const gs_batch_t *batch)
                           node->cursor * config->batch * config->model.dropped, node->gradient, node->scratch);
 }
 
-/* The same for the first gradient of a step, which also moves the running statistics (SPEC.md 3.11). */
+/* The same for the first gradient of a step, which also moves the running statistics (SPEC.md 3.11). A private node
+   draws its own batch, and tells no loss. */
 static inline float gs_node_first_gradient(gs_node_t *node, const gs_batch_t *batch)
 {
+    if (node->samplewise && node->samplewise->gradient) {
+        node->samplewise->gradient(node, batch->samples);
+        return gs_float_of(GS_CANONICAL_NAN);
+    }
     const float loss = gs_node_gradient(node, batch);
     gs_nn_load_statistics(&node->config.model, node->w, node->scratch);
     return loss;

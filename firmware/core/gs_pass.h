@@ -401,10 +401,14 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, const reade
         gs_pool_backward(layer, dz, x, below, pass->scratch);
         return;
     case GS_KIND_DROPOUT:
-        drop(layer, pass->drops, dz, dz, !pass->model->batchwise); /* there, the kept masks are another sample's */
+        if (pass->drops) {
+            drop(layer, pass->drops, dz, dz, !pass->model->batchwise); /* there, the kept masks are another sample's */
+        }
         break;
     case GS_KIND_CHANNEL_DROPOUT:
-        drop_channels(layer, pass->drops, dz);
+        if (pass->drops) {
+            drop_channels(layer, pass->drops, dz);
+        }
         break;
     case GS_KIND_RELU:
     case GS_KIND_RELU6:

@@ -209,6 +209,16 @@ float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_b
     return x;
 }
 
+const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *batch, float *scratch, uint32_t l,
+                                  uint32_t s, size_t *stride)
+{
+    for (uint32_t below = 0; below < l; ++below) {
+        scratch += (size_t)batch->count * model->layer[below].outputs;
+    }
+    *stride = batch->count;
+    return scratch + s;
+}
+
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch)
 {
     gs_panel_row_t panel[GS_PANEL_TERMS];

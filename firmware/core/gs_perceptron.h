@@ -31,6 +31,10 @@ size_t gs_perceptron_scratch_floats(const gs_model_t *model, uint32_t count);
 /* Compute the activations; returns the logits [classes][gs_perceptron_row], in the scratch. */
 float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *scratch);
 
+/* After gs_perceptron_forward: the outputs of layer l, which is not the last, for sample s, *stride floats apart. */
+const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *batch, float *scratch, uint32_t l,
+                                  uint32_t s, size_t *stride);
+
 /* Write the gradient g[P] from the one by the logits, which stands in their place (SPEC.md 3.6). */
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch);
 

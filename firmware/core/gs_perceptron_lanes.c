@@ -256,6 +256,15 @@ float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_b
     return scratch;
 }
 
+const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *batch, float *scratch, uint32_t l,
+                                  uint32_t s, size_t *stride)
+{
+    place_t place;
+    lay_out(model, batch, scratch, &place);
+    *stride = 1;
+    return place.values[l + 1].at + s * place.values[l + 1].row;
+}
+
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch)
 {
     place_t place;

@@ -28,6 +28,8 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
         raise RunError("needs no replay: its experiment gives bit-identical results every time", str(folder), mend)
     if not run.rounds:
         raise RunError("no round was recorded", str(folder), "run it again")
+    if run.privacy is not None and not run.privacy["repeatable"]:
+        raise RunError("was trained with secret noise", str(folder), "run it again with train.dp_repeatable = true")
     check_overrides(overrides)
     file, reading = folder / "experiment.toml", recorded_reading(folder)
     job = prepare(file, [], quiet=bool(overrides), reading=reading, must_fit=False)

@@ -109,6 +109,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         remedies,
         shortage,
     )
+    from gossamer.experiment._privacy import Privacy, privacy_of
     from gossamer.experiment._references import Training, in_one_place, trained_with, without_sharing
 
 share_lazily(globals())

@@ -49,6 +49,7 @@ from gossamer.experiment._topologies import (
     TorusTopology,
     WattsStrogatzTopology,
 )
+from gossamer.rules import ScoreSource, score_named
 from gossamer.spec.nn import Model
 
 _DROPOUT_DRAWS_MAX = 2**32
@@ -172,9 +173,25 @@ def _policy(policy: PolicySection, network: Model, data: DataSection) -> Iterato
                 "is 1, so no segment is left to draw besides the head",
                 "allowed 2 or more when policy.head is set",
             )
+        yield from _score(policy, network, data)
         # For a fleet, this depends on its bursts, which its record does not describe. They allow `sender`.
         if data.set != "sensors" and (data.kind, policy.success) != ("fleet", "sender"):
             yield from check_success(policy, data)
+
+
+def _score(policy: GistPolicy, network: Model, data: DataSection) -> Iterator[Finding]:
+    definition = score_named(policy.score)
+    if not definition.follows_training:
+        return
+    at, name = ("policy", "score"), repr(policy.score)
+    if data.set == "sensors":
+        yield at, f"{name} is only for experiments, not for fleets", 'choose "gradient", "taylor" or "fisher"'
+    elif network.statistics.size:
+        what = f"{name} takes samples one by one, but the model trains a batch normalization"
+        yield at, what, 'use group_norm, or choose "gradient", "taylor" or "fisher"'
+    elif definition.source is ScoreSource.HESSIAN and not (network.is_perceptron and network.objective.has_classes):
+        what = f"{name} needs a classifier of dense layers with biases, all of which are trained"
+        yield at, what, 'choose "sample_fisher", which also estimates the curvature'
 
 
 def check_success(policy: GistPolicy, data: DataSection) -> Iterator[Finding]:

@@ -60,7 +60,8 @@ def _methods(experiment: Setup, group: GroupLearning) -> list[Method]:
     model = experiment.network
     layers = [block.layer for block in model.trainable]
     methods = [] if group.frugal_option else [(Method(), layers[0])]
-    if group.frugal is not False and not _obstacle(experiment.policy) and not model.statistics.size:
+    may_be_frugal = not (_obstacle(experiment.policy) or model.statistics.size or experiment.train.is_private)
+    if group.frugal is not False and may_be_frugal:
         among = Among[group.merge_among.upper()]
         for layer in layers if group.last_layers is None else layers[-group.last_layers :][:1]:
             methods.append((Method(frugal=True, lowest=layer if layer > layers[0] else 0, among=among), layer))

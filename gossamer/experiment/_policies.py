@@ -18,7 +18,7 @@ from gossamer.experiment._section import (
     Real,
     Section,
 )
-from gossamer.spec.constants import PolicyKind
+from gossamer.spec.constants import PROBES_MAX, PolicyKind
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
@@ -81,9 +81,27 @@ class GistPolicy(_Policy):
     unit: Literal["parameter", "kernel", "channel", "layer", "chunk"] = "parameter"
     """The groups of parameters that are ranked and sent together. `kernel` is all weights of one output. `chunk` is
     one two-dimensional kernel of a convolution, or 8 weights of a dense or 1 x 1 layer."""
-    score: Literal["weight", "update", "gradient", "taylor", "fisher", "pending"] = "update"
+    score: Literal[
+        "weight",
+        "update",
+        "gradient",
+        "taylor",
+        "fisher",
+        "pending",
+        "sample_gradient",
+        "sample_gradient_weighted",
+        "sample_fisher",
+        "sample_fisher_weighted",
+        "hutchinson",
+        "hutchinson_weighted",
+    ] = "update"
     """Importance of a parameter: its magnitude (`weight`), its change in this round (`update`) or since it was last
-    sent (`pending`), or a moving average of abs(g) (`gradient`), abs(w * g) (`taylor`) or g * g (`fisher`)."""
+    sent (`pending`), or a moving average of abs(g) (`gradient`), abs(w * g) (`taylor`) or g * g (`fisher`). The others
+    take another pass over the training samples, and are not for fleets: the mean of each sample's abs(g)
+    (`sample_gradient`) or g * g (`sample_fisher`), or the Hessian's diagonal (`hutchinson`). `_weighted` multiplies the
+    first by abs(w), and the other two by w * w."""
+    probes: Annotated[int, Field(ge=1, le=PROBES_MAX)] = 10
+    """Number of random directions per batch from which the two `hutchinson` scores are estimated."""
     reduce: Literal["l2", "mean"] = "l2"
     """How the scores within a unit are combined."""
     score_ema: Ema = 0.9

@@ -96,7 +96,7 @@ class Coordinator:
         told = on_lost and self._lost
         own = job.experiment.own_classes
         self._dialogue = Dialogue(
-            settings, transport, key, patience or Patience(), clock_s, told, revive is not None, say, own
+            settings, transport, key, patience or Patience(), clock_s, told, revive is not None, say, own, job.secret_of
         )
         self._say, self._clock_s = say, clock_s
         self._told: dict[int, NDArray[np.uint16]] = {}  # the peers that a node knows of

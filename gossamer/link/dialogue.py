@@ -101,7 +101,8 @@ class Dialogue:
     A node that falls silent, ends, fails, floods or starts again in the middle of a round is lost: with `on_lost` that
     is told and the node is among `gone`, whom nothing is asked; without, the error is raised. `returned` are those of
     them who said HELLO since. `hopeful`: nodes come back, so that it is no end if none is left. `rules` name the
-    classes of an author's rules, for nodes that were built with others.
+    classes of an author's rules, for nodes that were built with others. `secret_of` gives what a private node's WELCOME
+    ends with.
     """
 
     def __init__(
@@ -115,6 +116,7 @@ class Dialogue:
         hopeful: bool = False,
         say: Say = say_nothing,
         rules: Sequence[str] = (),
+        secret_of: Callable[[int], bytes] = lambda node: b"",
     ) -> None:
         self.gone: set[int] = set()
         self.returned: dict[int, bytes] = {}  # by node: its HELLO
@@ -132,6 +134,7 @@ class Dialogue:
         self._clock_s = clock_s
         self._on_lost = on_lost
         self._hopeful = hopeful
+        self._secret_of = secret_of
         self._mends = {**_MENDS, _OTHER_RULES: f"build and flash it for this experiment, which has {', '.join(rules)}"}
         if rules:
             self._mends[_ARENA] += (
@@ -156,7 +159,8 @@ class Dialogue:
     def welcome(self, node: int, rounds: int) -> None:
         """Answer a node's HELLO: it continues from so many rounds."""
         self._welcomed_at[node] = rounds
-        self.tell(node, MessageType.WELCOME, Welcome(rounds, *self._sessions.welcome(node)).pack())
+        welcome = Welcome(rounds, *self._sessions.welcome(node))
+        self.tell(node, MessageType.WELCOME, welcome.pack() + self._secret_of(node))
 
     def ask(
         self,

@@ -18,13 +18,12 @@ A microcontroller cannot afford to send its whole model to every neighbour in ev
 
 Start reading at `share`, which a node calls once per round. SPEC.md 6.4 defines every operation and its order.
 
-Our reference for the details is the authors' code (github.com/TinyGist/tinyGist, commit dcb17b6), which we read
-but did not run. We differ from it as follows, and docs/results/claims.md has the measurements.
+Our reference for the details is the authors' code (github.com/TinyGist/tinyGist, commit dcb17b6), whose functions
+give the same weights as ours within 1e-6 (docs/results/real-boards.md). We differ from it as follows.
 
 - The defaults differ. Their firmware ranks parameters by magnitude, and sends 6 messages from 3 segments. That is
   `score = "weight"`, `sends = 6` and `segments = 3`. We rank by the change in this round, and send 7 from 5.
-- Our scores `gradient`, `taylor` and `fisher` are moving averages over the batches of one round. They compute
-  theirs per sample after training, can average them across rounds, and also have scores from the Hessian.
+- `_scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
 - `success_base` is raised to a merge weight as it is, whereas they first normalize the weights.
 - By default, a node measures its success on a part of its own samples. Their nodes share a set with all classes.
 - The head, the score `pending` and `success = "verified"` go beyond the three ideas, and are off by default.
@@ -45,7 +44,7 @@ from gossamer.spec.constants import Score, Spread, Success
 
 __all__ = ["Gist"]
 
-# The values of `score`, apart from those that read `average`.
+# The values of `score` that need only the weights. The node computes the others in `average` (`_scores.py`).
 WEIGHT = int(Score.WEIGHT)
 UPDATE = int(Score.UPDATE)
 PENDING = int(Score.PENDING)
@@ -85,7 +84,7 @@ class Gist(ToAll):
     units = option(u32, 1)  # The number of units.
     sizes = kept(u32, 0, "units")  # The number of parameters in each unit.
     reference = kept(f32, 0.0, "parameters")  # The value that was last sent.
-    average = kept(f32, 0.0, "parameters")  # The moving average of a score that needs gradients.
+    average = kept(f32, 0.0, "parameters")  # A score that needs gradients.
 
     send_counts = kept(u32, 0, "peers")  # The number of segments that each peer got from the balanced spread.
     cursor = kept(u32)  # The position of the round robin.

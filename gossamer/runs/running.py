@@ -27,6 +27,7 @@ from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_
 from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
+from gossamer.runs._private import NOT_RESUMABLE, check_resuming, has_secret_noise, privacy_warnings
 from gossamer.runs._profiles import check_profiles, place_misfits
 from gossamer.runs._recovering import recover_weights
 from gossamer.runs._stopping import has_reached
@@ -95,6 +96,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     reading = recorded_reading(folder) if resumed else READING
     job = prepare(request.experiment, request.overrides, watcher.warn, reading, resumed)
     check_profiles(job, request.on)
+    if resumed is not None and job.privacy is not None:
+        check_resuming(job, folder, RunReader(folder).read().rounds == job.experiment.experiment.rounds)
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
     tracker = reach(request.track)
@@ -113,7 +116,10 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
             if recorder.is_extended:
                 _carry_over(job, folder, request.on, watcher)
-            for warning in (untold := [*request.untold, *table_warnings(job)]):
+            if job.privacy is not None:
+                recorder.note_privacy(job.privacy.stored())
+                watcher.say(job.privacy.describe())
+            for warning in (untold := [*request.untold, *table_warnings(job), *privacy_warnings(job)]):
                 watcher.warn(warning)
             recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *untold])
             if (constant := constant_score(job, job.test_x, job.test_y)) is not None:
@@ -152,6 +158,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                     if free
                     else f"continue with: {resume_command(request, folder)}"
                 )
+                if has_secret_noise(job):
+                    how = NOT_RESUMABLE
                 watcher.conclude(f"interrupted after {_rounds(recorder)}; {how}")
                 return Ending(folder, finished=False, may_lose=True)
             with stop.aborting(), recorder.untimed():

@@ -32,7 +32,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._learners.anomaly import ANOMALY, CHANGED, NEAREST, NORMAL
     from gossamer.spec._learners.examples import SPREAD
     from gossamer.spec._metric import ACCURACY, Metric
+    from gossamer.spec._private import private_gradient
     from gossamer.spec._roles import Method, Roles, roles_of
+    from gossamer.spec._secret_draws import SecretDraws, node_secret
     from gossamer.spec._slices import cut_model, cut_slices
     from gossamer.spec._spotting import UNKNOWN, spot_events
     from gossamer.spec._tasks import Array, TaskDefinition, task_of

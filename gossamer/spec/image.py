@@ -19,6 +19,7 @@ from gossamer.spec.constants import (
     IMAGE_MAGIC,
     LAYER_WORDS,
     LAYERS_MAX,
+    PROBES_MAX,
     RULES_WORDS,
     SPEC_VERSION,
     SPEC_VERSION_PLAIN,
@@ -35,7 +36,12 @@ _HEADER = struct.Struct("<IHHII")
 _BLOCK = struct.Struct("<II")
 _OWNER = struct.Struct("<II")  # The block OWN_START begins with a node, and the CRC of the image of all nodes.
 _EMPTY_BLOCKS = {"convex": Block.CONVEX, "frames": Block.FRAMES, "statistics": Block.STATISTICS}
-_AS_BLOCKS = ("task", "epochs", *_EMPTY_BLOCKS)  # How the keys of a config begin that are not words of the image.
+# These blocks hold one number, from 1 to a limit.
+_COUNT_BLOCKS = {"epochs": (Block.EPOCHS, 65535), "probes": (Block.PROBES, PROBES_MAX)}
+_PRIVACY = struct.Struct("<ff")
+_PRIVACY_WORDS = ("privacy_noise", "privacy_clip")
+# How the keys of a config begin that are not words of the image.
+_AS_BLOCKS = ("task", "privacy", *_COUNT_BLOCKS, *_EMPTY_BLOCKS)
 _NAMES = {SPEC_VERSION_PLAIN: CONFIG_WORDS, SPEC_VERSION: CONFIG_WORDS | RULES_WORDS}  # by version
 
 
@@ -155,7 +161,8 @@ def build_image(
 
     `test_x` is [n, d0] as stored, `test_y` the stored targets, `given` the given parameters, `behind` any number of
     blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, and each of
-    `convex`, `frames`, `statistics` and `epochs` the block of that name.
+    `convex`, `frames`, `statistics`, `epochs` and `probes` the block of that name. `privacy_noise` and
+    `privacy_clip` become the block PRIVACY.
     """
     version = image_version(config)
     names, further = _NAMES[version], further_words(config.get("layers", 0))
@@ -169,8 +176,11 @@ def build_image(
     words = _WORDS[version].pack(*(config[name] for name in names))
     words += np.array([config[name] for name in further], "<u4").tobytes()
     behind += b"".join(pack_block(tag, b"") for name, tag in _EMPTY_BLOCKS.items() if name in config)
-    if "epochs" in config:
-        behind += pack_block(Block.EPOCHS, struct.pack("<I", config["epochs"]))
+    for name, (tag, _) in _COUNT_BLOCKS.items():
+        if name in config:
+            behind += pack_block(tag, struct.pack("<I", config[name]))
+    if "privacy_noise" in config:
+        behind += pack_block(Block.PRIVACY, _PRIVACY.pack(*(config[name] for name in _PRIVACY_WORDS)))
     if model.task is not Task.CLASSIFICATION:
         behind += _task_blocks(model, test_y)
         test_y = np.zeros(len(test_y), np.uint8)  # the blocks can be found without knowing the task
@@ -224,10 +234,15 @@ def parse_image(image: bytes) -> Image:
         raise MalformedError(f"the image does not hold {held}")
     config |= _parse_task(blocks[Block.TASK]) if Block.TASK in blocks else {}
     config |= {name: 1 for name, tag in _EMPTY_BLOCKS.items() if tag in blocks}
-    if Block.EPOCHS in blocks:
-        config["epochs"] = int.from_bytes(blocks[Block.EPOCHS], "little")
-        if len(blocks[Block.EPOCHS]) != 4 or not 1 <= config["epochs"] <= 65535:
-            raise MalformedError("the image's block EPOCHS does not hold a number from 1 to 65535")
+    for name, (tag, most) in _COUNT_BLOCKS.items():
+        if tag in blocks:
+            config[name] = int.from_bytes(blocks[tag], "little")
+            if len(blocks[tag]) != 4 or not 1 <= config[name] <= most:
+                raise MalformedError(f"the image's block {tag.name} does not hold a number from 1 to {most}")
+    if Block.PRIVACY in blocks:
+        if len(blocks[Block.PRIVACY]) != _PRIVACY.size:
+            raise MalformedError("the image's block PRIVACY does not hold a noise and a bound")
+        config.update(zip(_PRIVACY_WORDS, _PRIVACY.unpack(blocks[Block.PRIVACY]), strict=True))
     model = Model.from_words(config)
     for what, _ in model.objective.misfits():
         raise MalformedError(f"the image's layers: {what}")

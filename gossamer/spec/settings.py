@@ -28,6 +28,8 @@ from gossamer.spec.constants import (
 )
 from gossamer.spec.nn import Model
 
+_ZERO = np.float32(0)
+
 
 @dataclass(frozen=True)
 class OwnRules:
@@ -115,6 +117,9 @@ class Settings:
     convex: bool = False
     independent_frames: bool = False  # A SEGMENT consists of slices (SPEC.md 10.6).
     statistics_apart: bool = False  # Running statistics count towards no norm of the weights (SPEC.md 6.17).
+    probes: int = 0  # How many probes a score from the Hessian takes per batch (SPEC.md 6.3).
+    privacy_noise: np.float32 = _ZERO  # Both are 0 unless training is private (SPEC.md 4.6).
+    privacy_clip: np.float32 = _ZERO
 
     @property
     def in_norm(self) -> NDArray[np.bool_]:
@@ -153,6 +158,8 @@ class Settings:
             "convex": "convex" in words,
             "independent_frames": "frames" in words,
             "statistics_apart": "frames" in words or "statistics" in words,
+            "probes": int(words.get("probes", 0)),
+            **{name: np.float32(words.get(name, 0)) for name in ("privacy_noise", "privacy_clip")},
         }
         for name, kind in _field_types().items():
             if name not in own:

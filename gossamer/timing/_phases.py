@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import TESTS_DRAWN
 from gossamer.job import Job
+from gossamer.rules import ScoreSource, score_of
 from gossamer.spec import Method
 from gossamer.spec.constants import (
     HEADER_BYTES,
@@ -37,6 +38,9 @@ from gossamer.timing._rules import Effort, Habits, Rehearsal
 _STATE_BYTES: Final = 120  # of a checkpoint besides its arrays, about
 _PEER_BYTES: Final = 24
 _SAMPLES_LOOKED_AT: Final = 256
+# The cost tables have no terms for these, so they are priced as multiples of Adam's update of one parameter.
+_GAUSSIAN_IN_ADAM_STEPS: Final = 1.7
+_SECRET_DRAW_IN_ADAM_STEPS: Final = 0.6
 _RANKED: Final = (PolicyKind.TOPK, PolicyKind.CHOCO)
 _INDEXED: Final = (PolicyKind.GIST, *_RANKED)
 
@@ -99,10 +103,11 @@ class Costs:
             samples = samples * np.float32(config["feature_scale"]) + np.float32(config["feature_offset"])
         return int(np.count_nonzero(samples)) / samples.size if samples.size else 1.0
 
-    def _gradient(self, model: Model, cuts: int = 0) -> Work:
+    def _gradient(self, model: Model, cuts: int = 0, samples: int | None = None) -> Work:
+        samples = samples or self.settings.batch
         if self._density is None:
-            return gradient(model, self.settings.batch, self._features, cuts)
-        return _tuned_layers.gradient(model, self.settings.batch, self._features, cuts, self._density)
+            return gradient(model, samples, self._features, cuts)
+        return _tuned_layers.gradient(model, samples, self._features, cuts, self._density)
 
     @cached_property
     def _trained(self) -> Model:
@@ -177,7 +182,7 @@ class Costs:
     def train(self) -> Work:
         """Count the steps of a round, of the nodes that take the most."""
         settings = self.settings
-        step = self._gradient(self._trained, self.method.cuts)
+        step = self._private_gradient() if settings.privacy_noise else self._gradient(self._trained, self.method.cuts)
         step["batch"] += 1
         step["batch.draw"] += settings.batch
         step["adam" if settings.optimizer is Optimizer.ADAM else "sgd"] += self._trained.parameters
@@ -191,8 +196,35 @@ class Costs:
             step["score.average"] += self._trained.parameters
         work = Work({"check": self._parameters})
         work.add(step, settings.local_steps)
+        work.add(self._scoring())
         if self.rules is not None and self.rules.learns:
             work.add(self._effort(self._habits().training, self._held_out_max))
+        return work
+
+    @property
+    def _training_max(self) -> int:
+        return int(self.job.config["shard_max"]) - self._held_out_max
+
+    def _private_gradient(self) -> Work:
+        """Estimate the gradient of a private step, whose batch has its expected size."""
+        model, batch, work = self._trained, self.settings.batch, Work()
+        if model.is_perceptron:  # It never skips zeros, and goes over each sample's features again for their norm.
+            work.add(gradient(model, batch, self._features))
+            work["score.average"] += batch * model.input.numbers + 2 * model.parameters
+        else:
+            work.add(self._gradient(model, self.method.cuts, samples=1), batch)
+            work["score.average"] += batch * model.parameters
+        work["adam"] += _GAUSSIAN_IN_ADAM_STEPS * model.parameters + _SECRET_DRAW_IN_ADAM_STEPS * self._training_max
+        return work
+
+    def _scoring(self) -> Work:
+        """Estimate the pass of a score that follows training. Its loops are priced as the most similar ones."""
+        source, work = score_of(self.settings).source, Work()
+        if source is ScoreSource.SAMPLES:
+            work.add(self._gradient(self._trained, self.method.cuts, samples=1), self._training_max)
+            work["score.average"] += self._training_max * self._parameters
+        elif source is ScoreSource.HESSIAN:  # Each parameter is visited on the way forward, and for the sum.
+            work["score.average"] += 2 * self.settings.probes * self._training_max * self._parameters
         return work
 
     def _train_of(self, steps: int) -> Work:

@@ -130,7 +130,7 @@ def test_words_of_other_policies_may_hold_anything() -> None:
         ({"threshold": 9, "fifo": 8}, "threshold"),
         ({"policy": PolicyKind.DPSGD, "fifo": 0}, "fifo"),
         ({"unit": 5}, "unit"),
-        ({"score": 6}, "score"),
+        ({"score": 12}, "score"),
         ({"head": 1.0}, "head"),
         ({"head": -0.5}, "head"),
         ({"head": 0.5, "segments": 1}, "segments"),

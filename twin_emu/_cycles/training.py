@@ -12,7 +12,7 @@ from gossamer import toolchain
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.native import core_sources
-from gossamer.spec.constants import LAYERS_MAX
+from gossamer.spec.constants import LAYERS_MAX, SECRET_BYTES
 from gossamer.spec.nn import Model
 from gossamer.twin_emu._cycles.board import DEFAULT, IN_RAM
 from gossamer.twin_emu._cycles.chip import Counts, link, run
@@ -53,6 +53,8 @@ def time_training(
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         numbers = {"PARAMETERS": Model.from_words(job.config).parameters, "ROUNDS": rounds, "IN_PSRAM": int(in_psram)}
+        listed = 2 * int(job.config["shard_max"]) + int(job.config["batch"]) + SECRET_BYTES // 2
+        numbers["PRIVATE_LISTS"] = listed if job.privacy is not None else 0
         lines = [f"#define {name} {value}\n" for name, value in numbers.items()]
         lines.append(f"static _Alignas(16) const uint8_t image[] = {{{', '.join(map(str, job.image))}}};\n")
         (folder / "training_job.h").write_text("".join(lines), "utf-8", newline="\n")

@@ -12,9 +12,10 @@ from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._rules_needs import chooses_steps
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.experiment._setup import Setup
+from gossamer.rules import SCORES, ScoreSource, score_named
 from gossamer.words import counted
 
-_AVERAGED_SCORES: Final = ("gradient", "taylor", "fisher")
+_AVERAGED_SCORES: Final = tuple(score.name.lower() for score, row in SCORES.items() if row.source is ScoreSource.STEPS)
 
 
 def in_sections(e: Setup) -> Iterator[Idle]:
@@ -47,7 +48,7 @@ def takes_one_step(e: Setup) -> bool:
 def _in_gist(e: Setup, gist: GistPolicy) -> Iterator[Idle]:
     if gist.segments == 1:
         why = "with a single segment, which holds the whole model"
-        yield from if_given(e, "policy", "unit score reduce score_ema base", why, "raise policy.segments")
+        yield from if_given(e, "policy", "unit score reduce score_ema probes base", why, "raise policy.segments")
     if gist.sends == 0:
         why = "with sends = 0, since only the head is sent"
         yield from if_given(e, "policy", "segments base spread", why, "raise policy.sends")
@@ -64,6 +65,8 @@ def _in_gist(e: Setup, gist: GistPolicy) -> Iterator[Idle]:
     elif takes_one_step(e) and gist.score_ema < 1:
         why = "with one local step, since the average starts anew in every round"
         yield from if_given(e, "policy", "score_ema", why, "raise train.local_steps")
+    if score_named(gist.score).source is not ScoreSource.HESSIAN:
+        yield from if_given(e, "policy", "probes", f'with score = "{gist.score}"', 'set policy.score = "hutchinson"')
     if gist.robust != "none":
         yield from if_given(e, "policy", "success_base", "in a robust merge, which does not weight neighbours")
     if gist.success == "equal":

@@ -22,7 +22,8 @@ from gossamer.spec.nn._train import (
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec.nn._recompute import best_cuts, recomputed_layers
-    from gossamer.spec.nn._train import train_batch
+    from gossamer.spec.nn._samplewise import hessian_products, probe, sample_gradients, squared_gradient_norms
+    from gossamer.spec.nn._train import train_batch, weighted_gradient
 
 share_lazily(globals())
 

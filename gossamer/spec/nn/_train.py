@@ -54,11 +54,11 @@ def _view(block: Block, flat: F32) -> tuple[F32, F32]:
 
 @dataclass(frozen=True)
 class Dropout:
-    """Draw what is dropped in one step (SPEC.md 3.4); `nodes` [N] are ids."""
+    """Draw what is dropped in one step (SPEC.md 3.4); `nodes` [N] are ids, and each may have its own `step`."""
 
     seed: int
     round: int
-    step: int
+    step: int | I64
     nodes: I64
 
     def dropped(self, model: Model, layer: int, samples: int) -> Bool:
@@ -68,8 +68,8 @@ class Dropout:
         shape = model.shapes[layer]
         if model.layers[layer].kind is LayerKind.CHANNEL_DROPOUT:
             shape = Shape(1, 1, shape.channels)
-        sample = (self.step * samples + np.arange(samples)) * sum(sizes.values())
-        index = before + np.arange(shape.numbers).reshape(*shape, 1, 1) + sample[:, None]
+        sample = (self.step * samples + np.arange(samples)[:, None]) * sum(sizes.values())
+        index = (before + np.arange(shape.numbers).reshape(*shape, 1, 1) + sample) & 0xFFFFFFFF
         draws = rng.draws(self.seed, Stream.DROPOUT, self.round, self.nodes, index)
         dropped: Bool = rng.chance(draws, model.layers[layer].rate24)
         return dropped
@@ -204,6 +204,19 @@ def train_batch(
     _back(model, parameters, targets, done, d.reshape(done.values[-1].shape))
     running = [own.running for own in done.normalized.values() if own.running is not None]
     return Trained(loss, result, np.concatenate([flat[:0], *running]), done.values)
+
+
+def weighted_gradient(network: Network, w: F32, x: F32, targets: Array, factors: F32) -> F32:
+    """Return the sum [P] of samples' gradients times their factors [S], for one node without dropout; x is [d, S]."""
+    model, flat, x = network.model, w[:, None], x[:, :, None]
+    parameters = network.parameters(flat)
+    done = _forth(network, parameters, x, None)
+    task = model.objective
+    _, d = task.gradient(_flat(done.values[-1]), targets[..., None] if task.has_targets else x, np.float32(1))
+    result = np.zeros_like(flat)
+    parts = {block.layer: _view(block, result) for block in model.trainable}
+    _back(model, parameters, parts, done, (d * factors[:, None]).reshape(done.values[-1].shape))
+    return result[:, 0]
 
 
 def _back(
