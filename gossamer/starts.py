@@ -97,7 +97,7 @@ STARTS: Final[Mapping[str, Start]] = {
     "meter": _starter("meter", "boards that learn from a power meter when a washing machine has finished"),
     "arduino": Start(
         "boards that learn rows of features in an Arduino sketch",
-        (*_FLEET_COMMANDS[:2], "gossamer fleet build {file} --package arduino"),
+        (_FLEET_COMMANDS[0], "gossamer fleet build {file} --package arduino"),
         file="fleet.toml",
         thresholds="--min-accuracy 0.85",
         takes_tables=True,

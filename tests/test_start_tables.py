@@ -7,17 +7,20 @@ import re
 import runpy
 import shlex
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
 import pytest
 
+from gossamer import try_fleet
 from gossamer._start_tables import BoardTables, deal, read_tables
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import check_fit
-from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet import check_fit, image_of
+from gossamer.fleet.image import build_fleet_image, scaling_of
+from gossamer.spec.image import parse_image
 from gossamer.starts import begin
 from tests.messages import mentions
 
@@ -248,11 +251,67 @@ def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
     printed = capsys.readouterr().out
     scores = {name: float(percent) for percent, name in re.findall(r"([\d.]+)%  (\w+):", printed)}
     assert scores["alone"] <= 66.7 and min(scores["together"], scores["pooled"]) >= 90  # Each board lacks a species.
+    assert scores["forest"] >= 90 and "behind the forest" not in printed
     assert "CC BY 4.0" in Path("mine/README.md").read_text()
     test = runpy.run_path("mine/tests/test_untaught.py")
     assert test["MIN_ACCURACY"] == pytest.approx(scores["together"] / 100 - 0.1, abs=0.006)
     test["test_an_untaught_board_classifies_the_test_rows"](tmp_path)
-    for command in printed.partition("next:\n")[2].splitlines()[:2]:
-        assert main(shlex.split(command)[1:]) == 0
-    untaught = re.search(r"never taught.*\(([\d.]+)%\)", capsys.readouterr().out)
-    assert untaught and float(untaught[1]) == pytest.approx(scores["together"], abs=3.4)  # This is one row in 30.
+    assert main(shlex.split(printed.partition("next:\n")[2].splitlines()[0])[1:]) == 0
+    printed = capsys.readouterr().out
+    untaught = re.search(r"never taught: board 3.*\(([\d.]+)%\)", printed)
+    assert untaught and float(untaught[1]) == scores["together"]
+    assert "nothing was learned" not in printed and "no burst" not in printed
+
+    with Path("mine/data/board_1.csv").open("a") as table:
+        table.write("5.11,3.4,1.5,0.2,setosa\n6.51,3.0,5.8,2.2,virginica\n5.71,2.8,4.1,1.3,versicolor\n")
+    boards = try_fleet("mine/fleet.toml", out=tmp_path / "added").scores
+    assert [board.told for board in boards] == [0, 3, 0, 0] and boards[3].rounds > 0 and boards[3].right >= 27
+
+
+@pytest.mark.long
+def test_blank_boards_learn_their_tables_as_previewed(capsys):
+    assert main(["new", "mine", "--from", "arduino", "--blank"]) == 0 == main(["fleet", "try", "mine/fleet.toml"])
+    together, untaught = re.findall(
+        r"(?s)([\d.]+)%  together.*never taught[^%]*\(([\d.]+)%\)", capsys.readouterr().out
+    )[0]
+    assert float(untaught) == pytest.approx(float(together), abs=3.4)  # This is one row in 30.
+
+
+def given_answers(fleet_file: str, x: np.ndarray) -> list[str]:
+    """Answer with the weights in a fleet's image, by the textbook formula."""
+    fleet = load_fleet(fleet_file)
+    image = image_of(fleet, {})
+    (mean, gain), weights = scaling_of(image), parse_image(image).given
+    values = np.clip(np.rint((x - mean) * gain), -128, 127) / 32
+    for number, (inputs, outputs) in enumerate(pairwise(fleet.rules.model.layers)):
+        matrix, bias, weights = np.split(weights, [inputs * outputs, (inputs + 1) * outputs])
+        values = (np.maximum(values, 0) if number else values) @ matrix.reshape(outputs, inputs).T + bias
+    return [fleet.own.classes[label] for label in values.argmax(axis=1)]
+
+
+@pytest.mark.long
+def test_boards_start_from_the_previewed_weights_also_after_a_class_is_added(capsys):
+    assert main(["new", "mine", "--from", "arduino"]) == 0
+    together = float(re.findall(r"([\d.]+)%  together", capsys.readouterr().out)[0])
+    rows = np.loadtxt("mine/data/test.csv", str, delimiter=",", skiprows=1)
+    answers = given_answers("mine/fleet.toml", rows[:, :4].astype(float))
+    assert 100 * np.mean(answers == rows[:, 4]) == pytest.approx(together, abs=0.06)
+
+    text = Path("mine/fleet.toml").read_text()
+    Path("mine/fleet.toml").write_text(text.replace('"setosa",', '"setosa", "rose",'))
+    assert given_answers("mine/fleet.toml", rows[:, :4].astype(float)) == answers
+    Path("mine/fleet.toml").write_text(text.replace('"sepal_length", "sepal_width"', '"sepal_width", "sepal_length"'))
+    with pytest.raises(GossamerError, match="another order of the features"):
+        image_of(load_fleet("mine/fleet.toml"), {})
+
+
+@pytest.mark.long
+def test_boards_far_behind_a_forest_are_told_how_to_export_it(capsys):
+    x = np.random.default_rng(5).uniform(
+        0, 12, (400, 1)
+    )  # A tree learns stripes at once, and a small network does not.
+    np.savetxt("stripes.csv", np.column_stack([x, x.astype(int) % 2]), ["%.4f", "%d"], ",")
+    assert main(["new", "mine", "--from", "arduino", "stripes.csv", "--blank"]) == 0
+    (command,) = re.findall(r"behind the forest.*\n +gossamer (.*)", capsys.readouterr().out)
+    assert main(shlex.split(command)) == 0 and "forest_predict" in Path("mine/forest/forest.h").read_text()
+    assert load_fleet("mine/fleet.toml").rules.model.weights is None

@@ -3,17 +3,15 @@
 from gossamer._start_tables.dealing import BoardTables, deal, example_tables
 from gossamer._start_tables.reading import read_tables
 from gossamer._start_tables.samples import listed
-from gossamer._start_tables.writing import DATA, TEST_FILE, board_file, write_min_accuracy, write_tables
+from gossamer._start_tables.writing import write_min_accuracy, write_tables, write_weights
 
 __all__ = [
-    "DATA",
-    "TEST_FILE",
     "BoardTables",
-    "board_file",
     "deal",
     "example_tables",
     "listed",
     "read_tables",
     "write_min_accuracy",
     "write_tables",
+    "write_weights",
 ]

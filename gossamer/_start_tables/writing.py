@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._start_tables.dealing import BoardTables
-from gossamer.experiment import as_toml
+from gossamer.experiment import WEIGHTS_FILE, as_toml
 from gossamer.words import as_cell
 
 DATA: Final = "data"
@@ -44,6 +44,17 @@ def write_tables(fleet_file: Path, tables: BoardTables) -> None:
         line = f"layers = {layers} # features, hidden units and classes; more units may not fit a board's RAM"
         _replace(fleet_file, r"^# The network has .*", line)
     _replace(fleet_file.with_name("README.md"), _IN_README, tables.origin)
+
+
+def write_weights(fleet_file: Path, content: bytes) -> None:
+    """Make a project's boards start from these weights. Raises OSError."""
+    fleet_file.with_name(WEIGHTS_FILE).write_bytes(content)
+    line = f'weights = "{WEIGHTS_FILE}" # what was learned from the tables; without this line, boards start blank\n'
+    _replace(fleet_file, r"(?<=^\[model\]\n)", line)
+    _replace(
+        fleet_file, r"(?<=^scaling = \"data\" # ).*", "the tables on which each feature's mean and spread were measured"
+    )
+    _replace(fleet_file, r"(?<=hidden layer of 32 units\. For another, )", "remove `weights`, and ")
 
 
 def write_min_accuracy(folder: Path, accuracy: float) -> None:

@@ -137,7 +137,7 @@ def _rate(train: TrainSection, schedule: ScheduleSection) -> Iterator[Finding]:
 def _targets(network: Model, data: DataSection) -> Iterator[Finding]:
     task, name = network.objective, network.task.name.lower()
     needs_class = task.has_classes or (data.deals_classes and not task.has_targets)
-    if isinstance(data.label, tuple) and needs_class and data.kind not in ("csv", "parquet"):
+    if isinstance(data.label, tuple) and needs_class and not data.has_columns:
         mend = 'name one, or set train.task to "regression" or "multi_label"'
         yield ("data", "label"), f"names {len(data.label)} columns, but a sample has one class", mend
     if data.classes is not None and task.has_targets and not task.has_classes and data.kind not in BOX_FORMATS:

@@ -30,10 +30,11 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         read_recordings,
         scaling_for_spread,
     )
+    from gossamer.fleet._building.row_tables import row_scaling
     from gossamer.fleet._building.rules import rules_sources, rules_text
     from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
-    from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+    from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given, row_checksum
     from gossamer.fleet._building.windows import BACKGROUND_TIMES, Labels, Windows
     from gossamer.fleet._chip.air import ChipAir
     from gossamer.fleet._chip.board import Margins

@@ -88,6 +88,9 @@ def new(
             show_default=False,
         ),
     ] = None,
+    blank: Annotated[
+        bool, typer.Option("--blank", help="For arduino: boards start untaught, instead of knowing the tables.")
+    ] = False,
 ) -> None:
     """Create a project folder from a template.
 
@@ -95,7 +98,7 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind, board or [], tables or [], label, column or [])
+    begin(name, kind, board or [], tables or [], label, column or [], blank)
 
 
 def run(

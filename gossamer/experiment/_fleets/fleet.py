@@ -265,8 +265,10 @@ class FleetLoader(OtherLoader):
             return []
         if not isinstance(name := model.get("weights"), str):
             return []
-        front = tables["fleet"].get("front") if isinstance(tables.get("fleet"), dict) else None
-        if (found := layers_of(self._path.parent / name, front, model.get("order"))) is None:
+        own = tables["fleet"] if isinstance(tables.get("fleet"), dict) else {}
+        if (
+            found := layers_of(self._path.parent / name, own.get("front"), model.get("order"), own.get("classes"))
+        ) is None:
             what = "holds no weights" if (self._path.parent / name).exists() else "does not exist"
             self._note(("model", "weights"), f"{name} {what}", SOURCES)
             raise ExperimentError(self._problems)

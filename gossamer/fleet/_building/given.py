@@ -12,7 +12,7 @@ import numpy as np
 
 from gossamer._results.recorded import MODEL, is_run, recorded_reading, way_to_weights
 from gossamer.errors import RunError
-from gossamer.experiment import SOURCES, Fleet, as_toml_line
+from gossamer.experiment import SOURCES, Fleet, as_toml_line, only_adds_classes
 from gossamer.fleet._building.adapting import INPUT_RMS, adapted, root_mean_square
 from gossamer.fleet._building.recorded_lessons import with_lessons
 from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
@@ -27,6 +27,7 @@ from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Model
 
 _RATE_MAX: Final = 0.1
+_UNTAUGHT_LOGITS: Final = 2  # An added class starts this far below the mean of the others.
 _NODES_COMPARED: Final = 16
 _MEAN_LOSS_MOST: Final = 0.02  # The accuracy that a run's mean weights may lose against its typical node.
 
@@ -58,7 +59,7 @@ def read_given(fleet: Fleet) -> Given | None:
     try:
         given = _read(path)
         if np.isfinite(given.weights).all() and np.isfinite(given.scaling).all():
-            given = adapted(fleet, given)
+            given = _with_added_classes(adapted(fleet, given), fleet)
     except RunError as error:
         what = f"model.weights: {error.where or path} {error.what}"
         raise RunError(what, str(fleet.path), error.mend or SOURCES) from error
@@ -111,12 +112,33 @@ def check_given(fleet: Fleet, given: Given) -> None:
     if (features := given.scaling.shape[1]) != fleet.own.front.features:
         what = f"was trained on {features} features, but fleet.front gives {fleet.own.front.features}"
         raise _refusal(fleet, what, "train on the fleet's own traces with `gossamer fit`")
+    names = fleet.own.features if isinstance(fleet.own.features, tuple) else ()
+    if any(name in names and names.index(name) != place for place, name in enumerate(given.features)):
+        fix = f"write features = {as_toml_line(given.features)}, and pass rows in that order"
+        raise _refusal(fleet, "was trained with another order of the features", fix)
     if given.classes != fleet.own.classes:
         is_order = sorted(given.classes) == sorted(fleet.own.classes)
         what = f"was trained with {'another order of classes' if is_order else 'other classes'}"
         raise _refusal(fleet, what, f"write classes = {as_toml_line(given.classes)}, or train again")
     if _shape(given.network) != _shape(fleet.rules.network):
         raise _refusal(fleet, "was trained with other layers", "remove model.layers and model.input to use its own")
+
+
+def _with_added_classes(given: Given, fleet: Fleet) -> Given:
+    """Give a fleet of rows an output for each class that its weights lack. Until it is taught, it never wins."""
+    classes, layers = fleet.own.classes, given.model["layers"]
+    if not (fleet.own.features and only_adds_classes(given.model, given.classes, classes)):
+        return given
+    inputs, outputs = layers[-2:]
+    before, weights, biases = np.split(given.weights, [-outputs * (inputs + 1), -outputs])
+    rows = list(np.column_stack([weights.reshape(outputs, inputs), biases]))
+    untaught = mean_of(rows)
+    untaught[-1] -= _UNTAUGHT_LOGITS
+    last = np.array([rows[given.classes.index(name)] if name in given.classes else untaught for name in classes])
+    model = given.model | {"layers": [*layers[:-1], len(classes)]}
+    return replace(
+        given, weights=np.concatenate([before, last[:, :-1].ravel(), last[:, -1]]), model=model, classes=classes
+    )
 
 
 def _shape(model: Model) -> object:

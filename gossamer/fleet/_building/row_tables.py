@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -13,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet._building.front import front_features
+from gossamer.fleet._building.weights_file import Given, row_checksum
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.by_row import SETTLE_MS, deal_rows
 from gossamer.fleet._traces.notes import say_once
@@ -93,10 +95,28 @@ def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) ->
         rows["ms"][-1] = _WITHOUT_TABLES_MS
         return {home / str(board): trace_of(str(board), rows) for board in range(own.traces.boards)}
     found = _read(fleet, folder or home, say)
+    found = _without_learned_rows(fleet, found, say)
     settle_ms = _settle_ms(fleet, len(found.tables) if len(found.tables) > 1 else own.traces.boards)
     traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home), settle_ms)
     say(told)
     return traces
+
+
+def _without_learned_rows(fleet: Fleet, found: SampleFiles, say: Callable[[str], None]) -> SampleFiles:
+    """Leave out the rows that the starting weights come from. Real boards are not taught them either."""
+    name = fleet.rules.model.weights
+    if name is None or found.tests is None or not (file := fleet.path.parent / name).is_file() or file.suffix != ".npz":
+        return found
+    learned, classes = Given.read(file).rows, fleet.own.classes
+    tables = {}
+    for path, table in found.tables.items():
+        values = front_features(fleet.own.front, table.rows["readings"][:, None])
+        checksums = (row_checksum(row, classes[label]) for row, label in zip(values, table.rows["said"], strict=True))
+        is_new = np.array([checksum not in learned for checksum in checksums], np.bool_)
+        tables[path] = replace(table, rows=table.rows[is_new])
+    if count := sum(len(found.tables[path].rows) - len(table.rows) for path, table in tables.items()):
+        say(f"{name} was learned from {count:,} of the rows, so boards are taught only the rows that you add")
+    return replace(found, tables=tables)
 
 
 def _settle_ms(fleet: Fleet, teachers: int) -> int:

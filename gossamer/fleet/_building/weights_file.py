@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import zipfile
+import zlib
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
@@ -37,11 +38,14 @@ class Given:
     interface: Interface | None = None  # This and `samples` come from a run; a weights file has neither.
     samples: F32 | None = None  # Some of the training samples as the model reads them, [n, features].
     notes: tuple[str, ...] = ()  # What the owner should know about how the weights were chosen.
+    features: tuple[str, ...] = ()  # The names of a row's features, if the fleet had any.
+    rows: frozenset[int] = frozenset()  # The `row_checksum` of each row that `gossamer new` trained on.
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:
         """Describe weights that were trained on a fleet's features with this scaling."""
-        return cls(weights, scaling, _model_of(fleet.rules), fleet.own.classes, front_of(fleet))
+        names = fleet.own.features if isinstance(fleet.own.features, tuple) else ()
+        return cls(weights, scaling, _model_of(fleet.rules), fleet.own.classes, front_of(fleet), features=names)
 
     @classmethod
     def of_experiment(cls, experiment: Experiment, interface: Interface, weights: F32) -> Self:
@@ -69,8 +73,11 @@ class Given:
     def dumps(self) -> bytes:
         """Return the contents of a weights file. Equal values give equal bytes."""
         about = {"format": FORMAT, "model": self.model, "classes": self.classes, "front": self.front}
+        if self.features:
+            about["features"] = self.features
         content = io.BytesIO()
-        np.savez(content, about=json.dumps(about), weights=self.weights, scaling=self.scaling)
+        rows: dict[str, Any] = {"rows": np.array(sorted(self.rows), np.uint32)} if self.rows else {}
+        np.savez(content, about=json.dumps(about), weights=self.weights, scaling=self.scaling, **rows)
         return content.getvalue()
 
     @classmethod
@@ -81,8 +88,12 @@ class Given:
                 about = json.loads(str(file["about"]))
                 check_format(about["format"], FORMAT, path)
                 weights, scaling = (file[name].astype(np.float32) for name in ("weights", "scaling"))
+                rows = frozenset(map(int, file.get("rows", ())))
             front = None if about["front"] is None else dict(about["front"])
-            given = cls(weights, scaling, about["model"], tuple(map(str, about["classes"])), front)
+            names = tuple(map(str, about.get("features", ())))
+            given = cls(
+                weights, scaling, about["model"], tuple(map(str, about["classes"])), front, features=names, rows=rows
+            )
             model = given.network
         except (OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile) as error:
             fix = f"name the {WEIGHTS_FILE} that `gossamer fit` or `gossamer fleet fetch` wrote"
@@ -90,6 +101,11 @@ class Given:
         if (weights.shape, scaling.shape) != ((model.parameters,), (2, model.input.numbers)):
             raise RunError("is damaged: its arrays do not fit its layers", str(path), "restore it")
         return given
+
+
+def row_checksum(values: F32, name: str) -> int:
+    """Identify a row by its features and the name of its class."""
+    return zlib.crc32(values.astype("<f4").tobytes() + name.encode())
 
 
 def front_of(fleet: Fleet) -> dict[str, Any]:

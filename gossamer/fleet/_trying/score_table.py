@@ -126,6 +126,8 @@ def _unknown_pictures(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
 def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     """Say how the boards did that know only what the others told them."""
     untaught = [score for score in scores if not score.told]
+    if len(untaught) == len(scores) and fleet.rules.model.weights is not None:
+        untaught = untaught[len(scores) - fleet.own.traces.untaught :]  # All answer alike, from the given weights.
     if not has_events(fleet):
         counts, what = [(score.right, score.windows) for score in untaught], f"{unit_of(fleet)} right"
     elif follows_reports(fleet):
@@ -134,7 +136,7 @@ def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
         counts, what = [(score.found, score.events) for score in untaught], "events found"
     part, whole = sum(part for part, _ in counts), sum(whole for _, whole in counts)
     if whole and len(untaught) < len(scores):
-        who = _boards(scores, lambda score: not score.told)
+        who = _boards(scores, lambda score: any(score is one for one in untaught))
         line = f"never taught: {who}; {count_text(part, whole)} {what} ({part / whole:.1%})"
         if has_events(fleet) and follows_reports(fleet):  # the limit may reject what has the right class
             found = sum(score.found for score in untaught)

@@ -110,11 +110,12 @@ def judge_boards(
     scores = []
     labels_ms = [event.ms for answers in events for event in answers.told]
     taught_ms = 0 if fleet.own.commands.names and not labels_ms else _SETTLE_MS + max(labels_ms, default=0)
+    is_only_given = fleet.rules.model.weights is not None and not labels_ms  # There is nothing to learn.
     for trace, answers in zip(traces, events, strict=True):
         from_ms, scored, notes = _scored_time(fleet, trace, answers, taught_ms, end_ms)
         score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
         score.scored = scored
-        score.notes = (*notes, *score.notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
+        score.notes = (*notes, *score.notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms), is_only_given))
         if scaling is not None:
             score.notes += tuple(clipping_notes(fleet, trace, scaling))
         if has_notices(fleet) and score.rounds:
@@ -124,7 +125,7 @@ def judge_boards(
             score.notes += tuple(notice_advice(fleet, score.notices))
         scores.append(score)
     was_answered = fleet.own.ask is not None and any(score.rounds for score in scores)
-    needs_labels = not (fleet.learner.learns_normal or was_answered or fleet.own.commands.names)
+    needs_labels = not (fleet.learner.learns_normal or was_answered or fleet.own.commands.names or is_only_given)
     if needs_labels and not any(score.told for score in scores):
         fix = "add a column label, or gpio0 for the button"
         if fleet.own.features:
@@ -273,7 +274,9 @@ def _has_later_events(fleet: Fleet, trace: Trace, end_ms: int) -> bool:
     return not np.isin(trace.truth[trace.ms > end_ms], no_events).all()
 
 
-def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms: tuple[int, int]) -> Iterator[str]:
+def _reasons(
+    fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms: tuple[int, int], is_only_given: bool
+) -> Iterator[str]:
     """Say why a board has dashes in the table, and which labels it could not use."""
     refused = [event.error for event in answers.told if event.error]
     fixes = {
@@ -289,7 +292,7 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     if fleet.learner.learns_normal and not score.rounds:
         yield "was still learning what is normal at the end; lower fleet.learn_normal_s, or record for longer"
         return
-    has_learned = _has_learned(fleet, answers, score)
+    has_learned = _has_learned(fleet, answers, score) or (is_only_given and fleet.bursts is not None)
     if fleet.bursts and not fleet.has_means and not has_learned:
         yield "no burst has reached it; one begins 10 s after the last lesson, once two classes have samples"
     elif not fleet.has_distance and not has_learned:
