@@ -195,7 +195,7 @@ uint32_t gs_fleet_count_peers(const gs_fleet_t *fleet)
     uint32_t peers = 0;
     for (uint32_t i = 0; i < fleet->around.count; ++i) {
         const gs_other_t *other = &fleet->around.others[i];
-        peers += other->is_here && now_ms - other->heard_ms <= GS_GONE_MS;
+        peers += other->is_here && other->deaf_greetings == 0 && now_ms - other->heard_ms <= GS_GONE_MS;
     }
     return peers;
 }

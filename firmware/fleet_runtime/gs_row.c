@@ -4,9 +4,19 @@
 #include "gs_fleet_internal.h"
 
 #define ROWS_FAR_STEPS 1024.0f /* from the mean. These are 32 spreads, of which a byte holds 4. */
+#define ROWS_STEPS_PER_SPREAD 32.0f
+#define ROWS_SQUARE_MAX 256.0f /* One value of a wide row cannot make it unknown. */
 #define ROWS_QUIET_MS 10000u   /* A loop over a table must not fill the log with one complaint. */
 
-typedef enum { ROWS_LENGTH, ROWS_NOT_FINITE, ROWS_FAR, ROWS_CLASS, ROWS_FULL, ROWS_COMPLAINTS } rows_complaint_t;
+typedef enum {
+    ROWS_LENGTH,
+    ROWS_NOT_FINITE,
+    ROWS_FAR,
+    ROWS_CLASS,
+    ROWS_FULL,
+    ROWS_BEYOND,
+    ROWS_COMPLAINTS
+} rows_complaint_t;
 
 struct gs_row_state {
     /* Behind the guard. */
@@ -33,6 +43,8 @@ static void rows_complain(gs_fleet_t *fleet, rows_complaint_t complaint, uint32_
         [ROWS_FAR] =
             "the @ value of a row is far outside the scaling, and is clipped; use the units and the order of the "
             "fleet's tables, or set fleet.ranges",
+        [ROWS_BEYOND] = "this lesson is so far from the tables that boards answer unknown to rows like it; "
+                        "raise fleet.unknown_beyond, or remove it",
         [ROWS_CLASS] = "a row of class # is refused; pass a position in fleet.classes, from 0 to #",
         [ROWS_FULL] = "the store is full with # rows, so new ones replace older ones; raise fleet.keep to hold all",
     };
@@ -76,6 +88,24 @@ static bool rows_check(gs_fleet_t *fleet, const float *row, size_t count)
     return true;
 }
 
+/* Tell whether a row is beyond `fleet.unknown_beyond` (SPEC.md 15.25). */
+static bool rows_is_beyond(const gs_fleet_t *fleet, const float *row)
+{
+    const gs_fleet_config_t *form = &fleet->fleet;
+    size_t bytes = 0;
+    const uint8_t *block = gs_config_block(fleet->config, GS_BLOCK_REACH, &bytes);
+    if (!block || bytes != sizeof(float)) {
+        return false;
+    }
+    const float limit = gs_load_f32(block);
+    float squares = 0.0f;
+    for (uint32_t i = 0; i < form->features; ++i) {
+        const float spreads = (row[i] - form->mean[i]) * form->gain[i] / ROWS_STEPS_PER_SPREAD;
+        squares = squares + (spreads * spreads < ROWS_SQUARE_MAX ? spreads * spreads : ROWS_SQUARE_MAX);
+    }
+    return squares > limit * limit * (float)form->features;
+}
+
 /* Behind the guard: scale a row into the room that all tasks share. Their stacks may be too small for a wide one. */
 static const uint8_t *rows_scaled(gs_fleet_t *fleet, const float *row)
 {
@@ -97,6 +127,9 @@ gossamer_err_t gs_row_add(gs_fleet_t *fleet, const float *row, size_t count, uin
         rows_complain(fleet, ROWS_CLASS, label, classes - 1);
         return GOSSAMER_BAD_LABEL;
     }
+    if (rows_is_beyond(fleet, row)) {
+        rows_complain(fleet, ROWS_BEYOND, 0, 0);
+    }
     gs_fleet_enter(fleet);
     const uint8_t *features = rows_scaled(fleet, row);
     const bool is_queued = gs_fleet_wish_lesson(fleet, features, label);
@@ -115,7 +148,7 @@ gossamer_err_t gs_row_predict(gs_fleet_t *fleet, const float *row, size_t count,
     gs_fleet_enter(fleet);
     (void)gs_fleet_answer(fleet, rows_scaled(fleet, row), guess);
     gs_fleet_leave(fleet);
-    if (guess->round == 0) {
+    if (guess->round == 0 || rows_is_beyond(fleet, row)) {
         guess->label = GOSSAMER_UNKNOWN;
     }
     return GOSSAMER_OK;

@@ -20,6 +20,10 @@ from gossamer.fleet import BYTES_PER_UNIT, Given, row_checksum, row_scaling
 from gossamer.spec.nn import F32
 
 _TREES: Final = 30
+_COVERED: Final = 0.995
+_REACH_MARGIN: Final = 1.25
+_REACH_MIN: Final = 4  # A byte holds so many standard deviations to either side.
+_SPREADS_MAX: Final = 16
 _NUMPY_STEPS_MAX: Final = 2000  # For a shorter run, numpy is faster than building the native engine.
 
 Rows = tuple[F32, NDArray[np.uint8]]  # Features [n, F] in their own units, and positions in `fleet.classes` [n].
@@ -31,6 +35,7 @@ class Preview:
 
     scores: dict[str, float]
     together: Given
+    reach: float  # A value of `fleet.unknown_beyond` that covers the tables.
     forest: Any  # It is scikit-learn's classifier.
 
 
@@ -61,12 +66,22 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     rows = frozenset(map(row_checksum, x[~is_test], names[y[~is_test]]))
     given = replace(Given.of_fleet(fleet, scaling, weights), rows=rows)
     model = given.model | {"layers": [*given.model["layers"][:-1], len(present)]}
-    return Preview(scores, replace(given, model=model, classes=tuple(names[present].tolist())), forest)
+    return Preview(
+        scores, replace(given, model=model, classes=tuple(names[present].tolist())), _reach(x, y, scaling), forest
+    )
 
 
 def _rounds(fleet: Fleet, rows: int) -> int:
     assert fleet.bursts is not None
     return fleet.bursts.rounds
+
+
+def _reach(x: F32, y: NDArray[np.uint8], scaling: F32) -> float:
+    """Go beyond the class that lies farthest out, such as a rare fault, but ignore glitches (SPEC.md 15.25)."""
+    spreads = np.minimum(np.abs((x - scaling[0]) * scaling[1] / BYTES_PER_UNIT), _SPREADS_MAX)
+    distances = np.sqrt(np.square(spreads).mean(axis=1))
+    farthest = max(np.quantile(distances[y == label], _COVERED, method="higher") for label in np.unique(y))
+    return float(np.clip(np.ceil(_REACH_MARGIN * farthest), _REACH_MIN, _SPREADS_MAX))
 
 
 def _experiment(fleet: Fleet, folder: Path, boards: int, classes: int, rounds: int) -> Experiment:

@@ -3,7 +3,7 @@
 from gossamer._start_tables.dealing import BoardTables, deal, example_tables
 from gossamer._start_tables.reading import read_tables
 from gossamer._start_tables.samples import listed
-from gossamer._start_tables.writing import write_min_accuracy, write_tables, write_weights
+from gossamer._start_tables.writing import write_min_accuracy, write_reach, write_tables, write_weights
 
 __all__ = [
     "BoardTables",
@@ -12,6 +12,7 @@ __all__ = [
     "listed",
     "read_tables",
     "write_min_accuracy",
+    "write_reach",
     "write_tables",
     "write_weights",
 ]

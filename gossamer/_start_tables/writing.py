@@ -57,6 +57,12 @@ def write_weights(fleet_file: Path, content: bytes) -> None:
     _replace(fleet_file, r"(?<=hidden layer of 32 units\. For another, )", "remove `weights`, and ")
 
 
+def write_reach(fleet_file: Path, reach: float) -> None:
+    """Make a project's boards answer unknown to rows that are far from its tables. Raises OSError."""
+    line = f"unknown_beyond = {reach:g} # a row that is more standard deviations from the tables' mean gets no class\n"
+    _replace(fleet_file, r"^(?=keep = )", line)
+
+
 def write_min_accuracy(folder: Path, accuracy: float) -> None:
     """Set the accuracy below which a project's test and its workflow fail. Raises OSError."""
     for name, pattern in _WITH_MIN_ACCURACY.items():

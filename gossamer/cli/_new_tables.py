@@ -6,7 +6,7 @@ import textwrap
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from gossamer._start_tables import BoardTables, listed, write_min_accuracy, write_weights
+from gossamer._start_tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
 from gossamer._system import quoted
 from gossamer.errors import GossamerError
 from gossamer.experiment import WEIGHTS_FILE, load_fleet
@@ -52,6 +52,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
             print(f"  {found.scores[name]:6.1%}  {meaning}")
     _offer_forest(found, fleet_file.parent, len(tables.tests))
     write_min_accuracy(fleet_file.parent, max(0, found.scores["together"] - _MARGIN))
+    write_reach(fleet_file, found.reach)
     if not is_blank:
         write_weights(fleet_file, found.together.dumps())
         print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")

@@ -22,7 +22,7 @@ from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._devices.setup import DEVICE_FILE
 from gossamer.fleet._messages import TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._trying.energy import Meter
-from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air
+from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air, loses_packet
 from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
 from gossamer.fleet.journal import append_pieces
@@ -120,6 +120,7 @@ class Air:
         self.radio: RadioModel | None = None
         self.is_timed = False
         self.unheard: set[tuple[int, int]] = set()  # The pairs of a sender and a board that does not hear it.
+        self.packet_loss = 0.0  # The probability that a board misses one ESP-NOW packet of another.
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.after_step: Callable[[int], None] = lambda ms: None
@@ -346,14 +347,20 @@ class Air:
             is_broadcast = head.type == MessageType.HELLO
             for board in boards:
                 is_meant = is_broadcast or head.dst == board.number
-                if is_meant and board is not source and (source.number, board.number) not in self.unheard:
+                is_heard = board is not source and (source.number, board.number) not in self.unheard
+                if is_meant and is_heard and not self._misses(board.number, copy):
                     board.coming.append(copy)
+
+    def _misses(self, number: int, frame: bytes) -> bool:
+        return self.packet_loss > 0 and loses_packet(frame, number, self.packet_loss)
 
     def _take_from_channel(self) -> None:
         if (radio := self._timed_radio) is None:
             return
         self._senders = radio.senders
         for number, frame in radio.take_arrivals():
+            if self._misses(number, frame):
+                continue
             self._hand(number, frame)
             if frame in self._duplicated:
                 self._duplicated.remove(frame)

@@ -94,6 +94,8 @@ def build_fleet_image(
         behind += pack_block(Block.FRONT, options)
     if fleet.kind or own.unknown_below:  # an image without the block has learner 0
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
+    if own.unknown_beyond:
+        behind += pack_block(Block.REACH, struct.pack("<f", own.unknown_beyond))
     if own.hold_ms:
         behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
     if own.drift_percent:

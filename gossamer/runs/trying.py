@@ -164,6 +164,7 @@ class Trying:
         air.lost = watcher.rows.count_lost
         air.radio = setup.radio
         air.unheard = setup.unheard
+        air.packet_loss = self.fleet.own.trial.packet_loss
         air.meters = [Meter(over_esp_now=setup.radio is not None and setup.radio.options.is_on) for _ in self.traces]
         air.idle_step_ms = _SLOW_STEP_MS if self.fleet.own.front.definition.is_slow and not request.speed else 0
         air.fate = LinkModel(watcher.recorder.experiment.plan()).fate

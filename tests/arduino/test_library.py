@@ -187,7 +187,11 @@ def test_features_and_classes_do_not_move_in_silence(
 
 def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
     replaced = re.findall(r'^    \{"([^"]+)",', (PORT / "gs_sketch.c").read_text("utf-8"), re.MULTILINE)
-    sources = [FIRMWARE / "fleet_runtime/gs_owner.c", *FIRMWARE.glob("port/esp_idf/components/*/src/*.c")]
+    sources = [
+        *FIRMWARE.rglob("gs_bursts_routes.c"),
+        FIRMWARE / "fleet_runtime/gs_owner.c",
+        *FIRMWARE.glob("port/esp_idf/components/*/src/*.c"),
+    ]
     text = "".join(path.read_text("utf-8") for path in sources)
     assert replaced and [fix for fix in replaced if f'{fix}"' not in text] == []
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
@@ -85,13 +86,17 @@ def test_the_tutorial(build: Build, plug: Plug, tmp_path: Path, monkeypatch: pyt
     monkeypatch.setenv("ARDUINO_DIRECTORIES_USER", str(tmp_path))
     follow("arduino.md", tmp_path)
     blocks = BLOCK.findall((DOCS / "start/arduino.md").read_text("utf-8"))
-    lessons, (question, answer), sketch = (text.splitlines() for *_, kind, text in blocks if kind != "console")
+    (question, answer), lessons, sketch = (text.splitlines() for *_, kind, text in blocks if kind != "console")
     library = tmp_path / "libraries/flowers_fleet"
     example = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library)
     teacher, pupil = plug(example), plug(example, "f412fa000005")
     _, *table = (tmp_path / "flowers/data/board_0.csv").read_text("utf-8").splitlines()
-    assert set(lessons) <= set(table) and len(teacher.send(table)) == len(table)
-    until(lambda: pupil.send([question])[0].split()[0] == answer.split()[0], PATIENCE_S)
+    assert pupil.send([question])[0].split()[0] == answer.split()[0]
+    nonsense = [",".join(map(str, row)) for row in np.random.default_rng(0).uniform(0, 20, (200, 4))]
+    assert sum(not line.startswith("unknown") for line in pupil.send(nonsense)) <= 10
+    assert not any(line.startswith("unknown") for line in pupil.send([row.rpartition(",")[0] for row in table]))
+    assert set(lessons) <= set(table) and len(teacher.send([*lessons, "19,19,19,19,setosa"])) == 3
+    teacher.wait_for("raise fleet.unknown_beyond")
 
     (tmp_path / "own.ino").write_text("\n".join(sketch))
     teacher.upload(build.link(tmp_path / "own.ino", tmp_path / "own", library), {"STUB_LEVEL": "2000"})

@@ -80,6 +80,14 @@ def test_mistakes_are_named_and_the_rows_are_learned(tmp_path):
     assert "sensor has been silent" not in log and "store is full" not in log
 
 
+@pytest.mark.parametrize(("limit", "guesses"), [(1.2, "0 1"), (1.15, "255 255")])
+def test_a_row_beyond_the_limit_is_unknown(limit, guesses, tmp_path):
+    """Both questions are 2, 1/3 and 0 deviations from the middle of the ranges, whose root mean square is 1.17."""
+    with one_board(write_fleet(tmp_path, f'{WITH_RANGES}unknown_beyond = {limit}\n[model]\nkind = "examples"')) as air:
+        log = log_until(air, 25_000)
+    assert log.endswith(f"guesses {guesses}") and "raise fleet.unknown_beyond" in log
+
+
 def test_a_store_that_is_too_small_says_so_once(tmp_path):
     with one_board(write_fleet(tmp_path, WITH_RANGES + "keep = 50")) as air:
         assert log_until(air, 5000).count("raise fleet.keep") == 1

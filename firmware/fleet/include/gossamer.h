@@ -96,7 +96,7 @@ typedef struct {
 
 /* How a board stands in its fleet. */
 typedef struct {
-    uint32_t peers;   /* the other boards of the fleet that it hears */
+    uint32_t peers;   /* the other boards that it hears; with bursts, only those that hear it too */
     uint32_t samples; /* the samples that it keeps; with `[model] kind = "examples"`, also those of other boards */
 } gossamer_status_t;
 

@@ -102,6 +102,22 @@ uint32_t gs_around_count_present(const gs_around_t *around)
     return count;
 }
 
+bool gs_around_note_hearing(gs_around_t *around, uint16_t id, bool hears)
+{
+    const uint32_t conclusive = 3; /* The first greetings of two boards may cross, or be lost. */
+    bool is_news = false;
+    bool are_all_deaf = true;
+    for (gs_other_t *other = around->others; other < around->others + around->count; ++other) {
+        if (other->id == id && hears) {
+            other->deaf_greetings = 0;
+        } else if (other->id == id && other->deaf_greetings < conclusive) {
+            is_news = ++other->deaf_greetings == conclusive;
+        }
+        are_all_deaf = are_all_deaf && (!other->is_here || other->deaf_greetings == conclusive);
+    }
+    return is_news && are_all_deaf;
+}
+
 uint64_t gs_around_roster(const gs_around_t *around)
 {
     uint64_t roster = 0;

@@ -14,8 +14,9 @@
 
 typedef struct {
     uint16_t id;
-    bool is_here;
-    uint8_t start; /* a hash of the nonce in its last HERE */
+    bool is_here : 1;
+    uint8_t deaf_greetings : 7; /* So many of its last greetings showed that it does not hear this board. */
+    uint8_t start;              /* a hash of the nonce in its last HERE */
     uint32_t heard_ms;
     /* The gs_window_t of its data frames, which stays when the board leaves. That type's padding would cost 256 bytes. */
     uint32_t greatest;
@@ -51,6 +52,10 @@ uint32_t gs_around_choose_among(const uint16_t *others, uint32_t others_count, u
 
 /* Return the hash that gives a board its place on the ring. */
 uint32_t gs_around_place_of(uint16_t id);
+
+/* Note whether a board's greeting shows that it hears this one. Returns true at the greeting with which all present boards
+   have shown several times in a row that they do not. */
+bool gs_around_note_hearing(gs_around_t *around, uint16_t id, bool hears);
 
 /* Whether a board is present. */
 bool gs_around_has(const gs_around_t *around, uint16_t id);

@@ -55,6 +55,8 @@ def check_rows(fleet: FleetSection) -> Iterator[Finding]:
     if fleet.features is None:
         if fleet.ranges:
             yield ("fleet", "ranges"), "needs fleet.features", "remove it"
+        if fleet.unknown_beyond:
+            yield ("fleet", "unknown_beyond"), "needs fleet.features", "remove it"
         if fleet.traces.untaught:
             yield ("fleet", "traces", "untaught"), "needs fleet.features", "remove it"
         return

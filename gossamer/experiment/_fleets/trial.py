@@ -27,6 +27,9 @@ class TrialSection(Section):
     """Pairs of boards that hear each other, such as `[[0, 1], [1, 2]]`. By default, all boards do."""
     one_way: _Pairs = ()
     """Pairs in which the second board hears the first, but the first does not hear the second."""
+    packet_loss: Annotated[float, Field(ge=0, le=1)] = 0.0
+    """Probability that a board misses an ESP-NOW packet, and with it the whole frame. A frame of 1,024 bytes has five
+    packets. Unlike `link.loss`, this also applies to greetings."""
 
     def unheard(self, boards: int) -> set[Link]:
         """Return the pairs of a sender and a board that does not hear it."""

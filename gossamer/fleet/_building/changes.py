@@ -196,6 +196,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield f"firmware from before fleet.actions {refuses}"
     if Block.SENSITIVITY in added:
         yield f"firmware from before fleet.sensitivity {refuses}"
+    if Block.REACH in added:
+        yield f"firmware from before fleet.unknown_beyond {refuses}"
     if Block.ASKING in added:
         yield f"firmware from before fleet.ask {refuses}"
     if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:

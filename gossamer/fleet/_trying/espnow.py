@@ -12,6 +12,7 @@ from __future__ import annotations
 import heapq
 import itertools
 import math
+import random
 import sys
 from collections import Counter, deque
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
@@ -27,7 +28,7 @@ from gossamer.experiment import RadioSection
 from gossamer.fleet._building.journal_sizes import PIECE_HEAD_BYTES
 from gossamer.fleet._building.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES, RadioOptions, declared
 from gossamer.native import FIRMWARE, declarations, shared_library
-from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, MessageType
 from gossamer.spec.wire import Frame, Header, Reassembler
 
 REASSEMBLY: Final = "link.reassembly"
@@ -111,6 +112,12 @@ def _channel(is_broadcast: bool) -> Channel:
 def fits_radio(mtu_bytes: int) -> bool:
     """Tell whether ESP-NOW can carry frames of this size. Raises BuildError."""
     return bool(_firmware()[1].gs_receiver_fragments(mtu_bytes))
+
+
+def loses_packet(frame: bytes, receiver: int, packet_loss: float) -> bool:
+    """Tell whether a board misses one of a frame's packets. The draw depends on the header and the board."""
+    packets = _firmware()[1].gs_receiver_fragments(len(frame))
+    return bool(random.Random(frame[:HEADER_BYTES] + receiver.to_bytes(2)).random() >= (1 - packet_loss) ** packets)
 
 
 class RadioModel:

@@ -127,8 +127,10 @@ typedef struct {
     uint32_t last;     /* piece that was asked for */
     uint32_t asked_ms; /* or when the last piece came */
     uint16_t from;
-    bool is_awaiting; /* the piece `last` */
-    uint8_t tries;    /* since the last piece came */
+    bool is_awaiting : 1; /* the piece `last` */
+    bool is_small : 1;    /* The pieces fit one ESP-NOW packet. */
+    uint8_t failures : 2; /* Fetches that were given up in a row. It stays at the count that is reported. */
+    uint8_t tries;        /* since the last piece came */
 } gs_handover_t;
 
 #define GS_ROUTES_MAX 31u
@@ -314,6 +316,9 @@ const float *gs_handover_work(gs_fleet_t *fleet);
 /* Write the routes for a greeting, and return their bytes. Take those of a board that knows of the same burst. */
 size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out);
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* Note from the routes of any burst whether their sender hears this board, and log it if no board does. */
+void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
 /* A board has greeted without routes, so its firmware passes no frames on. */
 void gs_routes_meet_older(gs_fleet_t *fleet);

@@ -8,6 +8,9 @@
 #define HANDOVER_WINDOW 6u      /* pieces per request: half of a board's default inbox */
 #define HANDOVER_WAIT_MS 750u
 #define HANDOVER_TRIES 6u
+#define HANDOVER_LARGE_TRIES 2u    /* Then the pieces shrink, since one lost packet spoils a whole frame. */
+#define HANDOVER_PACKET_BYTES 240u /* A frame of this size fits one ESP-NOW packet. */
+#define HANDOVER_FAILURES_TOLD 2u
 
 static uint32_t handover_bytes(const gs_fleet_t *fleet)
 {
@@ -17,6 +20,14 @@ static uint32_t handover_bytes(const gs_fleet_t *fleet)
 static uint32_t handover_piece_bytes(const gs_fleet_t *fleet)
 {
     return gs_bursts_room(fleet->config) - HANDOVER_HEAD_BYTES;
+}
+
+/* The bytes of the pieces that this board asks for. */
+static uint32_t handover_asked_bytes(const gs_fleet_t *fleet)
+{
+    const uint32_t mtu = fleet->config->mtu;
+    const bool shrinks = gs_bursts_of(fleet)->handover.is_small && mtu > HANDOVER_PACKET_BYTES;
+    return handover_piece_bytes(fleet) - (shrinks ? mtu - HANDOVER_PACKET_BYTES : 0);
 }
 
 /* The length of a piece; 0 beyond the last. */
@@ -61,7 +72,8 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
             handover->tries = 0;
         }
     } else if (!is_fetching || handover_is_better(result, &handover->result)) {
-        *handover = (gs_handover_t){.result = *result, .refused_crc = handover->refused_crc, .from = from};
+        *handover = (gs_handover_t){
+            .result = *result, .refused_crc = handover->refused_crc, .from = from, .failures = handover->failures};
     }
     bursts->phase = GS_BURST_FETCHING;
 }
@@ -104,7 +116,7 @@ static void handover_take(gs_fleet_t *fleet, uint32_t piece, const uint8_t *data
     if (bit >= 32 || handover->arrived >> bit & 1) {
         return;
     }
-    memcpy((uint8_t *)fleet->node.start + piece * handover_piece_bytes(fleet), data, len);
+    memcpy((uint8_t *)fleet->node.start + piece * handover_asked_bytes(fleet), data, len);
     for (handover->arrived |= 1u << bit; handover->arrived & 1; handover->arrived >>= 1) {
         ++handover->first;
     }
@@ -120,13 +132,15 @@ bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, 
         return false;
     }
     const uint32_t piece = gs_load_u32(message + 8);
+    const uint32_t piece_bytes = gs_load_u16(message + 2);
     const bool is_want = message[0] == GS_BURST_WANT;
-    if (len - HANDOVER_HEAD_BYTES != (is_want ? 4 : handover_length(fleet, piece, handover_piece_bytes(fleet)))) {
+    if (len - HANDOVER_HEAD_BYTES != (is_want ? 4 : handover_length(fleet, piece, piece_bytes))) {
         return false;
     }
     if (is_want) {
         handover_serve(fleet, from, message);
-    } else if (bursts->phase == GS_BURST_FETCHING && gs_load_u32(message + 4) == bursts->handover.result.crc) {
+    } else if (bursts->phase == GS_BURST_FETCHING && gs_load_u32(message + 4) == bursts->handover.result.crc &&
+               piece_bytes == handover_asked_bytes(fleet)) {
         handover_take(fleet, piece, message + HANDOVER_HEAD_BYTES, len - HANDOVER_HEAD_BYTES);
     }
     return true;
@@ -134,7 +148,12 @@ bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, 
 
 static void handover_ask(gs_fleet_t *fleet, gs_handover_t *handover)
 {
-    const uint32_t piece_bytes = handover_piece_bytes(fleet);
+    if (handover->tries >= HANDOVER_LARGE_TRIES && !handover->is_small) {
+        handover->is_small = true;
+        handover->first = handover->first * handover_piece_bytes(fleet) / handover_asked_bytes(fleet);
+        handover->arrived = 0;
+    }
+    const uint32_t piece_bytes = handover_asked_bytes(fleet);
     uint32_t wanted = 0;
     for (uint32_t bit = 0, count = 0; bit < 32 && count < HANDOVER_WINDOW; ++bit) {
         if (!(handover->arrived >> bit & 1) && handover_length(fleet, handover->first + bit, piece_bytes) > 0) {
@@ -145,10 +164,13 @@ static void handover_ask(gs_fleet_t *fleet, gs_handover_t *handover)
     }
     handover->is_awaiting = true;
     handover->asked_ms = gs_fleet_now(fleet);
+    /* After a failed try on a weak link, the request goes twice. */
+    for (uint32_t copies = handover->is_small && handover->tries > 0 ? 2 : 1; copies > 0; --copies) {
+        gs_store_u32(handover_begin_message(fleet, GS_BURST_WANT, piece_bytes, handover->result.crc, handover->first),
+                     wanted);
+        gs_bursts_send(fleet, handover->from, HANDOVER_HEAD_BYTES + 4);
+    }
     ++handover->tries;
-    gs_store_u32(handover_begin_message(fleet, GS_BURST_WANT, piece_bytes, handover->result.crc, handover->first),
-                 wanted);
-    gs_bursts_send(fleet, handover->from, HANDOVER_HEAD_BYTES + 4);
 }
 
 /* The same test as for a message of the policy (SPEC.md 6.8), which NaN fails. */
@@ -161,12 +183,24 @@ static bool handover_is_sound(const gs_fleet_t *fleet, const float *weights, uin
     return gs_sqrtf(squares) <= fleet->config->max_norm && gs_crc32(0, weights, handover_bytes(fleet)) == crc;
 }
 
+static void handover_give_up(gs_fleet_t *fleet, gs_handover_t *handover)
+{
+    gs_bursts_of(fleet)->phase = GS_BURST_RESTING;
+    if (handover->failures < HANDOVER_FAILURES_TOLD && ++handover->failures == HANDOVER_FAILURES_TOLD) {
+        gs_owner_log(fleet,
+                     "what board # has learned cannot be fetched, because requests get no answer; move the boards "
+                     "closer, or choose a quieter channel",
+                     handover->from, 0);
+    }
+}
+
 const float *gs_handover_work(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_handover_t *handover = &bursts->handover;
-    if (handover_length(fleet, handover->first, handover_piece_bytes(fleet)) == 0) {
+    if (handover_length(fleet, handover->first, handover_asked_bytes(fleet)) == 0) {
         if (handover_is_sound(fleet, fleet->node.start, handover->result.crc)) {
+            handover->failures = handover->failures == HANDOVER_FAILURES_TOLD ? HANDOVER_FAILURES_TOLD : 0;
             return fleet->node.start;
         }
         bursts->phase = GS_BURST_RESTING;
@@ -182,7 +216,7 @@ const float *gs_handover_work(gs_fleet_t *fleet)
         if (handover->tries < HANDOVER_TRIES) {
             handover_ask(fleet, handover);
         } else {
-            bursts->phase = GS_BURST_RESTING;
+            handover_give_up(fleet, handover);
         }
     }
     return NULL;

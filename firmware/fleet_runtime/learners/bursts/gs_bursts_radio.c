@@ -274,6 +274,7 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
     if (radio_is_valid_call(number, period_ms) && age_ms != GS_BURST_OVER) {
         radio_take_newer_call(fleet, number, age_ms, (uint16_t)period_ms);
     }
+    gs_routes_check_hearing(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
     if (number == call->number) {
         gs_routes_hear_greeting(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
     }

@@ -109,6 +109,21 @@ static void routes_consider(gs_fleet_t *fleet, gs_route_t offer)
     }
 }
 
+void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
+{
+    uint64_t heard;
+    if (len < ROUTES_HEAD_BYTES) {
+        return;
+    }
+    memcpy(&heard, data, sizeof heard);
+    if (gs_around_note_hearing(&fleet->around, from, heard & gs_roster_of(fleet->id))) {
+        gs_owner_log(fleet,
+                     "this board hears board #, but no board hears it; move it closer, check its antenna and supply, "
+                     "or lower its transmit power",
+                     from, 0);
+    }
+}
+
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
     const uint32_t burst = gs_bursts_of(fleet)->call.number;

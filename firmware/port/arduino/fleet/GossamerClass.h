@@ -83,7 +83,8 @@ class GossamerClass
     bool forget();
     bool forget(uint16_t number);
 
-    // Count the other boards that this one hears, and the samples that it keeps.
+    // Count the other boards that this one hears, and the samples that it keeps. With bursts, which fleets of rows use,
+    // a board counts only if it hears this one too.
     int peers();
     int samples();
 
