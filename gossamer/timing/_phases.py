@@ -39,7 +39,7 @@ _STATE_BYTES: Final = 120  # of a checkpoint besides its arrays, about
 _PEER_BYTES: Final = 24
 _SAMPLES_LOOKED_AT: Final = 256
 # The cost tables have no terms for these, so they are priced as multiples of Adam's update of one parameter.
-_GAUSSIAN_IN_ADAM_STEPS: Final = 1.7
+_GAUSSIAN_IN_ADAM_STEPS: Final = 2.7
 _SECRET_DRAW_IN_ADAM_STEPS: Final = 0.6
 _RANKED: Final = (PolicyKind.TOPK, PolicyKind.CHOCO)
 _INDEXED: Final = (PolicyKind.GIST, *_RANKED)
