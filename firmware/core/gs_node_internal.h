@@ -140,17 +140,21 @@ gs_err_t gs_node_tell_error(gs_node_t *node, gs_err_t err);
 /* Send a message to `dst` in as many frames as it takes; counts data frames. */
 void gs_node_send(gs_node_t *node, uint8_t type, uint16_t dst, const uint8_t *payload, size_t len);
 
-/* Write the gradient of this local step's batch, with the step's dropout; returns the loss. */
-static inline float gs_node_gradient(gs_node_t *node, const gs_batch_t *batch)
+/* Write the gradient of the task's loss for this local step's batch, with the step's dropout; returns the loss. */
+static inline float gs_node_task_gradient(gs_node_t *node, const gs_batch_t *batch)
 {
     const gs_config_t *config = &node->config;
     gs_rng_t dropout;
-    if (node->objective) {
-        return node->objective(config->model.plan, node->w, batch, node->gradient);
-    }
     gs_rng_init(&dropout, config->seed, GS_STREAM_DROPOUT, node->round, node->id);
     return gs_nn_gradient(&config->model, node->w, batch, &dropout,
                           node->cursor * config->batch * config->model.dropped, node->gradient, node->scratch);
+}
+
+/* The same for the node's objective, if it has one. */
+static inline float gs_node_gradient(gs_node_t *node, const gs_batch_t *batch)
+{
+    return node->objective ? node->objective(node->config.model.plan, node->w, batch, node->gradient)
+                           : gs_node_task_gradient(node, batch);
 }
 
 /* The same for the first gradient of a step, which also moves the running statistics (SPEC.md 3.11). A private node

@@ -16,15 +16,16 @@ enum {
     GS_PLAN_NEW_RUN = 32,    /* So do the optimizer, the policy and the rules. */
     GS_PLAN_FROM_MEANS = 64, /* The weights start again, as the nearest mean. */
     GS_PLAN_SHRINKS = 128,   /* They lose a fifth of their size. */
+    GS_PLAN_REHEARSES = 256, /* Stand-ins keep the spared classes, which then stay in the loss. */
 };
 
 typedef struct {
     uint32_t flags;
     uint32_t step;                      /* the round within a burst */
     float evidence;                     /* a factor on the node's success */
-    float attendance;                   /* with means, a factor on the gradient */
+    float attendance;                   /* the share of the fleet's samples that take part */
     uint8_t skipped[8];                 /* the places of the peers that are sent nothing */
-    uint8_t spared[GS_CLASS_SET_BYTES]; /* the classes that training leaves alone */
+    uint8_t spared[GS_CLASS_SET_BYTES]; /* the classes that training must not spoil */
 } gs_plan_t;
 
 /* `plan` may be NULL. */
@@ -42,6 +43,18 @@ static inline bool gs_set_has(const uint8_t *set, uint32_t member)
 static inline void gs_set_add(uint8_t *set, uint32_t member)
 {
     set[member / 8] |= (uint8_t)(1u << member % 8);
+}
+
+/* Count the members of a set of classes. */
+static inline uint32_t gs_set_count(const uint8_t *set)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
+        for (uint32_t rest = set[i]; rest; rest &= rest - 1) {
+            ++count;
+        }
+    }
+    return count;
 }
 
 #endif

@@ -489,6 +489,17 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label)
     return err;
 }
 
+gossamer_err_t gossamer_flush(void)
+{
+    const uint64_t since_us = gs_os_now_us();
+    gossamer_err_t err = runs ? gs_fleet_check_stored(&fleet) : GOSSAMER_BUSY;
+    while (runs && err == GOSSAMER_BUSY && gs_os_now_us() - since_us < ROW_PATIENCE_US) {
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+        err = gs_fleet_check_stored(&fleet);
+    }
+    return err;
+}
+
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)
 {
     const gossamer_err_t err = await_rows();

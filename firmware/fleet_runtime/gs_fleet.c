@@ -70,6 +70,18 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
     return is_queued ? GOSSAMER_OK : GOSSAMER_BUSY;
 }
 
+gossamer_err_t gs_fleet_check_stored(const gs_fleet_t *fleet)
+{
+    gs_fleet_enter(fleet);
+    const bool is_waiting = fleet->wishes_count > 0 || fleet->waits > 0;
+    const bool has_failed = fleet->trouble & GS_TROUBLE_SAMPLES;
+    gs_fleet_leave(fleet);
+    if (is_waiting) {
+        return GOSSAMER_BUSY;
+    }
+    return has_failed ? GOSSAMER_REFUSED : GOSSAMER_OK;
+}
+
 /* The windows of a stream overlap almost wholly, so only one in so many may become a sample of a state. */
 static uint32_t stride(const gs_fleet_t *fleet)
 {

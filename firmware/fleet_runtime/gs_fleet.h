@@ -17,6 +17,7 @@
 #include "sensing/gs_recent.h"
 #include "sensing/gs_sense.h"
 #include "store/gs_keep.h"
+#include "store/gs_wear.h"
 
 #define GS_PIECE_BYTES 280u /* of the longest piece of a note, with its head (SPEC.md 15.7) */
 
@@ -171,6 +172,9 @@ struct gs_fleet {
     gs_fleet_outputs_t *outputs; /* NULL if no output is shared or restored */
     uint32_t other_actions_ms;   /* when a board with other shared outputs was last heard */
 
+    gs_wear_t wear;
+    uint32_t worn_number; /* of the newest sample that it has counted */
+
     gs_gossip_t *gossip;
     gs_row_state_t *rows;  /* NULL unless the front end is `rows` */
     gs_bridges_t *bridges; /* NULL if the neighbours are simply the links or those of the ring */
@@ -203,6 +207,9 @@ gs_err_t gs_fleet_open_sensing(gs_fleet_t *fleet, void *memory);
 /* What gossamer.h says. */
 gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms);
 gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t label);
+
+/* Return GOSSAMER_BUSY while lessons wait for the learner, and GOSSAMER_REFUSED if it cannot write them to the flash. */
+gossamer_err_t gs_fleet_check_stored(const gs_fleet_t *fleet);
 void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
 gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board);
 gossamer_err_t gs_fleet_undo(gs_fleet_t *fleet);

@@ -146,6 +146,18 @@ void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes);
 /* Report damage to the stored samples, if there is any. `is_shared` tells whether the neighbours have them too. */
 void gs_update_tell_damage(gs_fleet_t *fleet, const gs_log_t *log, bool is_damaged, bool is_shared);
 
+/* The newest checkpoint of the previous image. */
+typedef struct {
+    uint32_t rounds;
+    uint32_t offset; /* in the flash */
+} gs_earlier_weights_t;
+
+/* After WELCOME: read the first weights of that checkpoint. Returns false unless it is newer than the node's. */
+bool gs_update_read_weights(gs_fleet_t *fleet, float *weights, uint32_t parameters, gs_earlier_weights_t *earlier);
+
+/* Save the node's weights as the successor of that checkpoint. */
+void gs_update_keep_weights(gs_fleet_t *fleet, const gs_earlier_weights_t *earlier);
+
 /* After WELCOME: take over the weights of the previous image if they fit, say what was kept, and stamp the flash. */
 gs_err_t gs_update_finish(gs_fleet_t *fleet);
 

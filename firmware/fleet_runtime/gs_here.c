@@ -121,8 +121,13 @@ static void hear_other(gs_fleet_t *fleet, uint16_t id, const uint8_t *payload)
     const uint8_t *nonce = payload + 4 * HERE_WORDS;
     gs_around_t *around = &fleet->around;
     const bool has_come = gs_around_hear(around, id, gs_fleet_now(fleet));
-    if (!gs_around_note_start(around, id, (uint8_t)gs_crc32(0, nonce, GS_NONCE_BYTES)) && !has_come) {
+    const bool has_started = gs_around_note_start(around, id, (uint8_t)gs_crc32(0, nonce, GS_NONCE_BYTES));
+    if (!has_started && !has_come) {
         return;
+    }
+    if (has_started && gs_around_has_found_twins(around)) {
+        gs_owner_log(fleet, "two boards have the number #, and may not hear each other; give one another number", id,
+                     0);
     }
     if ((has_come && around->count < GS_AROUND_MAX) || fleet->id < around->pinned || gs_fleet_is_neighbour(fleet, id)) {
         gs_gossip_greet(fleet->gossip);

@@ -188,11 +188,27 @@ bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
     return false;
 }
 
+static void watch_wear(gs_fleet_t *fleet)
+{
+    const uint32_t bytes = 2 * GS_LOG_HEAD_BYTES + fleet->config->row_bytes;
+    if (gs_wear_add(&fleet->wear, gs_fleet_now(fleet), bytes, fleet->port.samples.bytes)) {
+        gs_owner_log(fleet,
+                     "lessons come so fast that they will wear out the flash; teach only now and then, on average at "
+                     "most # an hour",
+                     fleet->port.samples.bytes / bytes * 3600u / (GS_WEAR_FILL_MS / 1000u), 0);
+    }
+}
+
 void gs_fleet_end_wish(gs_fleet_t *fleet)
 {
     gs_sample_t sample;
-    if (fleet->rows && peek_wish(fleet, &sample) && is_row(fleet, &sample)) {
+    const bool is_lesson = peek_wish(fleet, &sample) && sample.label != GS_WISH_REMOVAL;
+    if (is_lesson && fleet->rows) {
         gs_row_note(fleet, &sample);
+    }
+    if (is_lesson && !sample.quiet && sample.number > fleet->worn_number) { /* A repeated label writes nothing. */
+        fleet->worn_number = sample.number;
+        watch_wear(fleet);
     }
     gs_fleet_enter(fleet);
     fleet->wishes_first = (fleet->wishes_first + 1) % GS_FLEET_WISHES;

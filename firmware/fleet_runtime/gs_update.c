@@ -91,40 +91,55 @@ static uint32_t find_checkpoint(const gs_flash_driver_t *driver, const gs_stamp_
 }
 
 /* Weights are at the same offset in every checkpoint. What follows them depends on the settings, and starts anew. */
-static void carry_weights(gs_fleet_t *fleet, const gs_stamp_t *before)
+bool gs_update_read_weights(gs_fleet_t *fleet, float *weights, uint32_t parameters, gs_earlier_weights_t *earlier)
 {
     gs_node_t *node = &fleet->node;
     const gs_flash_driver_t *driver = &fleet->port.checkpoints;
-    const size_t bytes = sizeof(float) * fleet->config->model.parameters;
     const uint32_t weights_at = (uint32_t)((uint8_t *)node->w - node->arena);
-    uint32_t offset = 0;
-    const uint32_t rounds = find_checkpoint(driver, before, &offset);
-    float *read = node->start ? node->start : node->w; /* a frugal node has no other room */
-    if (rounds <= fleet->round) {
-        return;
+    *earlier = (gs_earlier_weights_t){0};
+    earlier->rounds = find_checkpoint(driver, &fleet->keep.stored, &earlier->offset);
+    if (earlier->rounds <= fleet->round) {
+        return false;
     }
-    if (driver->read(driver->ctx, offset + weights_at, (uint8_t *)read, bytes)) {
-        if (read == node->w) {
+    if (driver->read(driver->ctx, earlier->offset + weights_at, (uint8_t *)weights, sizeof(float) * parameters)) {
+        if (weights == node->w) {
             gs_memory_first_weights(node);
         }
-        return;
+        return false;
     }
-    memmove(node->w, read, bytes);
+    return true;
+}
+
+void gs_update_keep_weights(gs_fleet_t *fleet, const gs_earlier_weights_t *earlier)
+{
+    gs_node_t *node = &fleet->node;
     if (gs_config_is_frugal(&node->config)) {
         gs_frugal_begin_mean(node, true);
     }
     if (node->reference) {
-        memcpy(node->reference, node->w, bytes);
+        memcpy(node->reference, node->w, sizeof(float) * fleet->config->model.parameters);
     }
-    fleet->round = node->state->rounds_done = rounds;
-    node->round = rounds - 1;
+    fleet->round = node->state->rounds_done = earlier->rounds;
+    node->round = earlier->rounds - 1;
     /* Places may have another size now. Write after the old checkpoint, so that a power cut cannot take both. */
     gs_flash_t *flash = &fleet->checkpoints;
     if (flash->places > 0) {
-        const uint32_t after = (offset + before->checkpoint_bytes - 1) / flash->place_bytes + 1;
+        const uint32_t after = (earlier->offset + fleet->keep.stored.checkpoint_bytes - 1) / flash->place_bytes + 1;
         flash->next = after < flash->places ? after : 0;
     }
     gs_memory_save(node);
+}
+
+static void carry_weights(gs_fleet_t *fleet)
+{
+    gs_node_t *node = &fleet->node;
+    const uint32_t parameters = fleet->config->model.parameters;
+    float *read = node->start ? node->start : node->w; /* a frugal node has no other room */
+    gs_earlier_weights_t earlier;
+    if (gs_update_read_weights(fleet, read, parameters, &earlier)) {
+        memmove(node->w, read, sizeof(float) * parameters);
+        gs_update_keep_weights(fleet, &earlier);
+    }
 }
 
 void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes)
@@ -165,7 +180,7 @@ gs_err_t gs_update_finish(gs_fleet_t *fleet)
     const bool is_other = keep->stored.image_crc != fleet->config->image_crc;
     const bool is_same_model = keep->stored.model == fleet->fleet.model;
     if (is_other && is_same_model) {
-        carry_weights(fleet, &keep->stored);
+        carry_weights(fleet);
     }
     if (fleet->port.log && keep->has_stamp && is_other) {
         gs_fleet_log(fleet, fleet->round    ? "new image: the weights are kept"

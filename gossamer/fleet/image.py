@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._building.actions import actions_block
+from gossamer.fleet._building.burst_length import round_new_word
 from gossamer.fleet._building.bursts import bursts_block, check_roles
 from gossamer.fleet._building.fit import board_sizes, check_backbone, fits_as_well
 from gossamer.fleet._building.front import front_block, front_tables, meaning_of_block
@@ -79,7 +80,7 @@ def build_fleet_image(
         "step": front.step,
         "meaning": Meaning[own.labels.upper()],
         "background": len(own.classes) if own.background is None else own.classes.index(own.background),
-        "round_new": own.round_new,
+        "round_new": round_new_word(fleet),
         "round_every_s": own.round_every_s,
         "peers": own.peers_max,
         "links": len(own.pairs),

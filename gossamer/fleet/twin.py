@@ -20,14 +20,14 @@ from gossamer.spec.nn import Model
 
 KEY: Final = bytes(KEY_BYTES)  # of the frames of twins: nobody needs the fleet's
 _PORT: Final = FIRMWARE / "port" / "replay"
-_COACH: Final = FIRMWARE / "fleet_runtime/learners/network/gs_coach.c"
+_COACH: Final = [FIRMWARE / f"fleet_runtime/learners/network/gs_{name}.c" for name in ("coach", "rehearsal")]
 
 
 @cache
 def _library(rules: tuple[Path, ...]) -> tuple[Any, Any]:
     folders = [f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare")]
     cdef = declarations(_PORT / "gs_replay.h")
-    sources = [*core_sources(), _COACH, _PORT / "gs_replay.c", *rules]
+    sources = [*core_sources(), *_COACH, _PORT / "gs_replay.c", *rules]
     return shared_library("replay", sources, cdef, (*FAST, *folders))
 
 

@@ -104,6 +104,22 @@ def test_the_tutorial(build: Build, plug: Plug, tmp_path: Path, monkeypatch: pyt
     assert "stored samples" in teacher.said and "no class" not in teacher.said
 
 
+def test_a_row_is_in_flash_when_teach_returns(build: Build, plug: Plug, tmp_path: Path) -> None:
+    sketch = """#include <unistd.h>
+    void setup() {
+      const float row[] = {20, 30};
+      Gossamer.begin();
+      if (Gossamer.teach(row, "dry")) { _exit(0); } // as a deep sleep would
+    }
+    void loop() {}"""
+    (tmp_path / "sleep.ino").write_text(sketch)
+    board = plug(build.link(tmp_path / "sleep.ino", tmp_path / "sleep"))
+    board.wait_for("stored samples")
+    until(lambda: not board._runs(), PATIENCE_S)
+    board.upload(build.example)
+    board.wait_for("with 1 stored sample")
+
+
 def test_the_stored_lessons_of_a_release_are_found(build: Build, plug: Plug) -> None:
     board = plug(None)
     board.put(FILES.start, gzip.decompress((HERE.parent / "stored/arduino-lessons-1.bin.gz").read_bytes()))

@@ -9,7 +9,7 @@
 static void check_member(const gs_fleet_t *fleet, const gs_burst_state_t *bursts)
 {
     CHECK(bursts->joined > 0 && (uint16_t)bursts->rank == fleet->id);
-    CHECK(bursts->step <= fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS);
+    CHECK(bursts->round <= gs_timing_rounds(fleet));
     if (bursts->joined == bursts->call.number) {
         CHECK(bursts->call.roster & gs_roster_of(fleet->id));
         CHECK(bursts->call.leader >= bursts->rank);
@@ -34,7 +34,7 @@ static void gs_bursts_check(const gs_fleet_t *fleet)
         CHECK(result->maturity == 0 || result->crc == gs_answers_crc(fleet));
     }
     if (bursts->phase == GS_BURST_WAITING) {
-        CHECK(bursts->step == 0);
+        CHECK(bursts->round == 0);
     } else if (bursts->phase == GS_BURST_TRAINING) {
         CHECK(bursts->making.maturity >= result->maturity && bursts->making.rank >> 16 <= fleet->config->shard_max);
     } else if (bursts->phase == GS_BURST_FETCHING) {

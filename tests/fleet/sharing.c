@@ -14,7 +14,7 @@
 
 #define BOARDS 200u
 #define SAMPLES_BYTES (64u * GS_FLASH_SECTOR_BYTES)
-#define FLASH_BYTES (SAMPLES_BYTES + 8u * GS_FLASH_SECTOR_BYTES) /* checkpoints follow */
+#define FLASH_BYTES (SAMPLES_BYTES + 32u * GS_FLASH_SECTOR_BYTES) /* checkpoints follow */
 #define FRAME_BYTES 2200u
 #define FLYING 200000u
 #define CAUGHT 64u
@@ -27,6 +27,7 @@ typedef struct {
     uint8_t *image;
     void *memory;
     bool is_on;
+    uint16_t offset; /* of its number from its place among the boards */
     bool is_broken;         /* its flash */
     bool has_wrong_tags;    /* No board's cipher accepts what it seals. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
@@ -54,8 +55,10 @@ static frame_t *flying[FLYING];
 static uint32_t flying_count;
 static frame_t *caught[CAUGHT];
 static uint32_t caught_count;
+static frame_t *greeting; /* the last one */
 static uint32_t now_ms, loss, duplication, delay_ms, data_frames, heres, state = 1;
 static uint32_t tick_ms = 10, samples_bytes = SAMPLES_BYTES, boards_count;
+static uint32_t checkpoints_bytes = 8u * GS_FLASH_SECTOR_BYTES;
 static uint32_t tapped_type;  /* Frames of this type are logged. */
 static uint32_t dropped_type; /* Those of this type are lost. */
 static jmp_buf power_cut;
@@ -64,6 +67,11 @@ static uint32_t draw(uint32_t n)
 {
     state = state * 1664525u + 1013904223u;
     return (uint32_t)((uint64_t)state * n >> 32);
+}
+
+static uint16_t number_of(const board_t *board)
+{
+    return (uint16_t)(board - boards + board->offset);
 }
 
 static void print_hex(const void *data, size_t len)
@@ -148,7 +156,7 @@ static bool on_aead(void *ctx, const gs_aead_t *job)
     if (job->opens) {
         return job->in[job->len] == 0;
     }
-    CHECK(gs_load_u16(job->nonce) == board - boards && gs_load_u32(job->nonce + 8) > board->counter);
+    CHECK(gs_load_u16(job->nonce) == number_of(board) && gs_load_u32(job->nonce + 8) > board->counter);
     board->counter = gs_load_u32(job->nonce + 8);
     memset(job->out + job->len, board->has_wrong_tags, GS_AEAD_TAG_BYTES);
     return true;
@@ -177,9 +185,12 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
         print_hex(bytes, len);
         puts("");
     }
-    heres += bytes[1] == GS_MESSAGE_HELLO;
+    if (bytes[1] == GS_MESSAGE_HELLO) {
+        greeting = copy_frame(greeting, bytes, len);
+        ++heres;
+    }
     for (uint32_t to = 0; to < boards_count && bytes[1] != dropped_type; ++to) {
-        const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == to;
+        const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == number_of(&boards[to]);
         const bool is_too_far = to < 32 && from->unheard >> to & 1;
         if (!is_meant || is_too_far || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
             continue;
@@ -215,12 +226,12 @@ static void start(board_t *board, const char *path)
                             .set_pin = on_set_pin,
                             .samples = {board, on_read, on_erase, on_program, samples_bytes},
                             .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint,
-                                            FLASH_BYTES - SAMPLES_BYTES}};
+                                            checkpoints_bytes}};
     gs_store_u32(port.nonce, board->wipes);
     board->is_on = true;
     boards_count = board - boards < boards_count ? boards_count : (uint32_t)(board - boards) + 1;
     if (!setjmp(power_cut)) {
-        CHECK(!gs_fleet_init(&board->fleet, (uint16_t)(board - boards), key, &port, board->image, len, board->memory,
+        CHECK(!gs_fleet_init(&board->fleet, number_of(board), key, &port, board->image, len, board->memory,
                              bytes));
     }
 }
@@ -331,6 +342,29 @@ static void attack(board_t *board)
     }
     const size_t len = gs_wire_pack(&frame, &board->fleet.key, bytes);
     deliver(board, bytes, draw(20) ? len : draw((uint32_t)len));
+}
+
+/* Send a board changed copies of the last greeting, with valid tags. */
+static void mangle_greetings(board_t *board, uint32_t count)
+{
+    static const uint32_t edges[] = {0, 1, 63, 64, 0xFFFF, 0x10000, 60000, 60001, INT32_MAX, UINT32_MAX};
+    uint8_t payload[400];
+    uint8_t bytes[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
+    for (uint32_t i = 0; i < count; ++i) {
+        gs_frame_t frame;
+        CHECK(!gs_wire_parse(&frame, greeting->bytes, greeting->len, &board->fleet.key));
+        for (size_t at = 0; at < sizeof payload; ++at) {
+            payload[at] = at < frame.len ? frame.payload[at] : (uint8_t)draw(256);
+        }
+        for (uint32_t changes = draw(4); changes > 0; --changes) {
+            const uint32_t at = 2 * draw(frame.len / 2);
+            gs_store_u32(payload + at, draw(2) ? edges[draw(10)] : draw(UINT32_MAX));
+        }
+        frame.payload = payload;
+        frame.len = draw(3) ? frame.len : draw(sizeof payload);
+        frame.src = (uint16_t)(draw(2) ? BOARDS + draw(80) : BOARDS + draw(0x10000 - BOARDS));
+        deliver(board, bytes, gs_wire_pack(&frame, &board->fleet.key, bytes));
+    }
 }
 
 /* Give a board a message of the type BURST from a board that does not exist. */
@@ -456,6 +490,12 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         tick_ms = a;
     } else if (!strcmp(verb, "sectors")) {
         samples_bytes = a * GS_FLASH_SECTOR_BYTES;
+    } else if (!strcmp(verb, "checkpoints")) {
+        checkpoints_bytes = a * GS_FLASH_SECTOR_BYTES;
+    } else if (!strcmp(verb, "number")) {
+        board->offset = (uint16_t)(b - a);
+    } else if (!strcmp(verb, "greet")) {
+        mangle_greetings(board, b);
     } else if (!strcmp(verb, "samples")) {
         list_samples(board);
     } else if (!strcmp(verb, "check")) {

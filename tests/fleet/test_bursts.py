@@ -205,7 +205,7 @@ def test_classes_outlive_their_teacher_and_a_later_one_is_added(house, options):
 
 
 @pytest.mark.parametrize("house", ["bursts"], indirect=True)
-def test_an_heir_leaves_the_rows_of_a_lost_teachers_classes_alone(house):
+def test_an_heir_keeps_the_classes_of_a_lost_teacher(house):
     def rows():
         return np.frombuffer(house.state(1).weights, np.float32)[:48].reshape(4, 12)
 
@@ -217,7 +217,8 @@ def test_an_heir_leaves_the_rows_of_a_lost_teachers_classes_alone(house):
     before = rows()
     teach(house, 1, [0, 1])
     house.run(MINUTE_MS)
-    assert (rows() != before).any(1).tolist() == [True, True, False, False]
+    assert (rows() != before).any(1)[:2].all()
+    assert_all_know(house, [1])
 
 
 @both_modes
@@ -355,7 +356,7 @@ def offer(house, board, value, parameters, crc_error=0):
     """Let a stranger with the key offer and send weights that outrank all others."""
     weights = np.full(parameters, value, "<f4").tobytes()
     crc = zlib.crc32(weights) ^ crc_error
-    result = struct.pack("<6IQ", 10**6, 0, crc, 0, 0, 0, 0)
+    result = struct.pack("<6IQ", 2**29, 0, crc, 0, 0, 0, 0)
     house.say("inject", board, (struct.pack("<BBHIIIQ", 1, 0, 0, 2**32 - 1, 0, 0, 0) + result + bytes(17)).hex())
     house.say("inject", board, (struct.pack("<BBHII", 5, 0, 947, crc, 0) + weights).hex())
     house.run(1000)

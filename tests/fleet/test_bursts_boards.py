@@ -131,3 +131,13 @@ def test_spoken_digits_are_learned_as_well_as_from_shared_examples(tmp_path):
         found[learner] = benchmark["play"](benchmark["situation"]("3+1", task, 0), learner, tmp_path / learner)
     assert found["means"].percent.min() >= found["examples"].percent.min() - 2 > 70
     assert found["means"].sent_bytes <= 60_000 and found["means"].ram_bytes <= 66_000
+
+
+def test_a_burst_that_rehearses_replays(tmp_path):
+    run = tmp_path / "run"
+    with open_air(write_fleet(tmp_path, 130, labelled=(0, 1), lessons=16), run, "model.bursts=true") as air:
+        list(air.run(50_000))
+        air.stop(air.boards[0])
+        list(air.run(130_000))
+    assert notes_of(run / "1", Note.FORMER)
+    assert all(board.difference is None and board.rounds >= 20 for board in replay(FleetFolder.read(run)))

@@ -1,4 +1,4 @@
-"""Boards survive frames of outputs and records in flash that have valid checks, but any contents."""
+"""Boards survive greetings, frames of outputs and records in flash that have valid checks, but any contents."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from gossamer.fleet.image import data_key
 from gossamer.spec.constants import MessageType, Trouble
 from gossamer.spec.wire import pack_frame, parse_frame
 from tests.builds import both_builds
-from tests.fleet.sharing import Record
+from tests.fleet.sharing import House, Record
 from tests.fleet.test_bursts import MINUTE_MS, TALLY_RECORD, assert_all_know, teach
 from tests.fleet.test_outputs import BELL, BELL_PIN, LAMP, LAMP_PIN, LASTING_LAMP, OFF, ON, OUTPUT_RECORD, RING, Home
 from tests.messages import mentions
@@ -151,3 +151,21 @@ def test_a_fleet_can_be_taught_anew_after_tallies_with_any_marks(home: Home, see
     home.run(5 * MINUTE_MS)
     assert_all_know(home, [0, 1])
     assert home.traffic(MINUTE_MS)[0] == 0
+
+
+@pytest.mark.parametrize("learner", ["bursts", "network", "examples"])
+def test_boards_learn_after_mangled_greetings(learner: str, sanitize: bool, tmp_path: Path) -> None:
+    house = House(tmp_path, learner, sanitize=sanitize)
+    house.say("tick", 50)
+    house.on(0, 1)
+    for label in range(4):
+        house.teach(0, label)
+        house.run(5000)
+        house.say("greet", 0, 1500)
+    house.run(6 * MINUTE_MS)  # The boards that never were have left.
+    house.on(0, 1)  # One of them may have announced the last burst that a number can name.
+    for label in list(range(4)) * 5:
+        house.teach(0, label)
+    house.run(2 * MINUTE_MS)
+    assert [house.show(1, house.make(label)).label for label in range(4)] == [0, 1, 2, 3]
+    house.close()

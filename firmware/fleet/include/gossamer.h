@@ -153,6 +153,10 @@ gossamer_err_t gossamer_normal(uint32_t for_ms);
    before its last start is not stored again. A value beyond the scaling is clipped. The log explains any error. */
 gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
 
+/* Wait until all lessons so far are in flash, as before a deep sleep or a restart. This usually takes up to 50 ms; do not call it
+   in `on_round`. GOSSAMER_BUSY: they still wait after 30 s. GOSSAMER_REFUSED: the flash has failed, as the log says. */
+gossamer_err_t gossamer_flush(void);
+
 /* Predict the class of such a row. The label is GOSSAMER_UNKNOWN after an error, and until the board has learned something. */
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess);
 

@@ -133,6 +133,10 @@ bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start)
     if (!other || other->start == start) {
         return false;
     }
+    const bool has_returned = around->restarted == id && around->former_start == start;
+    around->returns = has_returned ? (uint8_t)(around->returns + (around->returns < UINT8_MAX)) : 0;
+    around->restarted = id;
+    around->former_start = other->start;
     other->start = start;
     return true;
 }

@@ -10,6 +10,7 @@
 
 #define GS_AROUND_MAX 64u
 #define GS_AROUND_ALL 5u /* as many boards, this one included, all know each other */
+#define GS_AROUND_TWIN_RETURNS 3u
 #define GS_AROUND_NOTE_BYTES (2u + 6u * GS_AROUND_MAX)
 
 typedef struct {
@@ -26,8 +27,11 @@ typedef struct {
 typedef struct {
     gs_other_t others[GS_AROUND_MAX]; /* by id */
     uint32_t count;
-    uint16_t own;    /* the board that holds this table */
-    uint16_t pinned; /* boards below this number never give way; less than half of GS_AROUND_MAX */
+    uint16_t own;         /* the board that holds this table */
+    uint16_t pinned;      /* boards below this number never give way; less than half of GS_AROUND_MAX */
+    uint16_t restarted;   /* the board whose start changed last, */
+    uint8_t former_start; /* from this one, */
+    uint8_t returns;      /* and how often in a row it has changed back */
 } gs_around_t;
 
 /* A board said that it is there; returns whether it is in the table now and was not there before. In a full table, the board
@@ -37,6 +41,12 @@ bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms);
 
 /* Note the hash of a board's start; returns whether the table had another one for it. */
 bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start);
+
+/* Whether the last such change showed that two boards have that number: their starts keep taking turns. */
+static inline bool gs_around_has_found_twins(const gs_around_t *around)
+{
+    return around->returns == GS_AROUND_TWIN_RETURNS;
+}
 
 /* A board has left; or all that were silent for `silent_ms`. */
 void gs_around_lose(gs_around_t *around, uint16_t id);

@@ -54,13 +54,18 @@ static uint32_t label_of_name(const gs_keep_t *keep, const uint8_t *name)
     return label;
 }
 
-static uint32_t label_of_id(const gs_keep_t *keep, uint8_t id)
+uint32_t gs_keep_label_of(const gs_keep_t *keep, uint8_t id)
 {
     uint32_t label = 0;
     while (label < keep->config->model.classes && keep->ids[label] != id) {
         ++label;
     }
     return label;
+}
+
+bool gs_keep_has_moved_ids(const gs_stamp_t *stamp)
+{
+    return stamp->marks & MOVED;
 }
 
 static void see_id(gs_keep_t *keep, uint8_t id)
@@ -100,7 +105,7 @@ static uint8_t id_at(const gs_keep_t *keep, uint32_t place)
 /* Whether a sample has an id that no class of the image has. */
 static bool has_aside(const gs_keep_t *keep, uint8_t id)
 {
-    uint32_t place = label_of_id(keep, id) == keep->config->model.classes ? 0 : keep->config->shard_max;
+    uint32_t place = gs_keep_label_of(keep, id) == keep->config->model.classes ? 0 : keep->config->shard_max;
     while (place < keep->config->shard_max && id_at(keep, place) != id) {
         ++place;
     }
@@ -131,7 +136,7 @@ static bool is_needed(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 /* A later record of a name or an id replaces the earlier ones. */
 static void on_class(gs_keep_t *keep, const uint8_t *data)
 {
-    const uint32_t holder = label_of_id(keep, data[4]);
+    const uint32_t holder = gs_keep_label_of(keep, data[4]);
     const uint32_t label = label_of_name(keep, data);
     see_id(keep, data[4]);
     keep->recorded[data[4] / 8] |= (uint8_t)(1u << data[4] % 8);
@@ -350,7 +355,7 @@ static void restore_classes(gs_keep_t *keep)
             const uint8_t id = keep->labels[place];
             const uint8_t check = keep->held_out[place] >> CHECK_SHIFT;
             const bool is_orphan = keep->numbers[place] > keep->stored.dropped_until && !has_record_of_id(keep, id) &&
-                                   label_of_id(keep, id) == keep->config->model.classes;
+                                   gs_keep_label_of(keep, id) == keep->config->model.classes;
             const uint32_t label = is_orphan && (check > 0 || pass == 1) ? guess_label(keep, id, check) : UINT32_MAX;
             if (label < keep->config->model.classes) {
                 record_class(keep, label, id);
@@ -378,7 +383,7 @@ static void give_ids(gs_keep_t *keep)
 static void give_labels(gs_keep_t *keep)
 {
     for (uint32_t place = 0; place < keep->count; ++place) {
-        const uint32_t label = label_of_id(keep, keep->labels[place]);
+        const uint32_t label = gs_keep_label_of(keep, keep->labels[place]);
         const bool is_gone = label == keep->config->model.classes;
         if (!is_gone) { /* A sample that is set aside keeps its check there. */
             keep->held_out[place] &= HELD_OUT;
@@ -585,6 +590,12 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
         ++place;
     }
     const bool is_new = place == keep->count;
+    const uint8_t source = is_answer ? GS_BY_MODEL : sample->quiet;
+    /* The log could not tell a second record of the same sample from the first, and would keep both until it is full. */
+    if (!is_new && keep->labels[place] == sample->label && keep->quiet[place] == source && !keep->has_failed) {
+        *err = GS_OK;
+        return place;
+    }
     if (is_new) {
         const uint32_t p24 = (uint32_t)(((uint64_t)keep->config->val_permille << 24) / 1000);
         gs_rng_t rng;
@@ -606,11 +617,12 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
     }
     const uint8_t stored = is_new ? sample->label : keep->labels[place];
     keep->labels[place] = sample->label;
-    keep->quiet[place] = is_answer ? GS_BY_MODEL : sample->quiet;
+    keep->quiet[place] = source;
     pack_sample(keep, place);
     keep->labels[place] = stored; /* until a correction is written, the log has to move the old record along */
     *err = gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
     keep->labels[place] = sample->label;
+    keep->has_failed = *err != GS_OK;
     return place;
 }
 

@@ -77,6 +77,7 @@ typedef struct {
     gs_log_t log;
     bool is_mounted;
     bool has_stamp;
+    bool has_failed;      /* to write the last sample */
     bool has_labels;      /* false while the flash is read: `labels` holds class ids then, and `held_out` all marks */
     uint8_t changes;      /* GS_KEEP_... */
     uint8_t *ids;         /* of each label's class */
@@ -117,6 +118,12 @@ gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place);
 
 /* Remove the samples that are set aside, with one record each. */
 gs_err_t gs_keep_remove_aside(gs_keep_t *keep);
+
+/* Return the label of the class with an id, or the number of classes if the image lacks it. */
+uint32_t gs_keep_label_of(const gs_keep_t *keep, uint8_t id);
+
+/* Whether the image of a stamp had a class whose id was not its label. */
+bool gs_keep_has_moved_ids(const gs_stamp_t *stamp);
 
 /* Write a record of the guest. */
 gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len);

@@ -5,6 +5,8 @@
 #include "gs_bytes.h"
 #include "gs_crc.h"
 
+#define LOG_REFUSALS \
+    64u /* A lap erases every sector, which takes seconds, so a full log does not try one for each record. */
 #define MAGIC 0x474F4C47u /* "GLOG" */
 #define FORMAT 1u
 #define SECTOR_HEAD_BYTES 12u
@@ -394,6 +396,13 @@ static void peek_sector(const gs_log_t *log, uint32_t sector, gs_log_visit_t vis
     }
 }
 
+void gs_log_read_with(const gs_log_t *log, gs_log_visit_t visit, void *ctx)
+{
+    gs_log_t borrowed = *log;
+    borrowed.owner.ctx = ctx;
+    gs_log_read(&borrowed, visit);
+}
+
 void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
 {
     gs_log_t log = {.driver = *driver, .owner = *owner, .sectors = driver->bytes / GS_FLASH_SECTOR_BYTES};
@@ -422,7 +431,12 @@ gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len
     if (len > log->owner.room_bytes || SECTOR_HEAD_BYTES + bytes_of(len) > most) {
         return GS_ERR_CHECKPOINT;
     }
+    if (log->refusals > 0 && log->at + bytes_of(len) > most) {
+        --log->refusals;
+        return GS_ERR_CHECKPOINT;
+    }
     for (uint32_t turns = 0; log->at + bytes_of(len) > most; ++turns) {
+        log->refusals = turns < log->sectors ? 0 : LOG_REFUSALS;
         const gs_err_t err = turns < log->sectors ? turn(log) : GS_ERR_CHECKPOINT;
         if (err) {
             return err;

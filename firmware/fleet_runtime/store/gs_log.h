@@ -29,6 +29,7 @@ typedef struct {
     uint32_t at;     /* in the sector */
     bool is_damaged; /* Mounting found damage that no power cut explains, and the log has not been compacted since. */
     bool had_other_data; /* Mounting found no log, but other bytes where one would begin. */
+    uint8_t refusals;    /* that follow without an attempt, after a whole lap has found no room */
 } gs_log_t;
 
 typedef void (*gs_log_visit_t)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
@@ -45,6 +46,9 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
 
 /* Read all records of a mounted log again. `visit` must not add any. */
 void gs_log_read(const gs_log_t *log, gs_log_visit_t visit);
+
+/* The same, with another context than the owner's. */
+void gs_log_read_with(const gs_log_t *log, gs_log_visit_t visit, void *ctx);
 
 /* Read the records that fit the owner's room, oldest first, without mounting the log or writing to it. */
 void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit);

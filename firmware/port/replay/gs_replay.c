@@ -24,7 +24,8 @@ struct gs_replay {
     uint32_t control_seq;
     bool is_paused;   /* the next frame came in the middle of a round, where the node is now */
     float *reported;  /* a frugal node's weights at the end of its last round; frames change them at any time */
-    uint64_t arena[]; /* then those weights, the means, labels and marks */
+    float *former;    /* the weights that a burst rehearses */
+    uint64_t arena[]; /* then both sets of weights, the coach's memory, labels and marks */
 };
 
 /* Enough for any node of the image. */
@@ -45,7 +46,7 @@ size_t gs_replay_bytes(const uint8_t *image, size_t image_len)
     if (gs_config_load(&config, image, image_len, &bad_word)) {
         return 0;
     }
-    return sizeof(gs_replay_t) + arena_bytes(&config) + weights_bytes(&config) + gs_coach_bytes(&config) +
+    return sizeof(gs_replay_t) + arena_bytes(&config) + 2 * weights_bytes(&config) + gs_coach_bytes(&config) +
            2 * (size_t)config.shard_max;
 }
 
@@ -62,8 +63,9 @@ gs_replay_t *gs_replay_begin(void *memory, const uint8_t *image, size_t image_le
     replay->arena_len = arena_bytes(&config);
     replay->reported = (float *)(void *)((uint8_t *)replay->arena + replay->arena_len);
     replay->node.config = config;
-    gs_coach_open(&replay->coach, &replay->node.config, replay->reported + config.model.parameters);
-    replay->labels = (uint8_t *)replay->reported + weights_bytes(&config) + gs_coach_bytes(&config);
+    replay->former = replay->reported + config.model.parameters;
+    gs_coach_open(&replay->coach, &replay->node.config, replay->former + config.model.parameters);
+    replay->labels = (uint8_t *)replay->former + weights_bytes(&config) + gs_coach_bytes(&config);
     replay->held_out = replay->labels + config.shard_max;
     return replay;
 }
@@ -165,6 +167,13 @@ static bool take_sample(gs_replay_t *replay, const uint8_t *data, size_t len)
     return true;
 }
 
+/* A journal may be damaged. */
+static bool can_rehearse(const gs_replay_t *replay, const gs_plan_t *plan)
+{
+    const gs_rehearsal_t *rehearsal = &replay->coach.rehearsal;
+    return rehearsal->former && rehearsal->targets && plan->attendance >= 0.0f && plan->attendance <= 1.0f;
+}
+
 /* Firmware before release 0.9.0 noted no plan. */
 static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
 {
@@ -178,6 +187,9 @@ static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
         return false;
     }
     if (len == sizeof note) {
+        if (gs_plan_has(&note.plan, GS_PLAN_REHEARSES) && !can_rehearse(replay, &note.plan)) {
+            return false;
+        }
         gs_coach_prepare(&replay->coach, node, &note.plan);
     }
     return tell(replay, GS_MESSAGE_ROUND, note.round, NULL, 0);
@@ -210,6 +222,9 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
         return begin_round(replay, data, len);
     case GS_NOTE_MEANS:
         return restore(replay->coach.counts, gs_coach_noted_bytes(&node->config), data, len);
+    case GS_NOTE_FORMER:
+        replay->coach.rehearsal.former = replay->former;
+        return restore(replay->former, weights_bytes(&node->config), data, len);
     case GS_NOTE_ADOPT:
         if (len != weights_bytes(&node->config)) {
             return false;

@@ -46,6 +46,7 @@ class Bursts:
     has_means: bool
     teachers: int
     tally_bytes: int
+    states_rounds: bool = False
 
     @classmethod
     def of(cls, config: FleetConfig) -> Self | None:
@@ -59,7 +60,7 @@ class Bursts:
             tally_bytes += math.ceil((front.features + signature_bytes) / 4) * 4
         fitting = _TALLIES_BYTES // (tally_bytes * len(config.fleet.classes))
         teachers = model.teachers or min(max(fitting, _TEACHERS_MIN), TALLY_TEACHERS_MAX)
-        return cls(model.burst_rounds, model.means, teachers, tally_bytes)
+        return cls(model.burst_rounds, model.means, teachers, tally_bytes, "burst_rounds" in model.model_fields_set)
 
     def frame_bytes(self, classes: int) -> int:
         """Return the size of the longest frame whose message cannot be cut into pieces."""

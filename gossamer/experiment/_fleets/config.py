@@ -278,7 +278,8 @@ class FleetModel(Section):
     schedule but `constant` and `plateau`, switch this on. The defaults are then Gist, AdaStair, a higher `train.lr`
     and no held-out samples."""
     burst_rounds: Annotated[int, Field(ge=1, le=1000)] = 16
-    """Rounds of training in a burst. The schedule runs over them as over an experiment's rounds."""
+    """Rounds of training in every burst. The schedule runs over them as over an experiment's rounds. If this is left
+    out, boards without `means` run up to 214 rounds, as many as the fleet's samples need and a minute has time for."""
     means: bool = False
     """Also share each class's mean features, and start a single dense layer from them, so that all boards answer
     within seconds. The mean of a single lesson reveals its features to whoever has the fleet's key."""

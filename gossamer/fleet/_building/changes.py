@@ -15,11 +15,12 @@ from gossamer.experiment import Fleet, as_toml
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, given_rows_of, has_same_front, scaling_of
 from gossamer.spec import GivenRows
-from gossamer.spec.constants import Block
+from gossamer.spec.constants import Block, LayerKind
 from gossamer.spec.image import Image, parse_image
 
 # The words of an image that shape its messages.
 _MESSAGE_WORDS: Final = ("policy", "bits", "frames", "mtu", "segments", "unit", "top", "rules_hash")
+_GROWTH_NOTE: Final = "firmware before 0.12.0 drops the weights when a class is added: flash the program too"
 _FIRST_UPGRADE: Final = "first build the unchanged file with --replace, and flash the program and that image"
 
 
@@ -82,18 +83,20 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     has_same_scaling = np.array_equal(scaling_of(before.image), scaling_of(image))
     has_same_features = has_same_scaling and has_same_front(fleet, before.image)
     has_weights = fleet.learner.trains or before.fleet.kind is not fleet.kind
+    options = _changed_options(before.fleet, fleet, old, new)
+    only_grows = has_same_features and _only_gains_classes(before.fleet, fleet, old, new, options)
     lost_samples = list(_lost_samples(before.fleet, fleet, has_same_features))
     changes = Changes(
-        options=_changed_options(before.fleet, fleet, old, new),
+        options=options,
         costs=[
-            *_model_costs(old, new, has_weights, is_same_model),
+            *_model_costs(old, new, has_weights and not only_grows, is_same_model),
             *lost_samples,
             *_lost_lessons(before, fleet, image, has_same_features),
             *_program_costs(before.fleet, fleet, old, new),
         ],
-        keeps_weights=has_weights and is_same_model,
+        keeps_weights=has_weights and (is_same_model or only_grows),
         keeps_samples=not lost_samples,
-        notes=list(_notes(before.fleet, fleet, old, new)),
+        notes=[*([_GROWTH_NOTE] if only_grows else []), *_notes(before.fleet, fleet, old, new)],
     )
     if Block.CLASSES in old.blocks:
         return changes
@@ -120,6 +123,20 @@ def check_feature_order(before: FleetFolder, fleet: Fleet, image: bytes) -> None
         )
         fix = f"write features = {as_toml(list(old))} again, or build with --new-key and erase the flash of every board"
         raise RunError(what, str(before.path), fix)
+
+
+def _only_gains_classes(before: Fleet, fleet: Fleet, old: Image, new: Image, options: list[str]) -> bool:
+    """Tell whether boards in bursts carry their weights over to the new classes (SPEC.md 16.12)."""
+    if not fleet.bursts or fleet.bursts.has_means or fleet.rules.model.weights is not None:
+        return False
+    layers, earlier = fleet.rules.model.layers, before.rules.model.layers
+    return (
+        set(before.own.classes) < set(fleet.own.classes)
+        and set(options) <= {"fleet.classes", "model.layers"}
+        and old.config["merge_momentum"] == new.config["merge_momentum"]
+        and layers[:-1] == earlier[:-1]
+        and fleet.rules.network.layers[-1].kind is LayerKind.DENSE
+    )
 
 
 def _model_costs(old: Image, new: Image, has_weights: bool, is_same_model: bool) -> Iterator[Cost]:

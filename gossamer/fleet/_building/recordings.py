@@ -21,6 +21,7 @@ from gossamer.fleet._traces.by_row import SampleTable, at_own_times, deal_rows, 
 from gossamer.fleet._traces.columns import Reference, column_of
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
+from gossamer.fleet._traces.label_runs import with_runs_as_lessons
 from gossamer.fleet._traces.lessons import Clip, deal_clips
 from gossamer.fleet._traces.media import is_media, list_media, read_media
 from gossamer.fleet._traces.notes import say_once
@@ -149,9 +150,19 @@ class TraceReader:
             if recording.is_by_row:
                 self._tables[path] = SampleTable(recording.rows, is_log=recording.layout.time is not None)
             trace = trace_of(split_name(path)[0], recording.rows)
+            if not recording.is_by_row and self._fleet.own.labels == "state":
+                trace = self._with_runs_as_lessons(path, trace)
             return replace(trace, began_s=recording.began_s, is_by_row=recording.is_by_row)
         trace, notes = read_media(self._fleet, path, with_labels=with_labels)
         self.notes += [(path, note) for note in notes]
+        return trace
+
+    def _with_runs_as_lessons(self, path: Path, trace: Trace) -> Trace:
+        front = self._fleet.own.front
+        window_ms, step_ms = 1000 * (front.window - 1) // front.rate_hz, -(-1000 * front.step // front.rate_hz)
+        trace = with_runs_as_lessons(trace, max(window_ms, 1), step_ms)
+        if trace.has_label_runs:
+            self.notes.append((path, "a run of rows with one label teaches only the windows that lie inside it"))
         return trace
 
     def _read(self, path: Path) -> Recording:

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.burst_length import burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet._building.front import front_features
 from gossamer.fleet._building.weights_file import Given, row_checksum
@@ -21,7 +22,6 @@ from gossamer.fleet._traces.notes import say_once
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.fleet._traces.sample_files import SampleFiles, read_sample_files
 from gossamer.spec import F32
-from gossamer.spec.constants import BURST_SHARING_ROUNDS
 
 _STEPS_PER_SPREAD: Final = 32
 _SPREADS_PER_RANGE: Final = 6  # A byte holds 8, which leaves room for values a little outside the range.
@@ -31,7 +31,6 @@ _OUTLIER_RATIO: Final = 4
 _SHIFT_MAX: Final = 3  # In standard deviations. With a mean this far off, a sixth of the values is clipped.
 _STRETCH_MAX: Final = 8
 _WITHOUT_TABLES_MS: Final = 120_000
-_ROUND_MS: Final = 1000  # A round of several teachers lasts at least this long (SPEC.md 16.5).
 _AROUND_BURST_MS: Final = 30_000  # This covers the wait for the call, and the handover of the result.
 
 
@@ -96,7 +95,8 @@ def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) ->
         return {home / str(board): trace_of(str(board), rows) for board in range(own.traces.boards)}
     found = _read(fleet, folder or home, say)
     found = _without_learned_rows(fleet, found, say)
-    settle_ms = _settle_ms(fleet, len(found.tables) if len(found.tables) > 1 else own.traces.boards)
+    teachers = len(found.tables) if len(found.tables) > 1 else own.traces.boards
+    settle_ms = _settle_ms(fleet, teachers, sum(len(table.rows) for table in found.tables.values()))
     traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home), settle_ms)
     say(told)
     return traces
@@ -119,12 +119,11 @@ def _without_learned_rows(fleet: Fleet, found: SampleFiles, say: Callable[[str],
     return replace(found, tables=tables)
 
 
-def _settle_ms(fleet: Fleet, teachers: int) -> int:
+def _settle_ms(fleet: Fleet, teachers: int, rows: int) -> int:
     """Return the time after the last row within which its burst has ended and reached all boards."""
     if fleet.bursts is None:
         return SETTLE_MS
-    round_ms = max(_ROUND_MS, teachers * air_ms(fleet))
-    return max(SETTLE_MS, _AROUND_BURST_MS + (fleet.bursts.rounds + BURST_SHARING_ROUNDS) * round_ms)
+    return max(SETTLE_MS, _AROUND_BURST_MS + burst_length(fleet, air_ms(fleet), rows, max(teachers, 2)).duration_ms)
 
 
 def _read(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> SampleFiles:

@@ -10,6 +10,7 @@ from typing import Final
 
 from gossamer._flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.burst_length import burst_length
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.journal_sizes import (
     BACKGROUND_CHANCE,
@@ -20,7 +21,7 @@ from gossamer.fleet._building.journal_sizes import (
 )
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.native import BuildError
-from gossamer.spec.constants import BURST_SHARING_ROUNDS, HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, Block
+from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, Block
 from gossamer.spec.image import parse_image
 
 _YEARS_MIN: Final = 10
@@ -71,8 +72,8 @@ def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
 def steady_years(fleet: Fleet, image: bytes, boards: int) -> tuple[float, float]:
     """Return the years that the journal and the samples' flash last with bursts, if all boards get steady labels."""
     assert fleet.bursts is not None
-    rounds = fleet.bursts.rounds + BURST_SHARING_ROUNDS
     air_ms = struct.unpack_from("<I", parse_image(image).blocks[Block.BURSTS], 4)[0]
+    rounds = burst_length(fleet, air_ms, boards * fleet.own.keep, boards).all_rounds
     pace_s = min(max(0.512 * rounds * air_ms, 3600), 86_400)  # SPEC.md 16.10
     journal_bytes_s = _journal_bytes_s(fleet, image, boards, rounds / pace_s, 1 / _STEADY_S)
     # A board stores each of its samples and every teacher's new tally. Each turn of its log copies what it keeps.

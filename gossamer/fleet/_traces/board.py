@@ -41,11 +41,12 @@ class Trace:
     began_s: float | None = None  # the Unix time of 0 ms, if the file tells it
     frame: NDArray[np.uint8] | None = None  # The whole first picture, if the readings show only a region of each.
     is_by_row: bool = False  # It was made of a table of samples, and each label names one of them.
+    has_label_runs: bool = False  # It is a table whose runs of labelled rows were turned into lessons.
 
     @property
     def is_table(self) -> bool:
         """Tell whether the readings are a table's, and not sound or pictures."""
-        return self.said_ms is None or self.is_by_row
+        return self.said_ms is None or self.is_by_row or self.has_label_runs
 
     def pack(self) -> bytes:
         """Return the bytes that a board on this PC reads (firmware/port/pc/gs_trace.c)."""

@@ -4,9 +4,6 @@
 #include "gs_node_internal.h"
 
 #define BURSTS_CALM_MS 8000u    /* without news, before a burst is called */
-#define BURSTS_LEAD_MS 2000u    /* from the call to the first round */
-#define BURSTS_PERIOD_MS 1000u  /* of a round, at least */
-#define BURSTS_SOLO_MS 250u     /* likewise, if a single teacher has nobody to wait for */
 #define BURSTS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
 #define BURSTS_REPEATS 3u       /* at most, for the same news */
 #define BURSTS_UNFINISHED 3u    /* starts, after which a board takes itself to be in a restart loop */
@@ -72,6 +69,9 @@ static bool bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uin
     if (kind == GS_RECORD_BURSTS) {
         return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
     }
+    if (kind == GS_RECORD_ORDER) {
+        return gs_growth_is_order(fleet, data, len);
+    }
     return kind == GS_RECORD_TALLY && gs_tallies_has(&bursts->tallies, data, len);
 }
 
@@ -106,13 +106,14 @@ static void bursts_answer(gs_fleet_t *fleet)
         if (bursts->pooled != census->digest) {
             gs_tallies_pool(&bursts->tallies, &network->coach);
             bursts->pooled = census->digest;
-            network->has_noted_means = false;
+            network->has_noted_coach = false;
         }
         gs_coach_classifier(&network->coach, knows && result->basis == census->basis ? fleet->node.w : NULL,
                             fleet->copy);
         knows = census->classes >= (fleet->learning.unknown_below > 0.0f ? 1u : 2u);
     } else {
         memcpy(fleet->copy, fleet->node.w, sizeof(float) * fleet->config->model.parameters);
+        network->has_noted_coach = false;
     }
     fleet->learned.weights = fleet->copy;
     fleet->learned.rounds = !knows ? 0 : fleet->round ? fleet->round : 1;
@@ -158,7 +159,10 @@ static void bursts_open(gs_fleet_t *fleet)
     bursts->opened_ms = gs_fleet_now(fleet);
     bursts->news_ms = bursts->opened_ms;
     bursts->content_ms = bursts->opened_ms;
-    bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = BURSTS_SOLO_MS};
+    bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = GS_BURST_SOLO_MS};
+    bursts->split = 1;
+    gs_network_of(fleet)->coach.rehearsal.former = fleet->copy;
+    gs_classes_open(fleet);
     bursts_answer(fleet);
     bursts->reported = bursts->pooled;
     gs_bursts_open_topic(fleet);
@@ -203,10 +207,10 @@ static void bursts_include_late_tallies(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
-    const uint32_t maturity = gs_spacing_mature(bursts->stored.result.maturity, census->samples);
+    const uint32_t maturity = gs_maturity_after(bursts->stored.result.maturity, census->samples);
     const bool has_same_lessons = bursts->training - bursts->making.digest == bursts_news(fleet) - census->digest;
     if (bursts->phase == GS_BURST_TRAINING && !fleet->config->bursts.has_means && has_same_lessons &&
-        2 * bursts->step <= fleet->config->bursts.rounds && census->basis == bursts->making.basis &&
+        2 * bursts->round <= fleet->config->bursts.rounds * bursts->split && census->basis == bursts->making.basis &&
         maturity >= bursts->making.maturity) {
         bursts->making.maturity = maturity;
         bursts->making.digest = census->digest;
@@ -236,22 +240,6 @@ static void bursts_show_failure(gs_fleet_t *fleet)
         has_failed != ((fleet->shown.trouble & GS_TROUBLE_UNMERGED) != 0)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_UNMERGED, has_failed);
     }
-}
-
-/* A round lasts long enough for all who take part to send their messages over one radio channel, once for each hop. */
-static uint16_t bursts_period_ms(const gs_fleet_t *fleet)
-{
-    uint16_t teachers[GS_AROUND_MAX];
-    const uint32_t others = gs_routes_list_teachers(fleet, teachers);
-    if (others == 0) {
-        return BURSTS_SOLO_MS;
-    }
-    uint32_t hops = 0;
-    for (uint32_t i = 0; i < others; ++i) {
-        hops += gs_routes_hops(fleet, teachers[i]);
-    }
-    const uint32_t air_ms = gs_min_u32((hops + hops / others) * fleet->config->bursts.air_ms, GS_BURST_PERIOD_MS_MAX);
-    return (uint16_t)(air_ms > BURSTS_PERIOD_MS ? air_ms : BURSTS_PERIOD_MS);
 }
 
 /* In a crowd, news takes longer to come, so only neighbours that agree show that none is under way. */
@@ -288,27 +276,19 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
         gs_news_disturb(fleet);
         *call = (gs_call_t){.number = call->number + 1,
                             .called_ms = gs_fleet_now(fleet),
-                            .period_ms = bursts_period_ms(fleet),
+                            .period_ms = gs_timing_period_ms(fleet),
                             .is_on = true,
                             .has_cut_short = call->is_on};
         gs_fleet_greet(fleet);
     }
 }
 
-/* Whether the time of one of the burst's rounds has come. */
-static bool bursts_has_reached(const gs_fleet_t *fleet, uint32_t step)
-{
-    const gs_call_t *call = &gs_bursts_of(fleet)->call;
-    return !call->is_on || gs_fleet_since(fleet, call->called_ms) >= BURSTS_LEAD_MS + step * call->period_ms;
-}
-
 bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result)
 {
     const gs_call_t *call = &gs_bursts_of(fleet)->call;
-    const uint32_t length_ms =
-        BURSTS_LEAD_MS + (fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * call->period_ms;
     return result->burst == call->number && result->rank < call->leader &&
-           gs_fleet_since(fleet, call->called_ms) < length_ms + gs_gossip_stretch(fleet->gossip, BURSTS_LEADER_MS);
+           gs_fleet_since(fleet, call->called_ms) <
+               gs_timing_length_ms(fleet) + gs_gossip_stretch(fleet->gossip, BURSTS_LEADER_MS);
 }
 
 /* A board whose weights are older than the last burst catches up first, since it would pull the others back. Weights that
@@ -321,7 +301,7 @@ static bool bursts_can_join(const gs_fleet_t *fleet)
     const bool is_behind =
         bursts->phase == GS_BURST_FETCHING && !is_close && bursts->handover.result.burst != bursts->stored.result.burst;
     return (bursts_can_teach(fleet) || gs_routes_are_links(fleet)) && !is_behind &&
-           !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
+           !gs_timing_has_reached_step(fleet, (fleet->config->bursts.rounds + 3) / 4);
 }
 
 static void bursts_join(gs_fleet_t *fleet)
@@ -332,7 +312,7 @@ static void bursts_join(gs_fleet_t *fleet)
         bursts->phase = GS_BURST_WAITING;
     }
     bursts->joined = call->number;
-    bursts->step = 0;
+    bursts->round = 0;
     bursts->content_ms = gs_fleet_now(fleet);
     bursts->handover = (gs_handover_t){.refused_crc = bursts->handover.refused_crc};
     bursts->rank = fleet->id;
@@ -352,9 +332,18 @@ static void bursts_join(gs_fleet_t *fleet)
 static void bursts_note_means(gs_fleet_t *fleet)
 {
     gs_network_t *network = gs_network_of(fleet);
-    if (fleet->config->bursts.has_means && !network->has_noted_means) {
+    if (fleet->config->bursts.has_means && !network->has_noted_coach) {
         gs_notes_add(fleet, GS_NOTE_MEANS, network->coach.counts, gs_coach_noted_bytes(fleet->config));
-        network->has_noted_means = true;
+        network->has_noted_coach = true;
+    }
+}
+
+static void bursts_note_former(gs_fleet_t *fleet)
+{
+    gs_network_t *network = gs_network_of(fleet);
+    if (!network->has_noted_coach) {
+        gs_notes_add(fleet, GS_NOTE_FORMER, fleet->copy, sizeof(float) * fleet->config->model.parameters);
+        network->has_noted_coach = true;
     }
 }
 
@@ -366,15 +355,17 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
     const bool is_other_basis = census->basis != bursts_origin(bursts)->basis;
     bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
     bursts->training = bursts_news(fleet);
-    bursts->making = (gs_result_t){.maturity = gs_spacing_mature(bursts->stored.result.maturity, census->samples),
+    bursts->making = (gs_result_t){.maturity = gs_maturity_after(bursts->stored.result.maturity, census->samples),
                                    .rank = bursts->rank,
                                    .digest = census->digest,
                                    .basis = census->basis,
                                    .burst = bursts->joined};
     bursts->phase = GS_BURST_TRAINING;
     bursts->attendance = (gs_attendance_t){0};
-    while (bursts->step < fleet->config->bursts.rounds / 4 && bursts_has_reached(fleet, bursts->step + 1)) {
-        ++bursts->step;
+    bursts->split = gs_timing_split(fleet);
+    while (bursts->round < fleet->config->bursts.rounds / 4 * bursts->split &&
+           gs_timing_has_reached_round(fleet, bursts->round + 1)) {
+        ++bursts->round;
     }
     return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
 }
@@ -384,39 +375,35 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_config_t *config = fleet->config;
     const uint32_t all = bursts->tallies.census.samples;
-    gs_plan_t plan = {.flags = flags, .step = gs_min_u32(bursts->step, config->bursts.rounds - 1)};
-    const bool has_new_class = bursts->making.basis != bursts->stored.result.basis;
-    uint32_t attending = 0;
-    for (uint32_t label = 0; label < config->model.classes; ++label) {
-        const bool is_known =
-            config->init == GS_INIT_GIVEN || gs_tallies_samples(&bursts->tallies, label, UINT64_MAX) > 0;
-        if (is_known && !gs_set_has(bursts->call.classes, label)) {
-            gs_set_add(plan.spared, label);
-        }
-        attending += gs_tallies_samples(&bursts->tallies, label, bursts->call.roster);
-    }
+    /* The schedule runs over the image's rounds, however many the burst has. */
+    const uint32_t training = gs_timing_training_rounds(fleet);
+    gs_plan_t plan = {.flags = flags,
+                      .step = gs_min_u32(bursts->round, training - 1) * config->bursts.rounds / training};
+    const uint32_t attending = gs_classes_protect(fleet, &plan);
     plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
-    plan.flags |= bursts->step >= config->bursts.rounds ? GS_PLAN_ONLY_SHARES : 0u;
-    plan.flags |= has_new_class ? GS_PLAN_CONTESTS : 0u;
+    plan.flags |= bursts->round >= training ? GS_PLAN_ONLY_SHARES : 0u;
     plan.flags |= flags & GS_PLAN_NEW_RUN && gs_spacing_shrinks(fleet, &plan, attending) ? GS_PLAN_SHRINKS : 0u;
     /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
     plan.evidence =
         bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
-    /* A few lessons must not train away what many, whose teachers have gone, have left in the rows. */
-    plan.attendance = has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
     return plan;
 }
 
 static void bursts_begin_round(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_attendance_begin_round(fleet);
+    const uint32_t skipped = gs_timing_rounds_overdue(fleet);
+    bursts->round += skipped;
+    gs_attendance_begin_round(fleet, 1 + skipped);
     fleet->is_new = false; /* A member has caught up. */
-    const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
+    const gs_plan_t plan = bursts_plan(fleet, bursts->round == 0 ? bursts_begin_training(fleet) : 0);
     bursts->making.roster =
         (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
-    ++bursts->step;
+    ++bursts->round;
     bursts_note_means(fleet);
+    if (gs_plan_has(&plan, GS_PLAN_REHEARSES)) {
+        bursts_note_former(fleet);
+    }
     (void)gs_network_begin_round(fleet, &plan);
 }
 
@@ -430,6 +417,11 @@ static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
     gs_bursts_record_t record = bursts->stored;
     record.result = bursts->making;
     record.result.crc = gs_answers_crc(fleet);
+    if (event == GS_BURST_EVENT_ADOPTED) {
+        gs_classes_adopt(fleet);
+    } else {
+        record.result.maturity = gs_classes_finish_burst(fleet, record.result.maturity);
+    }
     if (has_finished) {
         bursts->routes.shunned = gs_attendance_missed(fleet);
         const bool has_missed = bursts->routes.shunned != 0;
@@ -468,6 +460,20 @@ static void bursts_fetch(gs_fleet_t *fleet)
     }
 }
 
+/* Once the result has all lessons, later ones are the news that decides the length of the next burst. */
+static void bursts_note_learned(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_tallies_t *tallies = &bursts->tallies;
+    if (bursts->phase == GS_BURST_RESTING && bursts->stored.result.digest == tallies->census.digest &&
+        !bursts_is_left_out(fleet)) {
+        bursts->learned_samples = tallies->census.samples;
+        for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+            tallies->notes[label].withdrawn = 0;
+        }
+    }
+}
+
 static void bursts_between_rounds(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -479,6 +485,8 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
         gs_heirs_watch(fleet);
         gs_news_count_samples(fleet);
         bursts_include_late_tallies(fleet);
+        bursts_note_learned(fleet);
+        gs_classes_watch(fleet);
         gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);
         bursts_show_failure(fleet);
@@ -495,7 +503,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     }
     if (bursts->phase == GS_BURST_FETCHING) {
         bursts_fetch(fleet);
-    } else if (gs_bursts_is_member(bursts) && bursts_has_reached(fleet, bursts->step)) {
+    } else if (gs_bursts_is_member(bursts) && gs_timing_has_reached_round(fleet, bursts->round)) {
         bursts_begin_round(fleet);
     }
 }
@@ -504,12 +512,12 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
 static bool bursts_tend(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    bursts->call.is_on = !bursts_has_reached(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
+    bursts->call.is_on = !gs_timing_has_reached_step(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
     gs_bursts_report(fleet);
     gs_fleet_enter(fleet);
     const bool is_pressed = fleet->wishes_count > 0 && fleet->node.n_val > 0;
     gs_fleet_leave(fleet);
-    return is_pressed || bursts->joined != bursts->call.number || bursts_has_reached(fleet, bursts->step);
+    return is_pressed || bursts->joined != bursts->call.number || gs_timing_may_merge(fleet);
 }
 
 static void bursts_merge(gs_fleet_t *fleet)
@@ -529,10 +537,10 @@ static void bursts_end_round(gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool has_others =
         fleet->config->bursts.has_means || fleet->config->init == GS_INIT_GIVEN || bursts->stored.result.maturity > 0;
-    const bool is_settling = fleet->config->bursts.has_means && 2 * bursts->step > fleet->config->bursts.rounds;
+    const bool is_settling = fleet->config->bursts.has_means && 2 * bursts->round > fleet->config->bursts.rounds;
     if (bursts->phase == GS_BURST_ADOPTING) {
         bursts_commit(fleet, false);
-    } else if (bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
+    } else if (bursts->round == gs_timing_rounds(fleet)) {
         bursts_commit(fleet, true);
     } else if ((!has_others || is_settling) && bursts->samples > 0) {
         bursts_answer(fleet);
@@ -543,6 +551,7 @@ const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
                                     .place = bursts_place,
                                     .on_record = bursts_on_record,
                                     .needs_record = bursts_needs_record,
+                                    .carry = gs_growth_carry,
                                     .open = bursts_open,
                                     .hear = gs_bursts_hear,
                                     .send = gs_bursts_send_frame,

@@ -2,6 +2,9 @@
 
    - gs_bursts_news.c publishes this board's tallies.
    - gs_bursts.c calls a burst when the weights are older than the tallies, and runs its rounds.
+   - gs_bursts_timing.c decides how many rounds those are, and when they begin.
+   - gs_bursts_classes.c keeps the classes of absent teachers, and names those that are lost.
+   - gs_bursts_growth.c keeps the weights when a new image has more classes.
    - gs_bursts_attendance.c chooses the peers of those rounds, and notices whose weights do not come.
    - gs_bursts_radio.c encrypts all messages, and exchanges notices with the boards that gossip names.
    - gs_bursts_lists.c fetches the tallies in which a notice differs.
@@ -14,11 +17,13 @@
 #ifndef GS_BURSTS_H
 #define GS_BURSTS_H
 
+#include "gs_maturity.h"
 #include "gs_spacing.h"
 #include "gs_tallies.h"
 
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
+#define GS_BURST_SOLO_MS 250u       /* the shortest period, for a single teacher that has nobody to wait for */
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
 
 #define GS_BURST_TRIP_MS 750u /* within which an answer usually comes */
@@ -63,7 +68,7 @@ typedef enum {
 
 /* Where a set of weights comes from. Results are ranked by their fields in this order. */
 typedef struct {
-    uint32_t maturity; /* the fleet's samples, added up over all bursts that led here; 0: the initial weights */
+    uint32_t maturity; /* see gs_maturity.h; 0: the initial weights */
     uint32_t rank;     /* of the board that trained them: its labelled samples, and then its number */
     uint32_t crc;      /* of the weights */
     uint32_t digest;   /* This and the next are of the census at the start of the burst. */
@@ -173,6 +178,15 @@ typedef struct {
     bool is_sparse;       /* The policy has left a peer out of a round. */
 } gs_attendance_t;
 
+/* The classes that the stored result has learned. A result only says how many, so a board that adopts one may not know which. */
+typedef struct {
+    uint8_t classes[GS_CLASS_SET_BYTES];
+    uint32_t state; /* changes with the result, and with the classes that have samples */
+    uint32_t changed_ms;
+    bool is_exact;
+    bool has_named; /* those that are missing in this state */
+} gs_known_t;
+
 typedef struct {
     gs_bursts_record_t stored;
     gs_tallies_t tallies;
@@ -182,6 +196,7 @@ typedef struct {
     gs_routes_t routes;
     gs_attendance_t attendance;
     gs_spacing_t spacing;
+    gs_known_t known;
 
     /* This board's samples. */
     uint8_t classes[GS_CLASS_SET_BYTES];
@@ -190,6 +205,7 @@ typedef struct {
     uint32_t quiet_ms;    /* when one of the background was last taken */
     uint32_t quiet_count; /* keep.count before that */
     uint32_t taught_ms;
+    uint32_t quick_samples; /* that have come in a row without a pause */
     uint32_t withheld_ms;
     uint32_t heritage_ms;
     bool expects_heritage; /* See gs_heirs_expect. */
@@ -198,12 +214,14 @@ typedef struct {
 
     /* Its part in bursts. */
     gs_burst_phase_t phase;
-    gs_result_t making; /* what the node's weights will be, while it is training or adopting */
-    uint32_t training;  /* likewise for `trained` */
-    uint32_t joined;    /* the number of the last burst that it took part in */
-    uint32_t rank;      /* which it joined with */
-    uint32_t step;
-    uint32_t repeats; /* bursts since the last news */
+    gs_result_t making;       /* what the node's weights will be, while it is training or adopting */
+    uint32_t training;        /* likewise for `trained` */
+    uint32_t joined;          /* the number of the last burst that it took part in */
+    uint32_t rank;            /* which it joined with */
+    uint32_t round;           /* the next one, counted from the start of that burst */
+    uint32_t split;           /* its rounds per step */
+    uint32_t learned_samples; /* the fleet's, when the result last had all of them */
+    uint32_t repeats;         /* bursts since the last news */
     uint32_t opened_ms;
     uint32_t news_ms;
     uint32_t content_ms; /* when no burst was last wanted */
@@ -246,6 +264,55 @@ bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result
 void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
 
+/* --- gs_bursts_timing.c ----------------------------------------------------------------------------------------- */
+
+/* Return the period for a burst that this board calls now, and its rounds per step in the one that it has joined. */
+uint16_t gs_timing_period_ms(const gs_fleet_t *fleet);
+uint32_t gs_timing_split(const gs_fleet_t *fleet);
+
+/* Return the rounds of this board's present or last burst, including those that only share. */
+uint32_t gs_timing_rounds(const gs_fleet_t *fleet);
+
+/* Return how many of them train. */
+uint32_t gs_timing_training_rounds(const gs_fleet_t *fleet);
+
+/* Return the time from the newest call to the end of its burst. */
+uint32_t gs_timing_length_ms(const gs_fleet_t *fleet);
+
+/* Whether the time has come for a step of the newest burst, or for one of this board's rounds in it. */
+bool gs_timing_has_reached_step(const gs_fleet_t *fleet, uint32_t step);
+bool gs_timing_has_reached_round(const gs_fleet_t *fleet, uint32_t round);
+
+/* Whether the round that has shared should merge now. */
+bool gs_timing_may_merge(const gs_fleet_t *fleet);
+
+/* Before a round: return how many to skip, because their time is over. */
+uint32_t gs_timing_rounds_overdue(const gs_fleet_t *fleet);
+
+/* --- gs_bursts_classes.c ---------------------------------------------------------------------------------------- */
+
+void gs_classes_open(gs_fleet_t *fleet);
+
+/* Between rounds: follow what the result knows, and name the classes that it lacks although no burst is coming. */
+void gs_classes_watch(gs_fleet_t *fleet);
+
+/* Fill in how a round keeps what absent teachers taught. Returns the samples of the teachers that take part. */
+uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan);
+
+/* The trained weights become the result; returns their `maturity` with the classes that they know. */
+uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity);
+
+/* A neighbour's weights become the result. */
+void gs_classes_adopt(gs_fleet_t *fleet);
+
+/* --- gs_bursts_growth.c ----------------------------------------------------------------------------------------- */
+
+/* This is as in gs_pacer_t. */
+void gs_growth_carry(gs_fleet_t *fleet);
+
+/* Whether a record of the kind ORDER is that of this image. */
+bool gs_growth_is_order(const gs_fleet_t *fleet, const uint8_t *data, size_t len);
+
 /* --- gs_bursts_news.c ------------------------------------------------------------------------------------------- */
 
 /* This is as in gs_pacer_t. */
@@ -259,14 +326,17 @@ void gs_news_disturb(gs_fleet_t *fleet);
 
 /* --- gs_bursts_attendance.c ------------------------------------------------------------------------------------- */
 
-/* Tell the node its peers, and count who was silent in the round before. */
-void gs_attendance_begin_round(gs_fleet_t *fleet);
+/* Tell the node its peers, and count who was silent in the round before, which took the time of so many. */
+void gs_attendance_begin_round(gs_fleet_t *fleet, uint32_t rounds);
 
 /* A message of weights has come from a board. */
 void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
 
 /* Return the members whose weights this board lacks. */
 uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
+
+/* Return the samples of a class whose teachers take no part in the burst. */
+uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label);
 
 /* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
 
@@ -332,6 +402,9 @@ bool gs_routes_are_links(const gs_fleet_t *fleet);
 
 /* Write the other teachers that are present or to which there is a way; returns how many. */
 uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX]);
+
+/* Whether a teacher has been heard of since the newest call. */
+bool gs_routes_has_fresh(const gs_fleet_t *fleet, uint16_t teacher);
 
 /* Return the length of the way to a teacher. Without one, frames go to it directly. */
 uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher);

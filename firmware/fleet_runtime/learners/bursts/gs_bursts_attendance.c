@@ -36,25 +36,28 @@ static bool attendance_has_skipped_peer(const gs_fleet_t *fleet)
 
 /* A member is missed if this board goes without its weights for a third of a burst. Only the rounds count in which it was
    sent some or was out of all reach, since a policy need not serve each peer in each round. */
-static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached)
+static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint32_t rounds)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_attendance_t *attendance = &bursts->attendance;
-    const uint32_t third = gs_min_u32((fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2) / 3, UINT8_MAX);
+    const uint32_t third = gs_min_u32((gs_timing_rounds(fleet) + 2) / 3, UINT8_MAX);
     const uint64_t awaited = attendance->served | (bursts->call.roster & ~reached);
     for (uint16_t board = 0; board < 64; ++board) {
-        if (awaited & gs_roster_of(board) && ++attendance->silences[board] >= third &&
-            attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
+        if (!(awaited & gs_roster_of(board))) {
+            continue;
+        }
+        attendance->silences[board] = (uint8_t)gs_min_u32(attendance->silences[board] + rounds, UINT8_MAX);
+        if (attendance->silences[board] >= third && attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
             attendance->missed |= gs_roster_of(board);
         }
     }
     attendance->served = 0;
 }
 
-void gs_attendance_begin_round(gs_fleet_t *fleet)
+void gs_attendance_begin_round(gs_fleet_t *fleet, uint32_t rounds)
 {
     gs_bursts_of(fleet)->attendance.is_sparse |= attendance_has_skipped_peer(fleet);
-    attendance_count_silences(fleet, attendance_choose_peers(fleet));
+    attendance_count_silences(fleet, attendance_choose_peers(fleet), rounds);
 }
 
 /* Under a sparse policy, a peer can be silent for long by chance. Once it has been heard, any other one speaks for it. */
@@ -76,4 +79,29 @@ uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
     return has_heard_well && gs_routes_has_older(fleet) ? 0 : bursts->attendance.missed & bursts->call.roster;
+}
+
+/* A teacher whose bit of the roster another one shares must also have been heard of during this burst. */
+static bool attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint64_t bit = gs_roster_of(tally->board);
+    if (tally->board == fleet->id) {
+        return tally->is_local;
+    }
+    return tally->mark != GS_TALLY_INHERITED && bursts->call.roster & ~gs_attendance_missed(fleet) & bit &&
+           (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board));
+}
+
+uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    uint32_t samples = 0;
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+        if (tally->count > 0 && !attendance_has_holder(fleet, tally)) {
+            samples += gs_tallies_weight(tallies, tally);
+        }
+    }
+    return samples;
 }

@@ -2,12 +2,16 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define NEWS_PAUSE_MS 6000u /* without a lesson, before small changes are published */
+#define NEWS_PAUSE_MS 6000u       /* without a lesson, before small changes are published */
+#define NEWS_TABLE_PAUSE_MS 1500u /* likewise after a table, whose rows all come sooner than that */
+#define NEWS_TABLE_ROWS 64u
 
 bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     if (!wish->quiet) {
+        const bool is_quick = gs_fleet_since(fleet, bursts->taught_ms) < NEWS_TABLE_PAUSE_MS;
+        bursts->quick_samples = is_quick ? gs_min_u32(bursts->quick_samples + 1, NEWS_TABLE_ROWS) : 0;
         bursts->taught_ms = gs_fleet_now(fleet);
         bursts->news_ms = bursts->taught_ms;
     } else if (fleet->keep.count != bursts->quiet_count ||
@@ -59,8 +63,9 @@ void gs_news_count_samples(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_tally_t *draft = bursts->tallies.draft;
+    const uint32_t pause_ms = bursts->quick_samples == NEWS_TABLE_ROWS ? NEWS_TABLE_PAUSE_MS : NEWS_PAUSE_MS;
     const bool is_overdue =
-        bursts->is_withholding && (gs_fleet_since(fleet, bursts->taught_ms) >= NEWS_PAUSE_MS ||
+        bursts->is_withholding && (gs_fleet_since(fleet, bursts->taught_ms) >= pause_ms ||
                                    gs_fleet_since(fleet, bursts->withheld_ms) >= GS_BURST_PATIENCE_MS);
     if (!bursts->must_count && !is_overdue) {
         return;

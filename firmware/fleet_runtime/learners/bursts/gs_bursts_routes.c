@@ -150,11 +150,19 @@ uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher)
     return route && !gs_routes_are_links(fleet) ? route->hops : 1;
 }
 
+bool gs_routes_has_fresh(const gs_fleet_t *fleet, uint16_t teacher)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_route_t *route = routes_find(&bursts->routes, teacher);
+    return route && route->burst == bursts->call.number;
+}
+
 /* A route shows a teacher even if the tallies have no room for it. */
 static bool routes_is_to_teacher(const gs_burst_state_t *bursts, const gs_route_t *route)
 {
+    const uint64_t members = bursts->call.roster & ~bursts->tallies.census.shared;
     return route->teacher != ROUTES_OLDER &&
-           (route->burst == bursts->call.number || bursts->call.roster & gs_roster_of(route->teacher));
+           (route->burst == bursts->call.number || members & gs_roster_of(route->teacher));
 }
 
 /* Whether a board takes part in bursts, and can be sent frames even without a route. */
@@ -164,8 +172,11 @@ static bool routes_is_teacher_in_reach(const gs_fleet_t *fleet, uint16_t board)
     if (fleet->fleet.links) {
         return gs_routes_are_links(fleet) && gs_around_has(&fleet->around, board);
     }
-    const uint64_t teachers = bursts->call.roster | bursts->tallies.census.boards; /* The roster may be under way. */
-    return teachers & gs_roster_of(board) && gs_around_has(&fleet->around, board);
+    /* A roster's bit may stand for an untaught board too, so it needs a route, or a number that no teacher can share. */
+    const bool is_member = bursts->call.roster & gs_roster_of(board) &&
+                           (routes_find(&gs_bursts_of(fleet)->routes, board) ||
+                            (board < 64 && !(bursts->tallies.census.boards & gs_roster_of(board))));
+    return gs_around_has(&fleet->around, board) && (is_member || gs_tallies_is_teacher(&bursts->tallies, board));
 }
 
 uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX])

@@ -9,10 +9,10 @@
 #define SPACING_MS_PER_AIR_MS 512u /* With this, the journal takes about 60 bytes of frames per second. */
 #define SPACING_SHRINKS_AFTER 16u  /* bursts with as many samples as now */
 
-/* The strain falls by 1 in this time, so in the long run there is one burst in it. A large model needs a slower pace. */
-static uint32_t spacing_pace_ms(const gs_config_t *config)
+/* The strain falls by 1 in this time, so in the long run there is one burst in it. Long bursts need a slower pace. */
+static uint32_t spacing_pace_ms(const gs_fleet_t *fleet)
 {
-    const uint64_t air_ms = (uint64_t)(config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * config->bursts.air_ms;
+    const uint64_t air_ms = (uint64_t)gs_timing_rounds(fleet) * fleet->config->bursts.air_ms;
     const uint64_t ms = air_ms * SPACING_MS_PER_AIR_MS;
     return ms < SPACING_PACE_MS_MIN   ? SPACING_PACE_MS_MIN
            : ms < SPACING_PACE_MS_MAX ? (uint32_t)ms
@@ -26,7 +26,7 @@ void gs_spacing_watch(gs_fleet_t *fleet)
     if (spacing->strain == 0) {
         spacing->relaxed_ms = gs_fleet_now(fleet);
         spacing->has_logged = false;
-    } else if (gs_fleet_since(fleet, spacing->relaxed_ms) >= spacing_pace_ms(fleet->config)) {
+    } else if (gs_fleet_since(fleet, spacing->relaxed_ms) >= spacing_pace_ms(fleet)) {
         spacing->relaxed_ms = gs_fleet_now(fleet);
         --spacing->strain;
     }
@@ -53,7 +53,7 @@ bool gs_spacing_allows(gs_fleet_t *fleet)
     if (is_urgent || spacing->strain < SPACING_FREE) {
         return true;
     }
-    const uint32_t pace_ms = spacing_pace_ms(fleet->config);
+    const uint32_t pace_ms = spacing_pace_ms(fleet);
     const uint32_t wait_ms = gs_min_u32(SPACING_FIRST_MS << (spacing->strain - SPACING_FREE) / 2, pace_ms);
     if (gs_fleet_since(fleet, spacing->heard_ms) >= wait_ms) {
         return true;
@@ -79,6 +79,6 @@ bool gs_spacing_shrinks(const gs_fleet_t *fleet, const gs_plan_t *plan, uint32_t
     if (config->bursts.has_means || config->init == GS_INIT_GIVEN || config->model.batchwise) {
         return false;
     }
-    return bursts->stored.result.maturity / SPACING_SHRINKS_AFTER > samples && attending > samples / 2 &&
-           memcmp(plan->spared, no_classes, sizeof no_classes) == 0;
+    return gs_maturity_samples(bursts->stored.result.maturity) / SPACING_SHRINKS_AFTER > samples &&
+           attending > samples / 2 && memcmp(plan->spared, no_classes, sizeof no_classes) == 0;
 }

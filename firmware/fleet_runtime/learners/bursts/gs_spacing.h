@@ -7,8 +7,6 @@
 
 #include "../../gs_fleet.h"
 
-#define GS_MATURITY_SLOW 0x40000000u /* From here on, a burst adds only 1 to the maturity. */
-
 typedef struct {
     uint32_t strain;
     uint32_t relaxed_ms; /* when the strain last fell, or was 0 */
@@ -28,14 +26,5 @@ bool gs_spacing_allows(gs_fleet_t *fleet);
 
 /* Return whether the burst that is beginning starts from smaller weights. `attending` samples are its teachers'. */
 bool gs_spacing_shrinks(const gs_fleet_t *fleet, const gs_plan_t *plan, uint32_t attending);
-
-/* Return the maturity after a burst with so many samples. It never exceeds what neighbours accept. */
-static inline uint32_t gs_spacing_mature(uint32_t maturity, uint32_t samples)
-{
-    if (maturity >= GS_MATURITY_SLOW) {
-        return maturity < INT32_MAX ? maturity + 1 : INT32_MAX;
-    }
-    return maturity + samples + 1;
-}
 
 #endif

@@ -3,6 +3,7 @@
 #include "../../sensing/gs_signature.h"
 #include "gs_crc.h"
 
+#define TALLY_CLAIMS_OF_TWIN 3u
 #define TALLY_STORE_BYTES 0x40000u /* The partition of the samples; each takes 16 bytes besides its features. */
 
 _Static_assert(sizeof(gs_tally_t) == GS_TALLY_HEAD_BYTES, "a tally has no padding");
@@ -21,7 +22,8 @@ size_t gs_tally_bytes(const gs_config_t *config, const gs_learning_t *learning)
 size_t gs_tallies_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     const size_t classes = config->model.classes;
-    return classes * sizeof(uint32_t) + (classes * config->bursts.teachers + 1) * gs_tally_bytes(config, learning);
+    return classes * (sizeof(uint32_t) + sizeof(gs_class_notes_t)) +
+           (classes * config->bursts.teachers + 1) * gs_tally_bytes(config, learning);
 }
 
 void gs_tallies_open(gs_tallies_t *tallies, gs_fleet_t *fleet, void *memory)
@@ -31,7 +33,8 @@ void gs_tallies_open(gs_tallies_t *tallies, gs_fleet_t *fleet, void *memory)
         (gs_tallies_t){.fleet = fleet, .tally_bytes = gs_tally_bytes(config, &fleet->learning), .digests = memory};
     /* Means outlive a change of the model, as samples do. Mere counts describe the weights, and go with them. */
     tallies->salt = config->bursts.has_means ? gs_update_front_crc(fleet) : fleet->fleet.model;
-    tallies->draft = (gs_tally_t *)(void *)(tallies->digests + config->model.classes);
+    tallies->notes = (gs_class_notes_t *)(void *)(tallies->digests + config->model.classes);
+    tallies->draft = (gs_tally_t *)(void *)(tallies->notes + config->model.classes);
     tallies->slots = (uint8_t *)tallies->draft + tallies->tally_bytes;
 }
 
@@ -70,9 +73,14 @@ static uint32_t tally_label(const gs_tallies_t *tallies, uint32_t key)
     return label;
 }
 
+uint32_t gs_tallies_draft_label(const gs_tallies_t *tallies)
+{
+    return tally_label(tallies, tallies->draft->key);
+}
+
 bool gs_tallies_has_room(const gs_tallies_t *tallies)
 {
-    return gs_tallies_slot_for(tallies, tally_label(tallies, tallies->draft->key), tallies->fleet->id) != NULL;
+    return gs_tallies_slot_for(tallies, gs_tallies_draft_label(tallies), tallies->fleet->id) != NULL;
 }
 
 static uint32_t tally_draft_crc(const gs_tallies_t *tallies)
@@ -94,6 +102,33 @@ bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len)
            draft->signatures <= tally_signatures_max(fleet->config, &fleet->learning);
 }
 
+bool gs_tallies_read_earlier(gs_tallies_t *tallies, const uint8_t *data, size_t len, uint32_t model)
+{
+    const uint32_t salt = tallies->salt;
+    tallies->salt = model;
+    const bool is_valid = gs_tallies_read(tallies, data, len);
+    tallies->salt = salt;
+    tallies->draft->key ^= model ^ salt;
+    tallies->draft->crc = tally_draft_crc(tallies);
+    return is_valid;
+}
+
+static void tally_store(const gs_tallies_t *tallies, const gs_tally_t *tally)
+{
+    const gs_err_t err = gs_keep_write_record(&tallies->fleet->keep, GS_RECORD_TALLY, tally, tallies->tally_bytes);
+    gs_fleet_set_trouble(tallies->fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+}
+
+void gs_tallies_store_all(const gs_tallies_t *tallies)
+{
+    const gs_config_t *config = tallies->fleet->config;
+    for (uint32_t slot = 0; slot < config->model.classes * config->bursts.teachers; ++slot) {
+        if (gs_tallies_at(tallies, 0, slot)->version > 0) {
+            tally_store(tallies, gs_tallies_at(tallies, 0, slot));
+        }
+    }
+}
+
 bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len)
 {
     const uint32_t label = len == tallies->tally_bytes ? tally_label(tallies, gs_load_u32(data)) : UINT32_MAX;
@@ -105,7 +140,7 @@ bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len
 }
 
 /* No board weighs more than one with a full store. */
-static uint32_t tally_weight(const gs_tallies_t *tallies, const gs_tally_t *tally)
+uint32_t gs_tallies_weight(const gs_tallies_t *tallies, const gs_tally_t *tally)
 {
     const uint32_t most = tallies->fleet->config->shard_max;
     return tally->count < most ? tally->count : most;
@@ -117,28 +152,42 @@ static uint64_t tally_holder(const gs_tally_t *tally)
     return tally->count > 0 && tally->mark != GS_TALLY_INHERITED ? gs_roster_of(tally->board) : 0;
 }
 
-uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label, uint64_t roster)
+uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label)
 {
     uint32_t samples = 0;
     for (uint32_t slot = 0; slot < tallies->fleet->config->bursts.teachers; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
-        samples += roster == UINT64_MAX || roster & tally_holder(tally) ? tally_weight(tallies, tally) : 0;
+        samples += gs_tallies_weight(tallies, gs_tallies_at(tallies, label, slot));
     }
     return samples;
+}
+
+bool gs_tallies_is_teacher(const gs_tallies_t *tallies, uint16_t board)
+{
+    for (uint32_t label = 0; label < tallies->fleet->config->model.classes; ++label) {
+        if (tally_holder(gs_tallies_of(tallies, label, board))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void tallies_take_census(gs_tallies_t *tallies)
 {
     const gs_config_t *config = tallies->fleet->config;
     gs_census_t census = {0};
+    uint16_t holders[64] = {0}; /* the last board that had each bit of the roster */
     for (uint32_t label = 0; label < config->model.classes; ++label) {
-        const uint32_t samples = gs_tallies_samples(tallies, label, UINT64_MAX);
+        const uint32_t samples = gs_tallies_samples(tallies, label);
         tallies->digests[label] = 0;
         for (uint32_t slot = 0; slot < config->bursts.teachers; ++slot) {
             const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
             tallies->digests[label] += tally->crc;
             census.basis += config->bursts.has_means ? tally->withdrawals : 0u;
-            census.boards |= tally_holder(tally);
+            if (tally_holder(tally)) {
+                census.shared |= holders[tally->board % 64] != tally->board ? census.boards & tally_holder(tally) : 0;
+                census.boards |= tally_holder(tally);
+                holders[tally->board % 64] = tally->board;
+            }
         }
         census.digest += tallies->digests[label];
         census.basis += samples ? tally_key(tallies, label) : 0;
@@ -146,6 +195,29 @@ static void tallies_take_census(gs_tallies_t *tallies)
         census.classes += samples > 0;
     }
     tallies->census = census;
+}
+
+/* The draft is about to replace a slot. A board that follows another one with its number has to take its own tally back
+   once or twice. If that goes on, the other one is still running. */
+static void tally_note_change(gs_tallies_t *tallies, const gs_tally_t *slot)
+{
+    gs_fleet_t *fleet = tallies->fleet;
+    const gs_tally_t *draft = tallies->draft;
+    gs_class_notes_t *notes = &tallies->notes[gs_tallies_draft_label(tallies)];
+    if (slot->board != draft->board) {
+        return;
+    }
+    if (slot->withdrawals != draft->withdrawals && slot->count > draft->count) {
+        const uint32_t withdrawn = (uint32_t)notes->withdrawn + slot->count - draft->count;
+        notes->withdrawn = withdrawn < UINT16_MAX ? (uint16_t)withdrawn : UINT16_MAX;
+    }
+    if (slot->is_local && !draft->is_local && draft->board == fleet->id && draft->mark == 0) {
+        notes->claims = (uint16_t)(notes->claims + (notes->claims < TALLY_CLAIMS_OF_TWIN));
+        if (notes->claims == TALLY_CLAIMS_OF_TWIN) {
+            fleet->twin_ms = gs_fleet_now(fleet);
+            gs_fleet_set_trouble(fleet, GS_TROUBLE_TWIN, true);
+        }
+    }
 }
 
 bool gs_tallies_accept(gs_tallies_t *tallies, bool stores)
@@ -157,8 +229,8 @@ bool gs_tallies_accept(gs_tallies_t *tallies, bool stores)
         return false;
     }
     if (stores) {
-        const gs_err_t err = gs_keep_write_record(&fleet->keep, GS_RECORD_TALLY, draft, tallies->tally_bytes);
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+        tally_note_change(tallies, slot);
+        tally_store(tallies, draft);
     }
     gs_fleet_enter(fleet);
     memcpy(slot, draft, tallies->tally_bytes);
@@ -260,13 +332,13 @@ void gs_tallies_pool(const gs_tallies_t *tallies, gs_coach_t *coach)
 {
     const gs_config_t *config = tallies->fleet->config;
     for (uint32_t label = 0; label < config->model.classes; ++label) {
-        const uint32_t count = gs_tallies_samples(tallies, label, UINT64_MAX);
+        const uint32_t count = gs_tallies_samples(tallies, label);
         coach->counts[label] = count;
         for (uint32_t i = 0; i < config->row_bytes; ++i) {
             uint32_t sum = count / 2; /* It stays below 64 * 65,535 * 256. */
             for (uint32_t slot = 0; slot < config->bursts.teachers; ++slot) {
                 const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
-                sum += tally_weight(tallies, tally) * tally->mean[i];
+                sum += gs_tallies_weight(tallies, tally) * tally->mean[i];
             }
             coach->means[label * config->row_bytes + i] = (uint8_t)(count ? sum / count : 128);
         }

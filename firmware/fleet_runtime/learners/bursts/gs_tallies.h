@@ -32,15 +32,23 @@ typedef struct {
     uint32_t samples;
     uint32_t classes; /* that have samples */
     uint64_t boards;  /* that have samples, as a roster */
+    uint64_t shared;  /* the bits of that roster which stand for several of them */
 } gs_census_t;
+
+/* What a board has noticed of a class since its start. */
+typedef struct {
+    uint16_t withdrawn; /* samples, since the last result */
+    uint16_t claims;    /* how often another flash has replaced this board's own tally */
+} gs_class_notes_t;
 
 typedef struct {
     gs_fleet_t *fleet;
     size_t tally_bytes;
-    uint32_t salt;     /* of the keys */
-    uint8_t *slots;    /* [classes][teachers]; written behind the guard */
-    uint32_t *digests; /* [classes] */
-    gs_tally_t *draft; /* the tally that is being counted or checked */
+    uint32_t salt;           /* of the keys */
+    uint8_t *slots;          /* [classes][teachers]; written behind the guard */
+    uint32_t *digests;       /* [classes] */
+    gs_class_notes_t *notes; /* [classes] */
+    gs_tally_t *draft;       /* the tally that is being counted or checked */
     gs_census_t census;
 } gs_tallies_t;
 
@@ -69,6 +77,14 @@ static inline bool gs_tally_is_newer(const gs_tally_t *tally, uint32_t version, 
 /* Make a record or a message the draft; returns false if it is no valid tally of this image. */
 bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len);
 
+/* Likewise for a record without means from an image with another `model`. The draft gets this image's key. */
+bool gs_tallies_read_earlier(gs_tallies_t *tallies, const uint8_t *data, size_t len, uint32_t model);
+
+uint32_t gs_tallies_draft_label(const gs_tallies_t *tallies);
+
+/* Write the whole table to the flash. */
+void gs_tallies_store_all(const gs_tallies_t *tallies);
+
 /* Return a board's tally of a class, which is all zeros if there is none. */
 const gs_tally_t *gs_tallies_of(const gs_tallies_t *tallies, uint32_t label, uint16_t board);
 
@@ -90,8 +106,12 @@ bool gs_tallies_accept(gs_tallies_t *tallies, bool stores);
 /* Whether the table holds exactly this record. */
 bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len);
 
-/* The samples of a class that the boards of a roster have. Inherited ones count only for the roster of all boards. */
-uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label, uint64_t roster);
+/* The samples that a tally counts for, and those of all tallies of a class. */
+uint32_t gs_tallies_weight(const gs_tallies_t *tallies, const gs_tally_t *tally);
+uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label);
+
+/* Whether a board has samples of any class. */
+bool gs_tallies_is_teacher(const gs_tallies_t *tallies, uint16_t board);
 
 /* Give the coach each class's count and mean over all boards. */
 void gs_tallies_pool(const gs_tallies_t *tallies, gs_coach_t *coach);

@@ -16,7 +16,8 @@ size_t gs_coach_noted_bytes(const gs_config_t *config)
 
 size_t gs_coach_bytes(const gs_config_t *config)
 {
-    return config->bursts.has_means ? 2 * sizeof(float) * config->row_bytes + gs_coach_noted_bytes(config) : 0;
+    return config->bursts.has_means ? 2 * sizeof(float) * config->row_bytes + gs_coach_noted_bytes(config)
+                                    : gs_rehearsal_bytes(config);
 }
 
 void gs_coach_open(gs_coach_t *coach, const gs_config_t *config, void *memory)
@@ -27,6 +28,8 @@ void gs_coach_open(gs_coach_t *coach, const gs_config_t *config, void *memory)
         coach->residual = coach->centre + config->row_bytes;
         coach->counts = (uint32_t *)(void *)(coach->residual + config->row_bytes);
         coach->means = (uint8_t *)(coach->counts + config->model.classes);
+    } else if (gs_rehearsal_bytes(config)) {
+        gs_rehearsal_open(&coach->rehearsal, config, memory);
     }
 }
 
@@ -182,10 +185,20 @@ static void coach_start_run(gs_node_t *node)
     gs_rules_start_anew(node);
 }
 
+/* The node passes its own weights and gradient. */
+static float coach_rehearse(const gs_plan_t *plan, const float *w, const gs_batch_t *batch, float *gradient)
+{
+    const gs_coach_t *coach = (const gs_coach_t *)(const void *)plan;
+    (void)w, (void)gradient;
+    return gs_rehearsal_gradient(&coach->rehearsal, coach->node, batch);
+}
+
 void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
 {
     coach->plan = *plan;
+    coach->node = node;
     node->config.model.plan = &coach->plan;
+    node->objective = gs_plan_has(plan, GS_PLAN_REHEARSES) ? coach_rehearse : NULL;
     node->listens = !gs_plan_has(plan, GS_PLAN_TEACHES) || node->n_train == 0;
     if (node->config.bursts.has_means) {
         node->objective = coach_objective;

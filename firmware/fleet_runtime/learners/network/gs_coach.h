@@ -1,9 +1,9 @@
-/* What a board does to its node besides sending it messages: it carries out a round's plan, adopts weights, and trains a
-   dense layer towards the discriminant of the classes' means (SPEC.md 4.5, 16.3). A replay runs the same code. */
+/* What a board does to its node besides sending it messages: it carries out a round's plan, rehearses, adopts weights, and
+   trains a dense layer towards the discriminant of the classes' means (SPEC.md 4.5, 16.3). A replay runs the same code. */
 #ifndef GS_COACH_H
 #define GS_COACH_H
 
-#include "gs_node.h"
+#include "gs_rehearsal.h"
 
 /* The note ROUND. */
 typedef struct {
@@ -15,6 +15,8 @@ typedef struct {
 typedef struct {
     gs_plan_t plan; /* It comes first, so that the objective finds the coach from it. */
     const gs_config_t *config;
+    gs_node_t *node;
+    gs_rehearsal_t rehearsal; /* only without means */
     /* The others exist only with means. The last two are adjacent, and form the note MEANS. */
     float *centre;    /* [features]: the mean of all samples, in the steps of a feature's byte */
     float *residual;  /* [features] */
@@ -28,7 +30,7 @@ size_t gs_coach_noted_bytes(const gs_config_t *config);
 /* `memory` has gs_coach_bytes, zeroed and aligned to 4. */
 void gs_coach_open(gs_coach_t *coach, const gs_config_t *config, void *memory);
 
-/* Between gs_node_take and ROUND. The counts and means must not change until the round has ended. */
+/* Between gs_node_take and ROUND. The counts, the means and the former weights must not change until the round has ended. */
 void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan);
 
 /* Between rounds: replace the node's weights. This commits a round, with a report and a checkpoint. */

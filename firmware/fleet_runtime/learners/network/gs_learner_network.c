@@ -288,6 +288,9 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     read_numbers(fleet);
     fleet->was_empty = fleet->reserved == 0;
     welcome(fleet);
+    if (pacer_of(config)->carry) {
+        pacer_of(config)->carry(fleet);
+    }
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
     gs_node_skip_numbers(&fleet->node, fleet->reserved);
     gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL, first_crc);
@@ -455,7 +458,7 @@ static bool work_between_rounds(gs_fleet_t *fleet)
 {
     skip_used_numbers(fleet);
     if (gs_notes_work(fleet)) {
-        gs_network_of(fleet)->has_noted_means = false;
+        gs_network_of(fleet)->has_noted_coach = false;
         return true;
     }
     if (take_wish(fleet)) {

@@ -6,9 +6,9 @@
 #include "../../gs_fleet_internal.h"
 #include "gs_coach.h"
 
-enum { GS_RECORD_UNDO = GS_KEEP_GUEST_KINDS, GS_RECORD_TAUGHT, GS_RECORD_TALLY, GS_RECORD_BURSTS };
+enum { GS_RECORD_UNDO = GS_KEEP_GUEST_KINDS, GS_RECORD_TAUGHT, GS_RECORD_TALLY, GS_RECORD_BURSTS, GS_RECORD_ORDER };
 
-/* All of these are called in the learning task, and only `meet` may be NULL. */
+/* All of these are called in the learning task, and only `carry` and `meet` may be NULL. */
 typedef struct {
     /* Return the bytes of memory that the pacer needs, or 0 if it refuses the image. */
     size_t (*bytes)(const gs_config_t *config, const gs_learning_t *learning);
@@ -16,6 +16,8 @@ typedef struct {
     void (*place)(gs_fleet_t *fleet, gs_log_owner_t *log);
     void (*on_record)(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
     bool (*needs_record)(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+    /* Take over what an image with another model has left, before the flash gets the stamp of this one. */
+    void (*carry)(gs_fleet_t *fleet);
     /* Start, once the samples and weights have been read. */
     void (*open)(gs_fleet_t *fleet);
 
@@ -58,7 +60,7 @@ typedef struct {
     gs_coach_t coach;
     gs_undo_t undo;
     void *pacer;          /* its memory, zeroed at the start */
-    bool has_noted_means; /* The journal's chapter has the present ones. */
+    bool has_noted_coach; /* The journal's chapter has the present means, or the former weights. */
 } gs_network_t;
 
 static inline gs_network_t *gs_network_of(const gs_fleet_t *fleet)

@@ -9,6 +9,7 @@
     8u /* requests that are granted per GS_PERIODIC_SAVE_MS, lest a restart loop keep a board busy */
 #define PERIODIC_SLICE 24u          /* classes in one message, which then fits the smallest frame */
 #define PERIODIC_GREETING_BYTES 16u /* u64 offers, and u64 neighbours */
+#define PERIODIC_WIDE_BYTES 20u     /* A u32 0 follows, from a board that takes numbers from 64 on modulo 64. */
 #define PERIODIC_BRIDGES_MTU 128u   /* In smaller frames, a greeting has no room for these. */
 
 /* The flags of TEACHERS. */
@@ -258,9 +259,9 @@ size_t gs_periodic_greet(gs_fleet_t *fleet, uint8_t *out)
     }
     uint16_t ids[GS_FLEET_PEERS_MAX];
     const uint64_t neighbours = gs_bridges_set_of(ids, gs_fleet_neighbours(fleet, ids));
-    const uint64_t words[] = {gs_bridges_offers(fleet->bridges), neighbours};
-    memcpy(out, words, PERIODIC_GREETING_BYTES);
-    return PERIODIC_GREETING_BYTES;
+    const uint64_t words[] = {gs_bridges_offers(fleet->bridges), neighbours, 0};
+    memcpy(out, words, PERIODIC_WIDE_BYTES);
+    return gs_bridges_has_small_numbers(&fleet->around) ? PERIODIC_GREETING_BYTES : PERIODIC_WIDE_BYTES;
 }
 
 void gs_periodic_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
@@ -268,13 +269,14 @@ void gs_periodic_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *
     if (!fleet->bridges) {
         return;
     }
-    if (len < PERIODIC_GREETING_BYTES) {
+    const bool is_wide = from >= GS_BRIDGES_BOARDS || fleet->id >= GS_BRIDGES_BOARDS;
+    if (len < (is_wide ? PERIODIC_WIDE_BYTES : PERIODIC_GREETING_BYTES)) {
         gs_bridges_exclude(fleet->bridges, from);
         return;
     }
     uint64_t words[2];
     memcpy(words, data, PERIODIC_GREETING_BYTES);
-    gs_bridges_hear(fleet->bridges, from, words[0]);
+    gs_bridges_hear(fleet->bridges, &fleet->around, from, words[0]);
     gs_periodic_of(fleet)->is_stale |= fleet->bridges->is_stale;
     /* A board that has dropped this one sends no more weights, so it must not pass for the way to a teacher. */
     gs_periodic_neighbour_t *neighbour = gs_periodic_find(fleet, from);

@@ -319,7 +319,7 @@ bool GossamerClass::begin(bool (*read)(int16_t *channels))
 bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
 {
     const uint8_t at = runs() && is_row(row, count) ? position_of(label) : GOSSAMER_UNKNOWN;
-    return at != GOSSAMER_UNKNOWN && succeeded(gossamer_add_row(row, count, at));
+    return at != GOSSAMER_UNKNOWN && succeeded(gossamer_add_row(row, count, at)) && succeeded(gossamer_flush());
 }
 
 GossamerAnswer GossamerClass::predict(const float *row, size_t count)

@@ -42,7 +42,7 @@ class GossamerClass
     // value per channel, and returns false if there is no reading.
     bool begin(bool (*read)(int16_t *channels));
 
-    // Store a row of features with its class.
+    // Store a row of features with its class. Once this returns true, the row survives a restart or a deep sleep.
     bool teach(const float *row, size_t count, GossamerLabel label);
     template <size_t N> bool teach(const float (&row)[N], GossamerLabel label)
     {

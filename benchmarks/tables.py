@@ -1,0 +1,225 @@
+"""Measure how well a fleet learns public tables, beside a pooled random forest, and what it keeps without its teacher.
+
+Run: python benchmarks/tables.py DATA [--cases random classes corrections new_classes] [--tables wifi ...] [--seeds 3]
+
+docs/results/bursts.md has the results, and says where the tables in DATA come from. The firmware runs on the timed
+twin, with the default network of a sketch, no option but room for 500 rows, and 10 % of all frames lost. The last fifth
+of each class in each file is the test set. Features are scaled by the taught rows; the forest gets the unscaled ones.
+"""
+
+from __future__ import annotations
+
+import argparse
+import gzip
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+from bursts import SCORE, TEACH, TEST, Situation, Step, Task
+from houses import House, open_house
+from numpy.typing import NDArray
+from sklearn.ensemble import RandomForestClassifier
+
+from gossamer.fleet._building.recordings import scaling_for_spread
+from gossamer.spec.constants import BurstEvent
+from gossamer.spec.front import to_bytes
+
+Rows = NDArray[np.int64]
+# The files of each table, the columns of its features, and that of its class.
+TABLES = {
+    "wifi": ("wifi*", range(7), 7),
+    "robot": ("robot*", range(24), 24),
+    "phase": ("phase/*", range(18), 19),
+    "glove": ("glove/*", range(1, 6), 0),
+    "older": ("older/*", range(1, 8), 8),
+    "vowel": ("vowel/*", range(2, 12), 1),
+    "occupancy": ("occupancy/*", range(2, 7), 7),
+}
+ROWS_PER_BOARD = 500
+TESTS_MAX = 1000
+TEACH_S = 40  # for a full store, which leaves a board the time to write each row
+WAIT_S = 60
+
+
+class Table(NamedTuple):
+    """The rows as they were measured and as a board stores them, and which of them may be taught or are tested."""
+
+    values: NDArray[np.float32]
+    features: NDArray[np.uint8]
+    labels: NDArray[np.uint8]
+    pool: Rows
+    tested: Rows
+
+
+def _cells(path: Path, columns: Sequence[int], label: int) -> list[tuple[list[float], str]]:
+    """Return the rows of a file, without its header and without rows whose class is not ASCII."""
+    data = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
+    rows = []
+    for line in data.decode().splitlines():
+        cells = re.split("[,\t]", line)
+        try:
+            rows.append(([float(cells[column]) for column in columns], cells[label].strip().removesuffix(".0")))
+        except (ValueError, IndexError):
+            continue
+    return [row for row in rows if row[1].isascii()]
+
+
+def _evenly(rows: Rows, most: int) -> Rows:
+    return rows[np.linspace(0, len(rows) - 1, min(most, len(rows))).astype(int)]
+
+
+def read_table(data: Path, name: str) -> Table:
+    """Read one of TABLES."""
+    pattern, columns, label = TABLES[name]
+    files = [_cells(path, columns, label) for path in sorted(data.glob(pattern))]
+    values = np.array([row[0] for rows in files for row in rows], np.float32)
+    labels = np.unique([row[1] for rows in files for row in rows], return_inverse=True)[1].astype(np.uint8)
+    origins = np.repeat(np.arange(len(files)), [len(rows) for rows in files])
+    is_tested = np.zeros(len(labels), bool)
+    for origin, label in set(zip(origins, labels, strict=True)):
+        rows = np.flatnonzero((origins == origin) & (labels == label))
+        is_tested[rows[len(rows) - len(rows) // 5 :]] = True
+    pool = _evenly(np.flatnonzero(~is_tested), 3 * ROWS_PER_BOARD)
+    features = to_bytes(values, *scaling_for_spread(values[pool].mean(0), values[pool].std(0)))
+    return Table(values, features, labels, pool, _evenly(np.flatnonzero(is_tested), TESTS_MAX))
+
+
+class Script:
+    """What the boards of one run are taught and asked."""
+
+    def __init__(self, table: Table, boards: int, seed: int, overrides: Sequence[str]) -> None:
+        self.table = table
+        self.adopted_s: list[float] = []  # when the last board took a result
+        self.made = Situation(Task(table.features, table.labels, np.zeros_like(table.labels)), seed, boards)
+        self.made.tested = table.tested
+        layers = [table.features.shape[1], 32, len(self.made.classes)]
+        self.overrides = [f"model.layers={layers}", f"fleet.keep={ROWS_PER_BOARD}", f"fleet.seed={seed}", *overrides]
+
+    def teach(self, board: int, rows: Rows, at_s: int) -> None:
+        """Give lessons, the last of them at a time."""
+        for left, row in enumerate(rows, 1 - len(rows)):
+            features = self.table.features[row].tobytes()
+            self.made.steps.append(
+                Step(at_s + left * TEACH_S // ROWS_PER_BOARD, board, TEACH, self.table.labels[row], features)
+            )
+
+    def ask(self, board: int, rows: Rows, at_s: int) -> None:
+        """Add one score: how many of the rows the board gets right."""
+        table = self.table
+        self.made.steps += (Step(at_s, board, TEST, table.labels[row], table.features[row].tobytes()) for row in rows)
+        self.made.steps.append(Step(at_s, board, SCORE))
+
+    def play(self, until_s: int, dies_s: int | None = None) -> House:
+        """Run the boards, of which the first may be switched off for good."""
+        with open_house(self.made, "hidden", self.overrides) as house:
+            if dies_s is not None:
+                house.run_until(dies_s)
+                house.air.stop(house.air.boards[0])
+            house.run_until(until_s + 1)
+            self.adopted_s = house.burst_times_s(BurstEvent.ADOPTED)[-1]
+        return house
+
+
+def _forest_percent(table: Table, rows: Rows, seed: int) -> float:
+    forest = RandomForestClassifier(30, random_state=seed).fit(table.values[rows], table.labels[rows])
+    return float(100 * forest.score(table.values[table.tested], table.labels[table.tested]))
+
+
+def _taught_together(table: Table, shares: list[Rows], seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    script = Script(table, len(shares) + 1, seed, overrides)
+    for board, rows in enumerate(shares):
+        script.teach(board, rows, TEACH_S + 5)
+    script.ask(len(shares), table.tested, TEACH_S + 5 + WAIT_S)
+    (percent,) = script.play(TEACH_S + 5 + WAIT_S).percent()[len(shares)]
+    seconds = max(script.adopted_s, default=np.nan) - TEACH_S - 5
+    return {"untaught": percent, "forest": _forest_percent(table, np.concatenate(shares), seed), "seconds": seconds}
+
+
+def at_random(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """Three teachers get rows at random."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    return _taught_together(table, [rows[board::3] for board in range(3)], seed, overrides)
+
+
+def by_class(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """Each teacher gets one class, or five teachers share more than six."""
+    random, classes = np.random.default_rng(seed), int(table.labels.max()) + 1
+    teachers = classes if classes <= 6 else 5
+    owners = (random.permutation(classes) % teachers)[table.labels[table.pool]]
+    shares = [random.permutation(_evenly(table.pool[owners == board], ROWS_PER_BOARD)) for board in range(teachers)]
+    return _taught_together(table, shares, seed, overrides)
+
+
+def corrections(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """The teacher of 300 rows is switched off, and another board gets three of its mistakes corrected, three times."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    taught, others = rows[:300], rows[300:700]
+    probe = Script(table, 2, seed, overrides)
+    probe.teach(0, taught, 30)
+    for row in others:
+        probe.ask(1, row[None], 80)
+    wrong = others[np.array(probe.play(80).percent()[1]) == 0][:9]
+    script = Script(table, 2, seed, overrides)
+    script.teach(0, taught, 30)
+    script.ask(1, table.tested, 80)
+    for turn in range(3):
+        script.teach(1, wrong[3 * turn : 3 * turn + 3], 90 + 40 * turn)
+    script.ask(1, table.tested, 210)
+    script.ask(1, wrong, 210)
+    before, after, right = script.play(210, dies_s=85).percent()[1]
+    learned = right * len(table.tested) / len(wrong) if len(wrong) else np.nan
+    return {"before": before, "after": after, "corrections learned": learned}
+
+
+def new_classes(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """One board is taught half of the classes, and then another the rest, each with 150 rows."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    is_first = table.labels[rows] <= table.labels.max() // 2
+    found = {}
+    for name, dies_s in ("teacher gone", 65), ("teacher there", None):
+        script = Script(table, 2, seed, overrides)
+        script.teach(0, rows[is_first][:150], 20)
+        script.teach(1, rows[~is_first][:150], 80)
+        script.ask(1, table.tested, 80 + WAIT_S)
+        (found[name],) = script.play(80 + WAIT_S, dies_s).percent()[1]
+    return found
+
+
+CASES: dict[str, Callable[[Table, int, Sequence[str]], dict[str, float]]] = {
+    "random": at_random,
+    "classes": by_class,
+    "corrections": corrections,
+    "new_classes": new_classes,
+}
+
+
+def _print_means(title: str, results: Sequence[dict[str, float]]) -> None:
+    means = (f"{key} {np.nanmean([result[key] for result in results]):5.1f}" for key in results[0])
+    print(f"{title:24}", ", ".join(means), flush=True)
+
+
+def main() -> None:
+    """Print a line for each case and table, and each case's means."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("data", type=Path, nargs="?")
+    parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
+    parser.add_argument("--tables", nargs="+", choices=TABLES, default=list(TABLES))
+    parser.add_argument("--seeds", type=int, default=3)
+    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
+    given = parser.parse_args()
+    if given.data is None:
+        print("skipped: name the folder of tables")
+        return
+    tables = {name: read_table(given.data, name) for name in given.tables}
+    for case in given.cases:
+        results: list[dict[str, float]] = []
+        for name, table in tables.items():
+            results += (CASES[case](table, seed, given.set) for seed in range(given.seeds))
+            _print_means(f"{case}, {name}", results[-given.seeds :])
+        _print_means(f"{case}, mean", results)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,177 @@
+/* Which classes a board's weights know, and how a burst keeps those whose teachers are away (SPEC.md 16.11). */
+#include "gs_bursts.h"
+#include "gs_node_internal.h"
+#include "gs_own_rules.h"
+
+#define CLASSES_GIVEN_SAMPLES 16u /* Given weights count as an absent teacher with so many samples of each class. */
+#define CLASSES_WITHDRAWN_SHARE \
+    8u /* A class is not rehearsed if more than one in so many of its samples was withdrawn. */
+#define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
+
+static bool classes_has_samples(const gs_fleet_t *fleet, uint32_t label)
+{
+    return gs_tallies_samples(&gs_bursts_of(fleet)->tallies, label) > 0;
+}
+
+static bool classes_is_given(const gs_fleet_t *fleet)
+{
+    return fleet->config->init == GS_INIT_GIVEN;
+}
+
+/* --- a round's plan --------------------------------------------------------------------------------------------- */
+
+/* Rules that change the targets of a batch would not see the stand-ins. */
+static bool classes_can_rehearse(const gs_fleet_t *fleet)
+{
+    const bool has_weights = gs_bursts_of(fleet)->stored.result.maturity > 0 || classes_is_given(fleet);
+    const bool has_own_targets = gs_rules_are_policy(fleet->config) && fleet->port.rules->policy.needs_targets;
+    return has_weights && gs_rehearsal_bytes(fleet->config) > 0 && !has_own_targets;
+}
+
+static uint32_t classes_count_absent(const gs_fleet_t *fleet, uint32_t label)
+{
+    return gs_attendance_count_absent(fleet, label) + (classes_is_given(fleet) ? CLASSES_GIVEN_SAMPLES : 0);
+}
+
+/* The former weights have learned from withdrawn samples too. A few of those hardly show in random rows, but many do. */
+static bool classes_is_tainted(const gs_fleet_t *fleet, uint32_t label)
+{
+    const uint32_t withdrawn = gs_bursts_of(fleet)->tallies.notes[label].withdrawn;
+    return withdrawn > 1 && withdrawn * CLASSES_WITHDRAWN_SHARE > classes_count_absent(fleet, label);
+}
+
+/* Returns false if there is nothing to rehearse. */
+static bool classes_plan_rehearsal(const gs_fleet_t *fleet, gs_plan_t *plan, uint32_t attending)
+{
+    uint32_t rehearsed = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const uint32_t absent = classes_count_absent(fleet, label);
+        if (absent > 0 && !classes_is_tainted(fleet, label)) {
+            gs_set_add(plan->spared, label);
+            rehearsed += absent;
+        }
+    }
+    if (rehearsed > 0) {
+        plan->flags |= GS_PLAN_REHEARSES;
+        plan->attendance = (float)attending / (float)(attending + rehearsed);
+    }
+    return rehearsed > 0;
+}
+
+uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t classes = fleet->config->model.classes;
+    const uint32_t all = bursts->tallies.census.samples;
+    uint32_t attending = all;
+    for (uint32_t label = 0; label < classes; ++label) {
+        attending -= gs_attendance_count_absent(fleet, label);
+    }
+    if (classes_can_rehearse(fleet) &&
+        classes_plan_rehearsal(fleet, plan, attending > bursts->samples ? attending : bursts->samples)) {
+        return attending;
+    }
+    /* Without stand-ins, the classes that no member has are left out of the loss. */
+    for (uint32_t label = 0; label < classes; ++label) {
+        if ((classes_is_given(fleet) || classes_has_samples(fleet, label)) &&
+            !gs_set_has(bursts->call.classes, label)) {
+            gs_set_add(plan->spared, label);
+        }
+    }
+    const bool has_new_class = bursts->making.basis != bursts->stored.result.basis;
+    plan->flags |= has_new_class ? GS_PLAN_CONTESTS : 0u;
+    /* With means, a few lessons must not train away what many, whose teachers have gone, have left in the rows. */
+    plan->attendance = has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
+    return attending;
+}
+
+/* --- what the weights know -------------------------------------------------------------------------------------- */
+
+uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_known_t *known = &bursts->known;
+    if (fleet->config->bursts.has_means) {
+        return maturity;
+    }
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        if (gs_set_has(bursts->call.classes, label)) {
+            gs_set_add(known->classes, label);
+        } else if (classes_count_absent(fleet, label) > 0 && classes_is_tainted(fleet, label)) {
+            gs_owner_log(fleet,
+                         "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "
+                         "away; switch them on, or teach it again",
+                         label + 1, 0);
+        }
+    }
+    const uint32_t at_most = gs_maturity_classes(maturity) + gs_set_count(bursts->call.classes);
+    const uint32_t count = known->is_exact ? gs_set_count(known->classes) : at_most;
+    return gs_maturity_with_classes(maturity, gs_min_u32(count, bursts->tallies.census.classes));
+}
+
+void gs_classes_adopt(gs_fleet_t *fleet)
+{
+    gs_bursts_of(fleet)->known.is_exact = false;
+}
+
+static void classes_name_missing(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t count = gs_maturity_classes(bursts->stored.result.maturity);
+    if (!bursts->known.is_exact && count > 0 && count < bursts->tallies.census.classes) {
+        gs_owner_log(fleet,
+                     "the weights know only # of the # classes that were taught; switch all teachers on, or teach the "
+                     "missing classes again",
+                     count, bursts->tallies.census.classes);
+    }
+    for (uint32_t label = 0; bursts->known.is_exact && label < fleet->config->model.classes; ++label) {
+        if (classes_has_samples(fleet, label) && !gs_set_has(bursts->known.classes, label)) {
+            gs_owner_log(fleet,
+                         "the @ class was taught, but the weights lack it; switch its teacher on, or teach it again",
+                         label + 1, 0);
+        }
+    }
+}
+
+void gs_classes_watch(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_known_t *known = &bursts->known;
+    const gs_result_t *result = &bursts->stored.result;
+    const gs_census_t *census = &bursts->tallies.census;
+    if (fleet->config->bursts.has_means || bursts->phase != GS_BURST_RESTING) {
+        return;
+    }
+    const uint32_t state = census->basis + result->crc;
+    if (known->state != state) {
+        const uint32_t count = gs_maturity_classes(result->maturity); /* Older firmware leaves it at 0. */
+        known->state = state;
+        known->changed_ms = gs_fleet_now(fleet);
+        known->has_named = false;
+        if (result->maturity > 0 && result->basis == census->basis && (count == 0 || count >= census->classes)) {
+            known->is_exact = true;
+            memset(known->classes, 0, sizeof known->classes);
+            for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+                if (classes_has_samples(fleet, label)) {
+                    gs_set_add(known->classes, label);
+                }
+            }
+        }
+    }
+    if (!known->has_named && result->maturity > 0 && !bursts->call.is_on &&
+        gs_fleet_since(fleet, known->changed_ms) >= CLASSES_PATIENCE_MS) {
+        known->has_named = true;
+        classes_name_missing(fleet);
+    }
+}
+
+void gs_classes_open(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_known_t *known = &bursts->known;
+    known->is_exact = bursts->stored.result.maturity == 0;
+    if (classes_is_given(fleet)) {
+        memset(known->classes, 0xFF, sizeof known->classes);
+    }
+    gs_classes_watch(fleet);
+}

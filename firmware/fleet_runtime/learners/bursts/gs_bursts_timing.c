@@ -1,0 +1,158 @@
+/* How long a burst trains, and when its rounds begin (SPEC.md 16.5).
+
+   A burst has a fixed number of steps, whose period the caller chooses. Each member splits a step into as many rounds as the
+   fleet's samples need and the period has time for. So no message states a burst's length, and a board with older firmware
+   keeps pace with one round per step. */
+#include "gs_bursts.h"
+#include "gs_node_internal.h"
+
+#define TIMING_LEAD_MS 2000u   /* from the call to the first round */
+#define TIMING_PERIOD_MS 1000u /* at least, so that the call reaches all teachers before a quarter of the steps */
+#define TIMING_SPLIT_MS_MAX \
+    1850u                       /* With longer periods, a result would come more than a minute after the last lesson. */
+#define TIMING_ROUND_MS_MIN 50u /* for the journal and the report of a round */
+#define TIMING_SAMPLES_PER_SPLIT 64u
+#define TIMING_SPLIT_MAX 12u
+#define TIMING_NEWS_FACTOR 4u /* Once a quarter of the samples are new, a burst is as long as if all were. */
+#define TIMING_DEFAULT_STEPS 16u
+/* Of a product in the forward pass, with the backward pass: 8 cycles at 240 MHz, in a task that gets a quarter of its core. */
+#define TIMING_PRODUCTS_PER_MS 7500u
+
+/* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
+static bool timing_can_split(const gs_fleet_t *fleet)
+{
+    const gs_config_t *config = fleet->config;
+    return config->bursts.rounds == TIMING_DEFAULT_STEPS && fleet->fleet.round_new != GS_BURST_STATED_ROUNDS &&
+           !config->bursts.has_means && !(config->lr_policy & GS_LR_ADALOSS) && config->rules.hash == 0;
+}
+
+static uint32_t timing_split_for(const gs_fleet_t *fleet, uint32_t samples)
+{
+    const uint32_t wanted = (samples + TIMING_SAMPLES_PER_SPLIT - 1) / TIMING_SAMPLES_PER_SPLIT;
+    return timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, TIMING_SPLIT_MAX) : 1;
+}
+
+static uint32_t timing_at_least(uint32_t value, uint32_t least)
+{
+    return value > least ? value : least;
+}
+
+static uint32_t timing_training_ms(const gs_config_t *config)
+{
+    uint64_t products = 0;
+    for (const gs_layer_t *layer = config->model.layer; layer < config->model.layer + config->model.layers; ++layer) {
+        products += (uint64_t)layer->weights * layer->y.out * layer->x.out;
+    }
+    const uint64_t ms = products * gs_min_u32(config->batch * config->local_steps, 1u << 20) / TIMING_PRODUCTS_PER_MS;
+    return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, TIMING_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
+}
+
+/* All teachers send their messages over one radio channel, once for each hop. Returns 0 if this board is the only one. */
+static uint32_t timing_air_ms(const gs_fleet_t *fleet)
+{
+    uint16_t teachers[GS_AROUND_MAX];
+    const uint32_t others = gs_routes_list_teachers(fleet, teachers);
+    if (others == 0) {
+        return 0;
+    }
+    uint32_t hops = 0;
+    for (uint32_t i = 0; i < others; ++i) {
+        hops += gs_routes_hops(fleet, teachers[i]);
+    }
+    return gs_min_u32((hops + hops / others) * timing_at_least(fleet->config->bursts.air_ms, 1),
+                      GS_BURST_PERIOD_MS_MAX);
+}
+
+uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t all = bursts->tallies.census.samples;
+    const uint32_t news = all > bursts->learned_samples ? all - bursts->learned_samples : 0;
+    const uint32_t air_ms = timing_air_ms(fleet);
+    const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
+    const uint32_t split =
+        gs_min_u32(timing_split_for(fleet, gs_min_u32(all, TIMING_NEWS_FACTOR * news)), TIMING_SPLIT_MS_MAX / round_ms);
+    return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
+                                     air_ms ? TIMING_PERIOD_MS : GS_BURST_SOLO_MS);
+}
+
+/* Beside stand-ins, a new class gets only part of each batch. */
+static bool timing_rehearses_for_new_class(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint32_t absent = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        absent += gs_attendance_count_absent(fleet, label);
+    }
+    return absent > 0 && bursts->stored.result.maturity > 0 &&
+           bursts->stored.result.basis != bursts->tallies.census.basis;
+}
+
+uint32_t gs_timing_split(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t round_ms = timing_at_least(timing_air_ms(fleet), timing_training_ms(fleet->config));
+    const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
+    const uint32_t samples = timing_rehearses_for_new_class(fleet) ? UINT16_MAX : bursts->tallies.census.samples;
+    return gs_min_u32(timing_split_for(fleet, samples), fitting);
+}
+
+uint32_t gs_timing_rounds(const gs_fleet_t *fleet)
+{
+    return (fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * gs_bursts_of(fleet)->split;
+}
+
+/* Short rounds need more of them to end in agreement, since messages take as long to come. */
+uint32_t gs_timing_training_rounds(const gs_fleet_t *fleet)
+{
+    return gs_timing_rounds(fleet) - GS_BURST_SHARING_ROUNDS / 2 * (gs_bursts_of(fleet)->split + 1);
+}
+
+uint32_t gs_timing_length_ms(const gs_fleet_t *fleet)
+{
+    const uint32_t steps = fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS;
+    return TIMING_LEAD_MS + steps * gs_bursts_of(fleet)->call.period_ms;
+}
+
+static bool timing_has_reached(const gs_fleet_t *fleet, uint32_t round, uint32_t split)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    return !call->is_on || gs_fleet_since(fleet, call->called_ms) >= TIMING_LEAD_MS + round * call->period_ms / split;
+}
+
+bool gs_timing_has_reached_step(const gs_fleet_t *fleet, uint32_t step)
+{
+    return timing_has_reached(fleet, step, 1);
+}
+
+bool gs_timing_has_reached_round(const gs_fleet_t *fleet, uint32_t round)
+{
+    return timing_has_reached(fleet, round, gs_bursts_of(fleet)->split);
+}
+
+/* Short rounds follow the messages, and not only the clock. If a radio or a flash holds those up, a board would otherwise
+   train on alone for many rounds, and drift towards its own classes. */
+static bool timing_follows_messages(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->split > 1 && bursts->call.roster & ~gs_attendance_missed(fleet) & ~gs_roster_of(fleet->id);
+}
+
+bool gs_timing_may_merge(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_waiting = timing_follows_messages(fleet) && fleet->node.state->fifo_count == 0;
+    return gs_timing_has_reached_round(fleet, is_waiting ? bursts->round + bursts->split - 1 : bursts->round);
+}
+
+uint32_t gs_timing_rounds_overdue(const gs_fleet_t *fleet)
+{
+    const uint32_t round = gs_bursts_of(fleet)->round;
+    const uint32_t last = gs_timing_rounds(fleet) - GS_BURST_SHARING_ROUNDS;
+    uint32_t overdue = 0;
+    while (round > 0 && round + overdue < last && timing_follows_messages(fleet) &&
+           gs_timing_has_reached_round(fleet, round + overdue + 1)) {
+        ++overdue;
+    }
+    return overdue;
+}

@@ -1,0 +1,52 @@
+"""Predict how long the boards make a burst (SPEC.md 16.5); the C is gs_bursts_timing.c."""
+
+from __future__ import annotations
+
+import math
+from typing import Final, NamedTuple
+
+from gossamer.experiment import Fleet
+from gossamer.spec.constants import BURST_SHARING_ROUNDS, BURST_STATED_ROUNDS
+
+_DEFAULT_STEPS: Final = 16
+_PERIOD_MS: Final = 1000
+_SOLO_MS: Final = 250
+_SPLIT_MS_MAX: Final = 1850
+_ROUND_MS_MIN: Final = 50
+_SAMPLES_PER_SPLIT: Final = 64
+_SPLIT_MAX: Final = 12
+_PRODUCTS_PER_MS: Final = 7500
+
+
+class BurstLength(NamedTuple):
+    """The rounds that train, those and the ones that only share, and the time of all."""
+
+    rounds: int
+    all_rounds: int
+    duration_ms: int
+
+
+def round_new_word(fleet: Fleet) -> int:
+    """Return the image's word `round_new`, which bursts use to tell a stated number of rounds from the default."""
+    if fleet.bursts and fleet.bursts.states_rounds and fleet.bursts.rounds == _DEFAULT_STEPS:
+        return BURST_STATED_ROUNDS
+    return fleet.own.round_new
+
+
+def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> BurstLength:
+    """Return the first burst of teachers that hear each other, and have so many samples in all.
+
+    `air_ms` is one board's share of a round. Training is timed as for dense layers; convolutions may get fewer rounds.
+    """
+    bursts, rules = fleet.bursts, fleet.rules
+    assert bursts is not None
+    all_air_ms = teachers * air_ms if teachers > 1 else 0
+    weights = sum(place.stop - place.start for _, place in rules.network.tensors[::2])
+    training_ms = weights * rules.train.batch * rules.train.local_steps // _PRODUCTS_PER_MS
+    round_ms = max(all_air_ms, training_ms, _ROUND_MS_MIN)
+    is_fixed = bursts.states_rounds or bursts.has_means or fleet.rule_file or "adaloss" in rules.schedule.policy
+    wanted = 1 if is_fixed else math.ceil(samples / _SAMPLES_PER_SPLIT)
+    split = max(1, min(wanted, _SPLIT_MAX, _SPLIT_MS_MAX // round_ms))
+    period_ms = max(split * round_ms if split > 1 else all_air_ms, _PERIOD_MS if teachers > 1 else _SOLO_MS)
+    steps = bursts.rounds + BURST_SHARING_ROUNDS
+    return BurstLength(steps * split - BURST_SHARING_ROUNDS // 2 * (split + 1), steps * split, steps * period_ms)
