@@ -16,7 +16,7 @@ from gossamer._measuring.references import train_references
 from gossamer._measuring.simulating import final_weights
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, Fleet, Tables, dump, learning_tables, load_experiment
-from gossamer.fleet import BYTES_PER_UNIT, Given, row_checksum, row_scaling
+from gossamer.fleet import BYTES_PER_UNIT, Given, air_ms, burst_length, row_checksum, row_scaling
 from gossamer.spec.nn import F32
 
 _TREES: Final = 30
@@ -51,7 +51,8 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     present = np.unique(y)
     with TemporaryDirectory(prefix="gossamer-") as folder:
         np.savez(Path(folder, "rows.npz"), x=steps / BYTES_PER_UNIT, y=y, board=owners % len(boards), test=is_test)
-        experiment = _experiment(fleet, Path(folder), len(boards), len(present), _rounds(fleet, int((~is_test).sum())))
+        rounds = burst_length(fleet, air_ms(fleet), int((~is_test).sum()), len(boards)).rounds
+        experiment = _experiment(fleet, Path(folder), len(boards), len(present), rounds)
         job = prepare(experiment)
         all_steps = experiment.experiment.rounds * int(job.local_steps.sum())
         engine = "numpy" if all_steps <= _NUMPY_STEPS_MAX else None
@@ -69,11 +70,6 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     return Preview(
         scores, replace(given, model=model, classes=tuple(names[present].tolist())), _reach(x, y, scaling), forest
     )
-
-
-def _rounds(fleet: Fleet, rows: int) -> int:
-    assert fleet.bursts is not None
-    return fleet.bursts.rounds
 
 
 def _reach(x: F32, y: NDArray[np.uint8], scaling: F32) -> float:

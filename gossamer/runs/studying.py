@@ -35,7 +35,7 @@ from gossamer.runs._findings import StudyEnding as StudyEnding
 from gossamer.runs._profiles import misfits, place_misfits
 from gossamer.runs._study_references import find_references
 from gossamer.runs.cores import Workers, on_cores
-from gossamer.runs.places import check_place, open_place
+from gossamer.runs.places import check_place, open_place, runs_in_real_time
 from gossamer.runs.running import build_core
 from gossamer.runs.watching import Watcher
 from gossamer.timing import CYCLE_TABLES, Workload, cycle_table_of
@@ -326,8 +326,7 @@ def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
     try:
         job = models.prepare(experiment)
         callbacks = callbacks_of(experiment, where)
-        in_real_time = experiment.experiment.pace == "free" and where != "sim"
-        workload = None if in_real_time else Workload.of(job)
+        workload = None if runs_in_real_time(where, experiment) else Workload.of(job)
         with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
             opened = open_place(job, where, engine, Path(folder), tell_nobody, threads=1, workload=workload)
             with measured(opened, job, callbacks, where, Path(folder), tell_nobody, workload) as place:

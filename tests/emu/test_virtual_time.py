@@ -17,7 +17,9 @@ from gossamer.errors import NodeLostError
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.record import read_run
+from gossamer.runs.studying import run_trial
 from gossamer.spec.constants import PHASES
+from gossamer.trials import TimedOutcome
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job
@@ -176,6 +178,14 @@ def test_an_interrupted_run_is_resumed_to_the_same_rows(tmp_path: Path) -> None:
     rows.write_text("".join(whole.splitlines(keepends=True)[:6]))
     assert command(tmp_path, "run", "--on", "emu", "--resume") == 0
     assert rows.read_text() == whole
+
+
+def test_a_trial_is_priced_like_a_simulated_one(tmp_path: Path) -> None:
+    experiment = free_job(tmp_path, "modelled", 2).experiment
+    simulated, emulated = (run_trial(experiment, where) for where in ("sim", "emu"))
+    assert isinstance(simulated, TimedOutcome) and isinstance(emulated, TimedOutcome)
+    expected, found = simulated.priced(experiment).cost, emulated.priced(experiment).cost
+    assert expected is not None and found is not None and found.seconds == expected.seconds
 
 
 def test_real_time_stays_the_default_and_warns_of_its_slowdown(tmp_path: Path) -> None:
