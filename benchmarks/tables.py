@@ -117,7 +117,7 @@ class Script:
             if dies_s is not None:
                 house.run_until(dies_s)
                 house.air.stop(house.air.boards[0])
-            house.run_until(until_s + 1)
+            house.run_until(until_s + 10)  # A script runs late by the time that its board took to store the lessons.
             self.adopted_s = house.burst_times_s(BurstEvent.ADOPTED)[-1]
         return house
 

@@ -110,7 +110,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        version: [3.1.3, 3.3.2]
+        version: [3.1.3, 3.3.11]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

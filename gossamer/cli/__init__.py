@@ -18,6 +18,7 @@ from typing import Annotated, Any, Final
 import typer
 
 from gossamer import __version__
+from gossamer.cli._grouped_help import RunCommand
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 
@@ -143,7 +144,7 @@ for _command in chain(*_COMMANDS.values()):
     if isinstance(_command, typer.Typer):
         app.add_typer(_command)
     else:
-        app.command(_name(_command))(_command)
+        app.command(_name(_command), cls=RunCommand if _name(_command) == "run" else None)(_command)
 app.command("quantize-run", hidden=True)(exporting.quantize_run)  # now `codegen RUN`
 
 
