@@ -60,6 +60,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         recorded_warnings=(),
         task=experiment.network.objective,
         placements={},
+        privacy=None,
         reading=READING,
         image=b"",
         image_of=lambda node: b"",
@@ -146,8 +147,8 @@ def test_every_problem_of_an_experiment_is_a_line(places: Places, capsys: pytest
     lines = capsys.readouterr().err.splitlines()
     assert lines == [
         "error: --set train.lr=x: train.lr: is 'x'; allowed a number",
-        "error: --set link.los=1: link.los: unknown key; allowed loss, corruption, duplication, overtaking, delay_ms, "
-        "jitter_ms, mtu_bytes, auth, reassembly, bandwidth_kbps, between; did you mean 'loss'?",
+        "error: --set link.los=1: link.los: unknown key; allowed loss, burst_frames, corruption, duplication, "
+        "overtaking, delay_ms, jitter_ms, mtu_bytes, auth, reassembly, bandwidth_kbps, between; did you mean 'loss'?",
     ]
     assert not Path("runs").exists()
 

@@ -140,4 +140,5 @@ def test_a_burst_that_rehearses_replays(tmp_path):
         air.stop(air.boards[0])
         list(air.run(130_000))
     assert notes_of(run / "1", Note.FORMER)
-    assert all(board.difference is None and board.rounds >= 20 for board in replay(FleetFolder.read(run)))
+    _, heir = replay(FleetFolder.read(run))
+    assert heir.difference is None and heir.rounds > 30  # The second burst is the first with weights to rehearse.

@@ -30,7 +30,8 @@ def test_the_component_requires_those_whose_headers_it_includes() -> None:
     said = registered(FLEET, {})
     assert set(said["SRCS"]) == set(map(str, fleet_sources()))
     headers = {name for path in fleet_sources() for name in re.findall(r'#include "(.+)"', path.read_text("utf-8"))}
-    needed = {HOMES[name] for name in headers if not name.startswith(("gs_", "gossamer", "gossip/", *FOR_ALL))}
+    others = {name for name in headers if not Path(name).name.startswith(("gs_", "gossamer"))}
+    needed = {HOMES[name] for name in others if not name.startswith(FOR_ALL)}
     assert needed <= set(said["PRIV_REQUIRES"])
 
 

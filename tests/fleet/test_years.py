@@ -26,7 +26,7 @@ def house(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[House]:
 
 
 def teach_steadily(house: House, minutes: int) -> float:
-    """Give board 0 a label of the first three classes every 30 s, and return the number of its bursts."""
+    """Give board 0 a label of the first three classes every 30 s, and return its rounds, in bursts of ROUNDS."""
     rounds = house.costs(0).rounds
     for number in range(2 * minutes):
         house.say("add", 0, number % 3, house.make(number % 3).hex())
@@ -59,9 +59,10 @@ def test_the_last_lessons_are_trained_on_and_a_rest_ends_the_spacing(house: Hous
     teach_steadily(house, 90)
     rounds = house.costs(0).rounds
     house.run(60 * MINUTE_MS)
-    assert house.costs(0).rounds == rounds + ROUNDS
+    assert 2 * 64 < house.state(0).samples <= 3 * 64
+    assert house.costs(0).rounds == rounds + 3 * ROUNDS  # That is one burst of so many samples.
     house.run(24 * 60 * MINUTE_MS)
-    assert teach_steadily(house, 4) == 8
+    assert teach_steadily(house, 4) == 8 * 3
 
 
 @pytest.mark.parametrize("maturity", [2**30 - 5, 2**31 - 5, 2**32 - 1])
