@@ -212,8 +212,9 @@ def test_a_board_forgets_its_own_lessons_and_those_of_another(calls: Path, plug:
     await_result(other, "peers", 1)
     assert other.send(["forget"]) == ["1"]
     await_result(other, "samples", 0)
-    assert board.send(["samples"]) == ["2"] and other.send([f"forget-board {NUMBER}"]) == ["1"]
-    await_result(board, "samples", 0)
+    assert board.send(["samples"]) == ["2"]
+    # A board can withdraw only the lessons that it has heard of, which may be a moment after their teacher.
+    until(lambda: other.send([f"forget-board {NUMBER}"]) == ["1"] and board.send(["samples"]) == ["0"], PATIENCE_S)
 
 
 def test_classes_that_are_named_by_numbers_have_those_numbers(build: Build, plug: Plug, tmp_path: Path) -> None:

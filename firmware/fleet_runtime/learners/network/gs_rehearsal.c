@@ -6,7 +6,7 @@
 #define REHEARSAL_CANDIDATES 3u /* for each stand-in, so that classes which few random rows have are rehearsed too */
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
 #define REHEARSAL_NEARNESS_MAX 100u
-#define REHEARSAL_LEEWAY 0.8f
+#define REHEARSAL_LEEWAY 0.6f
 #define REHEARSAL_ZERO 128 /* the byte of a feature at its mean */
 
 static size_t rehearsal_target_bytes(const gs_config_t *config)
