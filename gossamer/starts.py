@@ -34,7 +34,7 @@ class Start:
     """
 
     about: str
-    commands: tuple[str, str, str]
+    commands: tuple[str, ...]
     example: str | None = None
     file: str = "experiment.toml"
     makes: str | None = None

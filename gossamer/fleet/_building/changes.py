@@ -129,7 +129,7 @@ def _only_gains_classes(before: Fleet, fleet: Fleet, old: Image, new: Image, opt
     """Tell whether boards in bursts carry their weights over to the new classes (SPEC.md 16.12)."""
     if not fleet.bursts or fleet.bursts.has_means or fleet.rules.model.weights is not None:
         return False
-    layers, earlier = fleet.rules.model.layers, before.rules.model.layers
+    layers, earlier = fleet.rules.model.layers or (), before.rules.model.layers or ()
     return (
         set(before.own.classes) < set(fleet.own.classes)
         and set(options) <= {"fleet.classes", "model.layers"}
