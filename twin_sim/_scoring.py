@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from gossamer.rules import ScoreSource, score_of
-from gossamer.spec import Array, nn
-from gossamer.spec.nn import F32, Network
+from gossamer.spec import Array
+from gossamer.spec.nn import F32, Network, hessian_products, probe, sample_gradients
 from gossamer.spec.settings import Settings
 
 
@@ -17,16 +17,16 @@ def score_after_training(
     definition, samples = score_of(settings), x.shape[1]
     total = np.zeros_like(w)
     if definition.source is ScoreSource.SAMPLES:
-        for gradient in nn.sample_gradients(network, w, x, targets):
+        for gradient in sample_gradients(network, w, x, targets):
             total = total + definition.term.of(gradient, w)
         score = total / np.float32(samples)
     else:
         for batch, first in enumerate(range(0, samples, settings.batch)):
             some = slice(first, first + settings.batch)
             for number in range(batch * settings.probes, (batch + 1) * settings.probes):
-                probe = nn.probe(settings.seed, round_, node, number, len(w))
-                for product in nn.hessian_products(network, w, x[:, some], targets[some], probe):
-                    total = total + probe * product
+                signs = probe(settings.seed, round_, node, number, len(w))
+                for product in hessian_products(network, w, x[:, some], targets[some], signs):
+                    total = total + signs * product
         score = np.abs(total / np.float32(samples * settings.probes))
     for _ in range(definition.weight_power):
         score = score * np.abs(w)

@@ -9,10 +9,18 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gossamer.spec import fmath, nn
+from gossamer.spec import fmath
 from gossamer.spec._secret_draws import SecretDraws
 from gossamer.spec._tasks import Array
-from gossamer.spec.nn import F32, Dropout, Network, ordered_sum
+from gossamer.spec.nn import (
+    F32,
+    Dropout,
+    Network,
+    ordered_sum,
+    sample_gradients,
+    squared_gradient_norms,
+    weighted_gradient,
+)
 from gossamer.spec.settings import Settings
 
 
@@ -33,7 +41,7 @@ def private_gradient(
         def dropout(some: slice) -> Dropout:
             return Dropout(settings.seed, draws.round, draws.step * samples + chosen[some], np.array([node]))
 
-        for gradient in nn.sample_gradients(network, w, x[:, chosen], targets[..., chosen], dropout):
+        for gradient in sample_gradients(network, w, x[:, chosen], targets[..., chosen], dropout):
             squared_norm = ordered_sum(gradient * gradient)
             if np.isfinite(squared_norm):
                 total = total + _factors(squared_norm, clip) * gradient
@@ -48,8 +56,8 @@ def _factors(squared_norms: F32, clip: np.float32) -> F32:
 
 def _clipped_sum(network: Network, w: F32, x: F32, targets: Array, clip: np.float32) -> Iterator[F32]:
     """Yield a perceptron's sum of the clipped gradients whose norms are finite, unless there are none."""
-    squared_norms = nn.squared_gradient_norms(network, w, x, targets)
+    squared_norms = squared_gradient_norms(network, w, x, targets)
     finite = np.isfinite(squared_norms)
     if finite.any():
         factors = _factors(squared_norms[finite], clip)
-        yield nn.weighted_gradient(network, w, x[:, finite], targets[..., finite], factors)
+        yield weighted_gradient(network, w, x[:, finite], targets[..., finite], factors)
