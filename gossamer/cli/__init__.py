@@ -18,9 +18,9 @@ from typing import Annotated, Any, Final
 import typer
 
 from gossamer import __version__
-from gossamer.cli._grouped_help import RunCommand
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
+from gossamer.cli.groups._grouped_help import RunCommand
 
 # isort: split
 # These functions of commands, and the types of their arguments, were released under this module's name.

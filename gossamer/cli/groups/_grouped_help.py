@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Any, Final
 
-import typer.core
+import typer
 
 _ARGUMENTS: Final = "Arguments"
 _OTHERS: Final = "Options"
