@@ -151,6 +151,11 @@ def test_a_sketch_is_not_told_to_renumber_its_classes():
     assert mentions(*dealt("mixed.csv").samples.notes, "names", "quotes")
 
 
+def test_a_note_about_the_whole_table_has_a_subject():
+    notes = dealt(write("table.csv", "{a},{b},{word}")).samples.notes
+    assert any(note.startswith("the table has no line of column names") for note in notes)
+
+
 def test_numbered_columns_keep_their_numbers_below_a_longer_header():
     samples = dealt(write("table.csv", "{number},{a},{b}", "kind,a,b,"), label="1").samples
     assert samples.y.tolist() == LABELS and samples.features == ("column_2", "column_3")

@@ -178,6 +178,8 @@ def _read_with_guess(
 
 def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], notes: Sequence[str]) -> Samples:
     count = len(dataset.y)
+    # The readers word some notes to follow a file's name.
+    read = [f"the table {note}" if note.startswith(("has ", "is ")) else note for note in dataset.notes]
     return Samples(
         dataset.x.astype(np.float32),
         dataset.y,
@@ -187,7 +189,7 @@ def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], note
         dataset.class_names,
         f"each {data.group}" if data.group else listed(_sources(files, data.groups_of_files)),
         dataset.is_log,
-        (*notes, *dataset.notes),
+        (*notes, *read),
     )
 
 
