@@ -18,6 +18,7 @@ import gossamer.rules
 from gossamer._schemas import _table
 from gossamer.cli import app, main
 from gossamer.cli._reference.c_api import c_api_page
+from gossamer.cli._reference.commands import commands_page
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment, load_fleet
 from gossamer.experiment._dump import as_toml_line
@@ -205,3 +206,7 @@ def test_the_api_pages_have_every_supported_name() -> None:
     assert all(f"## `{name}`" in page for name in re.findall(r"\bgossamer_\w+", header))
     with pytest.raises(ValueError, match="gossamer_new"):
         list(c_api_page(header.replace("/* Start", "void gossamer_new(void);\n\n/* Start")))
+
+
+def test_an_optional_list_of_arguments_has_one_pair_of_brackets() -> None:
+    assert "gossamer new NAME [TABLES]... [OPTIONS]" in "\n".join(commands_page())

@@ -26,7 +26,7 @@ class Detection(TaskDefinition):
     loss = "weighted cross-entropy"
     metric = Metric("f1", "F1", is_fraction=True)
     options: ClassVar[Mapping[str, float | bool]] = {"object_weight": 10.0, "tolerance": 1.0}
-    """Weight in the loss of the cells that hold an object; and how many cells a detection may be off."""
+    """A cell with an object counts `object_weight` times in the loss. A detection may be `tolerance` cells off."""
     has_grid = True
 
     @property
