@@ -3,6 +3,15 @@
 Products count as in the usual figures for such networks, which include those with the padding. The larger networks get
 random inputs and take their first step, so about half of their activations are zero.
 
+These are the results for one SGD step on 8 samples, at 240 MHz. Only the first network fits into internal RAM. The last
+column has all memory in octal PSRAM, the code in QIO flash and a 32 KiB data cache.
+
+    network and input                            KiB   million cycles   per product   in a test   seconds   with PSRAM
+    MobileNetV1 0.25, 3 blocks, 8 x 8             54              5.6           4.9         4.8     0.023        0.038
+    FOMO 0.35, 48 x 48                           649               97           3.2         3.5      0.40         0.86
+    DS-CNN with batch normalization, 49 x 10   4,725              166           2.7         2.5      0.69          1.5
+    MobileNetV1 0.25, 13 blocks, 96 x 96 x 3   3,629              555           3.2         3.0       2.3          5.5
+
 Run: python benchmarks/depthwise_cycles.py [NAME ...] [--untuned] [--functions]
 """
 

@@ -1,11 +1,19 @@
 """Measure how well boards answer by the labels they were given: a fleet, each alone, all samples on one board.
 
 Run: python benchmarks/fleets.py [--data digits|motions] [--labels 10 25] [--seeds 3]; motions needs sktime.
-The manual's picture: python benchmarks/fleets.py --labels 10 --svg docs/together.svg
+--svg FILE also draws the curves.
 
 A trace shows each board a recording a round, and says what it is. From round 200 on its answers count, to recordings
 that nobody was told about; the one board has 100 rounds after its last label at least. It is the firmware, as processes
 here; time is virtual.
+
+These are the percentages right with periodic rounds, as means over the boards and three seeds:
+
+    data                     labels per board   fleet   each board alone   all samples on one board
+    digits, 8 boards                       10    83.7               43.2                       83.7
+    digits, 8 boards                      100    96.0               86.3                       96.9
+    BasicMotions, 4 boards                  3    96.1               65.5                       98.0
+    BasicMotions, 4 boards                 10    98.9               91.7                       99.2
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Run a door's board in Espressif's esp-emu, with accelerometer and button from a trace: docs/hardware/emulation.md.
 
 Run: python play.py board-0.bin traces/0.csv
+
+It plays the trace's readings and pins, but not its column `label`. Make board-0.bin with esptool's `merge_bin`, from
+the program and from the identity and experiment.bin that `gossamer fleet build` writes.
 """
 
 from __future__ import annotations
