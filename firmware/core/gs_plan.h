@@ -17,6 +17,7 @@ enum {
     GS_PLAN_FROM_MEANS = 64, /* The weights start again, as the nearest mean. */
     GS_PLAN_SHRINKS = 128,   /* They lose a fifth of their size. */
     GS_PLAN_REHEARSES = 256, /* Stand-ins keep the spared classes, which then stay in the loss. */
+    GS_PLAN_PRESUMES = 512,  /* No former weights judge the stand-ins: all are of the one spared class. */
 };
 
 typedef struct {

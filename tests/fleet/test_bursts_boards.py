@@ -142,3 +142,17 @@ def test_a_burst_that_rehearses_replays(tmp_path):
     assert notes_of(run / "1", Note.FORMER)
     _, heir = replay(FleetFolder.read(run))
     assert heir.difference is None and heir.rounds > 30  # The second burst is the first with weights to rehearse.
+
+
+def test_a_burst_that_rehearses_without_former_weights_replays(tmp_path):
+    """One board is taught a single class and goes, before the other is taught the second."""
+    file, run, trace = write_fleet(tmp_path, 110, labelled=(0, 1)), tmp_path / "run", tmp_path / "traces/1.csv"
+    file.write_text(file.read_text().replace('background = "quiet"', ""))
+    trace.write_text(trace.read_text().replace("shaken", "", 8).replace("shaken", "quiet"))
+    with open_air(file, run, "model.bursts=true") as air:
+        list(air.run(45_000))
+        air.stop(air.boards[0])
+        list(air.run(110_000))
+    assert not notes_of(run / "1", Note.FORMER)
+    _, heir = replay(FleetFolder.read(run))
+    assert heir.difference is None and heir.rounds >= 20

@@ -31,6 +31,18 @@ def test_a_burst_has_twenty_rounds_for_each_64_samples_unless_the_file_states_th
 
 
 @long
+@pytest.mark.parametrize("teachers", [2, 5])
+def test_the_predicted_length_of_a_burst_is_that_of_several_teachers_too(teachers, tmp_path):
+    with School(tmp_path, table_of("digits"), teachers) as school:
+        for board in range(teachers):
+            school.teach(board, school.pick(160))
+        school.settle()
+        predicted = burst_length(school.house.fleet, air_ms(school.house.fleet), 160 * teachers, teachers)
+        # Lengths are multiples of 20. A lost message can cost a round, and adopting a result counts as one.
+        assert predicted.all_rounds > 20 and abs(school.house.costs(0).rounds - predicted.all_rounds) <= 1
+
+
+@long
 def test_many_rows_are_learned_within_a_minute_and_one_more_as_soon_as_a_first_one(tmp_path):
     with School(tmp_path, table_of("digits"), 4) as school:
         for board in range(3):
@@ -63,6 +75,17 @@ def test_new_classes_keep_those_of_an_absent_teacher(numbers, tmp_path):
         school.teach(1, school.pick(100, HIGH))
         school.house.run(120_000)
         assert min(school.percent(1, LOW), school.percent(1, HIGH)) >= 70
+
+
+@long
+def test_the_single_class_of_an_absent_teacher_is_guessed_and_named(tmp_path):
+    """No weights were trained from it, so the other board knows only that it has samples."""
+    with School(tmp_path, table_of("wine"), 2) as school:
+        teach_and_leave(school, 0, school.pick(30, [0]))
+        school.teach(1, school.pick(60, [1, 2]))
+        school.house.run(300_000)
+        assert school.percent(1) >= school.forest_percent() - 5 and school.percent(1, [0]) >= 80
+        assert school.said("the 1st class was taught, but")
 
 
 @long

@@ -171,7 +171,8 @@ static bool take_sample(gs_replay_t *replay, const uint8_t *data, size_t len)
 static bool can_rehearse(const gs_replay_t *replay, const gs_plan_t *plan)
 {
     const gs_rehearsal_t *rehearsal = &replay->coach.rehearsal;
-    return rehearsal->former && rehearsal->targets && plan->attendance >= 0.0f && plan->attendance <= 1.0f;
+    const bool has_judge = rehearsal->former || gs_plan_has(plan, GS_PLAN_PRESUMES);
+    return has_judge && rehearsal->targets && plan->attendance >= 0.0f && plan->attendance <= 1.0f;
 }
 
 /* Firmware before release 0.9.0 noted no plan. */

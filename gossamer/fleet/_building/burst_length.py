@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import math
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from gossamer.experiment import Fleet
-from gossamer.spec.constants import BURST_SHARING_ROUNDS, BURST_STATED_ROUNDS
-
-_DEFAULT_STEPS: Final = 16
-_PERIOD_MS: Final = 1000
-_SOLO_MS: Final = 250
-_SPLIT_MS_MAX: Final = 1850
-_ROUND_MS_MIN: Final = 50
-_SAMPLES_PER_SPLIT: Final = 64
-_SPLIT_MAX: Final = 12
-_PRODUCTS_PER_MS: Final = 7500
+from gossamer.spec.constants import (
+    BURST_DEFAULT_STEPS,
+    BURST_PERIOD_MS,
+    BURST_PRODUCTS_PER_MS,
+    BURST_ROUND_MS_MIN,
+    BURST_SAMPLES_PER_SPLIT,
+    BURST_SHARING_ROUNDS,
+    BURST_SOLO_MS,
+    BURST_SPLIT_MAX,
+    BURST_SPLIT_MS_MAX,
+    BURST_STATED_ROUNDS,
+)
 
 
 class BurstLength(NamedTuple):
@@ -28,7 +30,7 @@ class BurstLength(NamedTuple):
 
 def round_new_word(fleet: Fleet) -> int:
     """Return the image's word `round_new`, which bursts use to tell a stated number of rounds from the default."""
-    if fleet.bursts and fleet.bursts.states_rounds and fleet.bursts.rounds == _DEFAULT_STEPS:
+    if fleet.bursts and fleet.bursts.states_rounds and fleet.bursts.rounds == BURST_DEFAULT_STEPS:
         return BURST_STATED_ROUNDS
     return fleet.own.round_new
 
@@ -42,11 +44,11 @@ def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Burs
     assert bursts is not None
     all_air_ms = teachers * air_ms if teachers > 1 else 0
     weights = sum(place.stop - place.start for _, place in rules.network.tensors[::2])
-    training_ms = weights * rules.train.batch * rules.train.local_steps // _PRODUCTS_PER_MS
-    round_ms = max(all_air_ms, training_ms, _ROUND_MS_MIN)
+    training_ms = weights * rules.train.batch * rules.train.local_steps // BURST_PRODUCTS_PER_MS
+    round_ms = max(all_air_ms, training_ms, BURST_ROUND_MS_MIN)
     is_fixed = bursts.states_rounds or bursts.has_means or fleet.rule_file or "adaloss" in rules.schedule.policy
-    wanted = 1 if is_fixed else math.ceil(samples / _SAMPLES_PER_SPLIT)
-    split = max(1, min(wanted, _SPLIT_MAX, _SPLIT_MS_MAX // round_ms))
-    period_ms = max(split * round_ms if split > 1 else all_air_ms, _PERIOD_MS if teachers > 1 else _SOLO_MS)
+    wanted = 1 if is_fixed else math.ceil(samples / BURST_SAMPLES_PER_SPLIT)
+    split = max(1, min(wanted, BURST_SPLIT_MAX, BURST_SPLIT_MS_MAX // round_ms))
+    period_ms = max(split * round_ms if split > 1 else all_air_ms, BURST_PERIOD_MS if teachers > 1 else BURST_SOLO_MS)
     steps = bursts.rounds + BURST_SHARING_ROUNDS
     return BurstLength(steps * split - BURST_SHARING_ROUNDS // 2 * (split + 1), steps * split, steps * period_ms)

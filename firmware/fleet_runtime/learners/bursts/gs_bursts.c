@@ -401,7 +401,7 @@ static void bursts_begin_round(gs_fleet_t *fleet)
         (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
     ++bursts->round;
     bursts_note_means(fleet);
-    if (gs_plan_has(&plan, GS_PLAN_REHEARSES)) {
+    if (gs_plan_has(&plan, GS_PLAN_REHEARSES) && !gs_plan_has(&plan, GS_PLAN_PRESUMES)) {
         bursts_note_former(fleet);
     }
     (void)gs_network_begin_round(fleet, &plan);

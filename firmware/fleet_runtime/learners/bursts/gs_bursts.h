@@ -23,7 +23,6 @@
 
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
-#define GS_BURST_SOLO_MS 250u       /* the shortest period, for a single teacher that has nobody to wait for */
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
 
 #define GS_BURST_TRIP_MS 750u /* within which an answer usually comes */
@@ -335,8 +334,9 @@ void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
 /* Return the members whose weights this board lacks. */
 uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
 
-/* Return the samples of a class whose teachers take no part in the burst. */
+/* Return the samples whose teachers take no part in the burst, of one class or of all. */
 uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label);
+uint32_t gs_attendance_count_all_absent(const gs_fleet_t *fleet);
 
 /* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
 

@@ -105,3 +105,12 @@ uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label)
     }
     return samples;
 }
+
+uint32_t gs_attendance_count_all_absent(const gs_fleet_t *fleet)
+{
+    uint32_t samples = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        samples += gs_attendance_count_absent(fleet, label);
+    }
+    return samples;
+}

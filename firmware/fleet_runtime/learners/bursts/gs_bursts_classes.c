@@ -4,8 +4,8 @@
 #include "gs_own_rules.h"
 
 #define CLASSES_GIVEN_SAMPLES 16u /* Given weights count as an absent teacher with so many samples of each class. */
-#define CLASSES_WITHDRAWN_SHARE \
-    8u /* A class is not rehearsed if more than one in so many of its samples was withdrawn. */
+/* A class is not rehearsed if more than one in so many of its samples was withdrawn. */
+#define CLASSES_WITHDRAWN_SHARE 8u
 #define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
 
 static bool classes_has_samples(const gs_fleet_t *fleet, uint32_t label)
@@ -20,12 +20,32 @@ static bool classes_is_given(const gs_fleet_t *fleet)
 
 /* --- a round's plan --------------------------------------------------------------------------------------------- */
 
+static bool classes_has_weights(const gs_fleet_t *fleet)
+{
+    return gs_bursts_of(fleet)->stored.result.maturity > 0 || classes_is_given(fleet);
+}
+
+/* A teacher of a single class trains no weights. If it leaves before a second class comes, its class is all that the fleet
+   could have answered. */
+static bool classes_has_lone_absent(const gs_fleet_t *fleet)
+{
+    uint32_t absent = 0;
+    bool is_attended = false;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        if (gs_attendance_count_absent(fleet, label) > 0) {
+            ++absent;
+            is_attended = gs_set_has(gs_bursts_of(fleet)->call.classes, label);
+        }
+    }
+    return absent == 1 && !is_attended;
+}
+
 /* Rules that change the targets of a batch would not see the stand-ins. */
 static bool classes_can_rehearse(const gs_fleet_t *fleet)
 {
-    const bool has_weights = gs_bursts_of(fleet)->stored.result.maturity > 0 || classes_is_given(fleet);
     const bool has_own_targets = gs_rules_are_policy(fleet->config) && fleet->port.rules->policy.needs_targets;
-    return has_weights && gs_rehearsal_bytes(fleet->config) > 0 && !has_own_targets;
+    return (classes_has_weights(fleet) || classes_has_lone_absent(fleet)) && gs_rehearsal_bytes(fleet->config) > 0 &&
+           !has_own_targets;
 }
 
 static uint32_t classes_count_absent(const gs_fleet_t *fleet, uint32_t label)
@@ -52,7 +72,7 @@ static bool classes_plan_rehearsal(const gs_fleet_t *fleet, gs_plan_t *plan, uin
         }
     }
     if (rehearsed > 0) {
-        plan->flags |= GS_PLAN_REHEARSES;
+        plan->flags |= GS_PLAN_REHEARSES | (classes_has_weights(fleet) ? 0u : GS_PLAN_PRESUMES);
         plan->attendance = (float)attending / (float)(attending + rehearsed);
     }
     return rehearsed > 0;
@@ -63,10 +83,7 @@ uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t classes = fleet->config->model.classes;
     const uint32_t all = bursts->tallies.census.samples;
-    uint32_t attending = all;
-    for (uint32_t label = 0; label < classes; ++label) {
-        attending -= gs_attendance_count_absent(fleet, label);
-    }
+    const uint32_t attending = all - gs_attendance_count_all_absent(fleet);
     if (classes_can_rehearse(fleet) &&
         classes_plan_rehearsal(fleet, plan, attending > bursts->samples ? attending : bursts->samples)) {
         return attending;

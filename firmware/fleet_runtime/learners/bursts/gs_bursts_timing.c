@@ -6,30 +6,21 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define TIMING_LEAD_MS 2000u   /* from the call to the first round */
-#define TIMING_PERIOD_MS 1000u /* at least, so that the call reaches all teachers before a quarter of the steps */
-#define TIMING_SPLIT_MS_MAX \
-    1850u                       /* With longer periods, a result would come more than a minute after the last lesson. */
-#define TIMING_ROUND_MS_MIN 50u /* for the journal and the report of a round */
-#define TIMING_SAMPLES_PER_SPLIT 64u
-#define TIMING_SPLIT_MAX 12u
+#define TIMING_LEAD_MS 2000u  /* from the call to the first round */
 #define TIMING_NEWS_FACTOR 4u /* Once a quarter of the samples are new, a burst is as long as if all were. */
-#define TIMING_DEFAULT_STEPS 16u
-/* Of a product in the forward pass, with the backward pass: 8 cycles at 240 MHz, in a task that gets a quarter of its core. */
-#define TIMING_PRODUCTS_PER_MS 7500u
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
 static bool timing_can_split(const gs_fleet_t *fleet)
 {
     const gs_config_t *config = fleet->config;
-    return config->bursts.rounds == TIMING_DEFAULT_STEPS && fleet->fleet.round_new != GS_BURST_STATED_ROUNDS &&
+    return config->bursts.rounds == GS_BURST_DEFAULT_STEPS && fleet->fleet.round_new != GS_BURST_STATED_ROUNDS &&
            !config->bursts.has_means && !(config->lr_policy & GS_LR_ADALOSS) && config->rules.hash == 0;
 }
 
 static uint32_t timing_split_for(const gs_fleet_t *fleet, uint32_t samples)
 {
-    const uint32_t wanted = (samples + TIMING_SAMPLES_PER_SPLIT - 1) / TIMING_SAMPLES_PER_SPLIT;
-    return timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, TIMING_SPLIT_MAX) : 1;
+    const uint32_t wanted = (samples + GS_BURST_SAMPLES_PER_SPLIT - 1) / GS_BURST_SAMPLES_PER_SPLIT;
+    return timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, GS_BURST_SPLIT_MAX) : 1;
 }
 
 static uint32_t timing_at_least(uint32_t value, uint32_t least)
@@ -43,8 +34,8 @@ static uint32_t timing_training_ms(const gs_config_t *config)
     for (const gs_layer_t *layer = config->model.layer; layer < config->model.layer + config->model.layers; ++layer) {
         products += (uint64_t)layer->weights * layer->y.out * layer->x.out;
     }
-    const uint64_t ms = products * gs_min_u32(config->batch * config->local_steps, 1u << 20) / TIMING_PRODUCTS_PER_MS;
-    return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, TIMING_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
+    const uint64_t ms = products * gs_min_u32(config->batch * config->local_steps, 1u << 20) / GS_BURST_PRODUCTS_PER_MS;
+    return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, GS_BURST_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
 }
 
 /* All teachers send their messages over one radio channel, once for each hop. Returns 0 if this board is the only one. */
@@ -70,21 +61,17 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const uint32_t news = all > bursts->learned_samples ? all - bursts->learned_samples : 0;
     const uint32_t air_ms = timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
-    const uint32_t split =
-        gs_min_u32(timing_split_for(fleet, gs_min_u32(all, TIMING_NEWS_FACTOR * news)), TIMING_SPLIT_MS_MAX / round_ms);
+    const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, TIMING_NEWS_FACTOR * news)),
+                                      GS_BURST_SPLIT_MS_MAX / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
-                                     air_ms ? TIMING_PERIOD_MS : GS_BURST_SOLO_MS);
+                                     air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
 
 /* Beside stand-ins, a new class gets only part of each batch. */
 static bool timing_rehearses_for_new_class(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    uint32_t absent = 0;
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        absent += gs_attendance_count_absent(fleet, label);
-    }
-    return absent > 0 && bursts->stored.result.maturity > 0 &&
+    return gs_attendance_count_all_absent(fleet) > 0 && bursts->stored.result.maturity > 0 &&
            bursts->stored.result.basis != bursts->tallies.census.basis;
 }
 

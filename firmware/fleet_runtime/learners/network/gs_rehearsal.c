@@ -94,6 +94,12 @@ static void rehearsal_softmax(float *values, uint32_t classes)
 static bool rehearsal_ask(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *probabilities)
 {
     const gs_model_t *model = &node->config.model;
+    if (gs_plan_has(model->plan, GS_PLAN_PRESUMES)) {
+        for (uint32_t label = 0; label < model->classes; ++label) {
+            probabilities[label] = gs_set_has(model->plan->spared, label) ? 1.0f : 0.0f;
+        }
+        return true;
+    }
     const float *logits = rehearsal_logits(node, rehearsal->former, row);
     uint32_t best = 0;
     for (uint32_t label = 0; label < model->classes; ++label) {
