@@ -5,7 +5,7 @@ from __future__ import annotations
 import hmac
 import struct
 import zlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from types import MappingProxyType
@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._building.actions import actions_block
+from gossamer.fleet._building.added_classes import added_block
 from gossamer.fleet._building.burst_length import round_new_word
 from gossamer.fleet._building.bursts import bursts_block, check_roles
 from gossamer.fleet._building.fit import board_sizes, check_backbone, fits_as_well
@@ -36,6 +37,7 @@ from gossamer.spec.constants import (
 )
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import build_image, pack_block, parse_image
+from gossamer.spec.nn import Model
 
 F32 = NDArray[np.float32]
 FEATURE_SCALE, FEATURE_OFFSET = 1 / 32, -4.0  # a byte is a feature, in spreads from its mean
@@ -48,11 +50,13 @@ def build_fleet_image(
     scaling: F32 | None = None,
     given: F32 | None = None,
     rows: GivenRows | None = None,
+    added: Sequence[str] = (),
 ) -> bytes:
     """Return the image, with a `scaling` as `scaling_of` gives it, or else that of the fleet's traces.
 
     `given` are the weights [P] of a fleet with `model.weights`; `_given.image_of` reads and checks them.
     `rows` replace the examples and wordings that the fleet file makes boards start with.
+    `added` are the classes that the given weights were not trained on.
     Raises RunError where the traces cannot be read.
     """
     own, front = fleet.own, fleet.own.front
@@ -64,15 +68,20 @@ def build_fleet_image(
     mean, gain = measure_scaling(fleet, read) if scaling is None else scaling
     tables = [mean, gain, *front_tables(front)]
     numbers = b"".join(table.astype("<f4").tobytes() for table in tables)
-    model, options = fleet.rules.network, front_block(front)
+    options = front_block(front)
     shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
-    learns = str(sorted(model.words().items())) if fleet.learner.trains else fleet.kind.name
-    if fleet.bursts:  # Boards whose tallies could never agree must not hear each other.
-        learns += f" bursts {fleet.bursts.has_means:d} {fleet.bursts.teachers}"
-    start = b"" if given is None else given.astype("<f4").tobytes()  # boards drop what they learned from other ones
+
+    def model_word(network: Model, classes: Sequence[str], weights: F32 | None) -> int:
+        learns = str(sorted(network.words().items())) if fleet.learner.trains else fleet.kind.name
+        if fleet.bursts:  # Boards whose tallies could never agree must not hear each other.
+            learns += f" bursts {fleet.bursts.has_means:d} {fleet.bursts.teachers_with(len(classes))}"
+        # Boards drop what they learned from other given weights.
+        start = b"" if weights is None else weights.astype("<f4").tobytes()
+        return zlib.crc32("\0".join([learns, *classes]).encode() + shape + numbers + options + start)
+
     words = {
         "format": FLEET_VERSION,
-        "model": zlib.crc32("\0".join([learns, *own.classes]).encode() + shape + numbers + options + start),
+        "model": model_word(fleet.rules.network, own.classes, given),
         "front": front.number,
         "channels": front.channels,
         "rate_hz": front.rate_hz,
@@ -104,6 +113,8 @@ def build_fleet_image(
     if own.sensitivity_percent != 100:
         behind += pack_block(Block.SENSITIVITY, struct.pack("<I", own.sensitivity_percent))
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
+    if given is not None:
+        behind += added_block(fleet, added, given, model_word)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
     if rules := command_rules(fleet).pack():

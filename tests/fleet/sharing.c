@@ -10,6 +10,7 @@
 #include "gs_crc.h"
 #include "gs_fleet.h"
 #include "gs_ledger.h"
+#include "gs_row.h"
 #include "ledger_check.h"
 
 #define BOARDS 200u
@@ -27,7 +28,7 @@ typedef struct {
     uint8_t *image;
     void *memory;
     bool is_on;
-    uint16_t offset; /* of its number from its place among the boards */
+    uint16_t offset;        /* of its number from its place among the boards */
     bool is_broken;         /* its flash */
     bool has_wrong_tags;    /* No board's cipher accepts what it seals. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
@@ -190,7 +191,8 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
         ++heres;
     }
     for (uint32_t to = 0; to < boards_count && bytes[1] != dropped_type; ++to) {
-        const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == number_of(&boards[to]);
+        const bool is_meant =
+            bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == number_of(&boards[to]);
         const bool is_too_far = to < 32 && from->unheard >> to & 1;
         if (!is_meant || is_too_far || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
             continue;
@@ -218,21 +220,20 @@ static void start(board_t *board, const char *path)
     CHECK(bytes);
     board->memory = aligned_alloc(16, bytes);
     board->flash = board->flash ? board->flash : memset(malloc(FLASH_BYTES), 0xFF, FLASH_BYTES);
-    gs_fleet_port_t port = {.ctx = board,
-                            .now_ms = on_now_ms,
-                            .send = on_send,
-                            .log = on_log,
-                            .aead = on_aead,
-                            .set_pin = on_set_pin,
-                            .samples = {board, on_read, on_erase, on_program, samples_bytes},
-                            .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint,
-                                            checkpoints_bytes}};
+    gs_fleet_port_t port = {
+        .ctx = board,
+        .now_ms = on_now_ms,
+        .send = on_send,
+        .log = on_log,
+        .aead = on_aead,
+        .set_pin = on_set_pin,
+        .samples = {board, on_read, on_erase, on_program, samples_bytes},
+        .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, checkpoints_bytes}};
     gs_store_u32(port.nonce, board->wipes);
     board->is_on = true;
     boards_count = board - boards < boards_count ? boards_count : (uint32_t)(board - boards) + 1;
     if (!setjmp(power_cut)) {
-        CHECK(!gs_fleet_init(&board->fleet, number_of(board), key, &port, board->image, len, board->memory,
-                             bytes));
+        CHECK(!gs_fleet_init(&board->fleet, number_of(board), key, &port, board->image, len, board->memory, bytes));
     }
 }
 
@@ -429,19 +430,33 @@ static int add(board_t *board, uint8_t label, const char *hex)
     return gs_fleet_add(&board->fleet, features, label);
 }
 
-/* Let the sensor give a window whose features are these bytes. */
-static void show(board_t *board, const char *hex)
+static void predict_row(board_t *board, const char *hex, gossamer_guess_t *guess)
+{
+    float row[64];
+    for (uint32_t i = 0; i < board->fleet.fleet.features; ++i) {
+        row[i] = (float)strtol((const char[]){hex[2 * i], hex[2 * i + 1], 0}, NULL, 16);
+    }
+    (void)gs_row_predict(&board->fleet, row, board->fleet.fleet.features, guess);
+}
+
+static void sense_window(board_t *board, const char *hex, gossamer_guess_t *guess)
 {
     const gs_fleet_config_t *form = &board->fleet.fleet;
-    gossamer_guess_t guess = {0};
     for (uint32_t row = 0; row < form->window; ++row) {
         int16_t channels[64];
         for (uint32_t channel = 0; channel < form->channels; ++channel) {
             const char *at = hex + 2 * (channel * form->window + row);
             channels[channel] = (int16_t)strtol((const char[]){at[0], at[1], 0}, NULL, 16);
         }
-        (void)gs_fleet_sense(&board->fleet, channels, &guess);
+        (void)gs_fleet_sense(&board->fleet, channels, guess);
     }
+}
+
+/* Ask for the class of a row or window whose features are these bytes. */
+static void show(board_t *board, const char *hex)
+{
+    gossamer_guess_t guess = {0};
+    (board->fleet.rows ? predict_row : sense_window)(board, hex, &guess);
     board->guess = guess;
     printf("%u %u %a %a %u", guess.label, guess.likeliest, (double)guess.probability, (double)guess.distance,
            guess.round);

@@ -120,8 +120,11 @@ class House:
         (self._folder / "fleet.toml").write_text((LEARNERS | BURSTS)[self.learner])
         self.fleet = load_fleet(self._folder / "fleet.toml", overrides)
         scaling = np.repeat(np.array([[128], [gain]], np.float32), self.fleet.own.front.features, axis=1)
-        self._image.write_bytes(build_fleet_image(self.fleet, scaling=scaling, rows=rows))
+        self.install(build_fleet_image(self.fleet, scaling=scaling, rows=rows))
         return self.fleet
+
+    def install(self, image: bytes) -> None:
+        self._image.write_bytes(image)
 
     def say(self, *words: object) -> list[str]:
         assert self._process.stdin is not None and self._process.stdout is not None

@@ -47,6 +47,7 @@ class Bursts:
     teachers: int
     tally_bytes: int
     states_rounds: bool = False
+    states_teachers: bool = False
 
     @classmethod
     def of(cls, config: FleetConfig) -> Self | None:
@@ -58,15 +59,23 @@ class Bursts:
         if model.means:
             signature_bytes = TALLY_SIGNATURES * SIGNATURE_BYTES if front.check_view else 0
             tally_bytes += math.ceil((front.features + signature_bytes) / 4) * 4
-        fitting = _TALLIES_BYTES // (tally_bytes * len(config.fleet.classes))
-        teachers = model.teachers or min(max(fitting, _TEACHERS_MIN), TALLY_TEACHERS_MAX)
-        return cls(model.burst_rounds, model.means, teachers, tally_bytes, "burst_rounds" in model.model_fields_set)
+        teachers = model.teachers or _default_teachers(tally_bytes, len(config.fleet.classes))
+        states_rounds = "burst_rounds" in model.model_fields_set
+        return cls(model.burst_rounds, model.means, teachers, tally_bytes, states_rounds, bool(model.teachers))
+
+    def teachers_with(self, classes: int) -> int:
+        """Return what `teachers` would be if the file had so many classes."""
+        return self.teachers if self.states_teachers else _default_teachers(self.tally_bytes, classes)
 
     def frame_bytes(self, classes: int) -> int:
         """Return the size of the longest frame whose message cannot be cut into pieces."""
         notice_bytes = _NOTICE_BYTES + math.ceil(33 * classes / 8)
         message_bytes = max(notice_bytes, 2 + self.tally_bytes, 2 + _LISTED_BYTES * self.teachers)
         return HEADER_BYTES + SEAL_BYTES + message_bytes + TAG_BYTES
+
+
+def _default_teachers(tally_bytes: int, classes: int) -> int:
+    return min(max(_TALLIES_BYTES // (tally_bytes * classes), _TEACHERS_MIN), TALLY_TEACHERS_MAX)
 
 
 def add_burst_defaults(tables: Tables, names_policy: bool) -> bool:

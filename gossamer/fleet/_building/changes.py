@@ -12,6 +12,7 @@ import numpy as np
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, as_toml
+from gossamer.fleet._building.added_classes import earlier_models
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, given_rows_of, has_same_front, scaling_of
 from gossamer.spec import GivenRows
@@ -84,7 +85,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     has_same_features = has_same_scaling and has_same_front(fleet, before.image)
     has_weights = fleet.learner.trains or before.fleet.kind is not fleet.kind
     options = _changed_options(before.fleet, fleet, old, new)
-    only_grows = has_same_features and _only_gains_classes(before.fleet, fleet, old, new, options)
+    only_grows = has_same_features and _only_gains_classes(before, fleet, old, new, options)
     lost_samples = list(_lost_samples(before.fleet, fleet, has_same_features))
     changes = Changes(
         options=options,
@@ -125,13 +126,17 @@ def check_feature_order(before: FleetFolder, fleet: Fleet, image: bytes) -> None
         raise RunError(what, str(before.path), fix)
 
 
-def _only_gains_classes(before: Fleet, fleet: Fleet, old: Image, new: Image, options: list[str]) -> bool:
+def _only_gains_classes(before: FleetFolder, fleet: Fleet, old: Image, new: Image, options: list[str]) -> bool:
     """Tell whether boards in bursts carry their weights over to the new classes (SPEC.md 16.12)."""
-    if not fleet.bursts or fleet.bursts.has_means or fleet.rules.model.weights is not None:
+    if not fleet.bursts or fleet.bursts.has_means:
         return False
-    layers, earlier = fleet.rules.model.layers or (), before.rules.model.layers or ()
+    if fleet.rules.model.weights is not None:
+        if fleet_words(before.image)["model"] not in earlier_models(new):
+            return False
+        options = [option for option in options if option != "model.weights"]  # They have only gained outputs.
+    layers, earlier = fleet.rules.model.layers or (), before.fleet.rules.model.layers or ()
     return (
-        set(before.own.classes) < set(fleet.own.classes)
+        set(before.fleet.own.classes) < set(fleet.own.classes)
         and set(options) <= {"fleet.classes", "model.layers"}
         and old.config["merge_momentum"] == new.config["merge_momentum"]
         and layers[:-1] == earlier[:-1]
@@ -215,6 +220,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield f"firmware from before fleet.sensitivity {refuses}"
     if Block.REACH in added:
         yield f"firmware from before fleet.unknown_beyond {refuses}"
+    if Block.ADDED in added:
+        yield f"firmware from before version 0.12.0, which adds classes to given weights, {refuses}"
     if Block.ASKING in added:
         yield f"firmware from before fleet.ask {refuses}"
     if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:

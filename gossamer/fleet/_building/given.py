@@ -49,7 +49,7 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
         measured = measure_scaling(fleet, read)
         _check_columns(fleet, given)
         scaling = _checked_scaling(fleet, given, measured)
-    return build_fleet_image(fleet, read, scaling, given.weights)
+    return build_fleet_image(fleet, read, scaling, given.weights, added=given.added)
 
 
 def read_given(fleet: Fleet) -> Given | None:
@@ -136,9 +136,9 @@ def _with_added_classes(given: Given, fleet: Fleet) -> Given:
     untaught[-1] -= _UNTAUGHT_LOGITS
     last = np.array([rows[given.classes.index(name)] if name in given.classes else untaught for name in classes])
     model = given.model | {"layers": [*layers[:-1], len(classes)]}
-    return replace(
-        given, weights=np.concatenate([before, last[:, :-1].ravel(), last[:, -1]]), model=model, classes=classes
-    )
+    weights = np.concatenate([before, last[:, :-1].ravel(), last[:, -1]])
+    added = tuple(name for name in classes if name not in given.classes)
+    return replace(given, weights=weights, model=model, classes=classes, added=added)
 
 
 def _shape(model: Model) -> object:

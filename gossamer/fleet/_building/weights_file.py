@@ -40,6 +40,7 @@ class Given:
     notes: tuple[str, ...] = ()  # What the owner should know about how the weights were chosen.
     features: tuple[str, ...] = ()  # The names of a row's features, if the fleet had any.
     rows: frozenset[int] = frozenset()  # The `row_checksum` of each row that `gossamer new` trained on.
+    added: tuple[str, ...] = ()  # These classes have outputs, but were not trained. A weights file has none.
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:

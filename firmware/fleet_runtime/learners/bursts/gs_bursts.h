@@ -295,6 +295,9 @@ void gs_classes_open(gs_fleet_t *fleet);
 /* Between rounds: follow what the result knows, and name the classes that it lacks although no burst is coming. */
 void gs_classes_watch(gs_fleet_t *fleet);
 
+/* Whether the newest burst teaches a class that the weights lack, while it rehearses others. */
+bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet);
+
 /* Fill in how a round keeps what absent teachers taught. Returns the samples of the teachers that take part. */
 uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan);
 
@@ -308,6 +311,9 @@ void gs_classes_adopt(gs_fleet_t *fleet);
 
 /* This is as in gs_pacer_t. */
 void gs_growth_carry(gs_fleet_t *fleet);
+
+/* Whether the image has given weights that were trained on a class. */
+bool gs_growth_is_given_class(const gs_fleet_t *fleet, uint32_t label);
 
 /* Whether a record of the kind ORDER is that of this image. */
 bool gs_growth_is_order(const gs_fleet_t *fleet, const uint8_t *data, size_t len);

@@ -50,7 +50,8 @@ static bool classes_can_rehearse(const gs_fleet_t *fleet)
 
 static uint32_t classes_count_absent(const gs_fleet_t *fleet, uint32_t label)
 {
-    return gs_attendance_count_absent(fleet, label) + (classes_is_given(fleet) ? CLASSES_GIVEN_SAMPLES : 0);
+    return gs_attendance_count_absent(fleet, label) +
+           (gs_growth_is_given_class(fleet, label) ? CLASSES_GIVEN_SAMPLES : 0);
 }
 
 /* The former weights have learned from withdrawn samples too. A few of those hardly show in random rows, but many do. */
@@ -78,6 +79,20 @@ static bool classes_plan_rehearsal(const gs_fleet_t *fleet, gs_plan_t *plan, uin
     return rehearsed > 0;
 }
 
+bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts->stored.result.basis == bursts->tallies.census.basis) {
+        return false;
+    }
+    for (uint32_t label = 0; classes_is_given(fleet) && label < fleet->config->model.classes; ++label) {
+        if (gs_set_has(bursts->call.classes, label) && !gs_growth_is_given_class(fleet, label)) {
+            return true;
+        }
+    }
+    return bursts->stored.result.maturity > 0 && gs_attendance_count_all_absent(fleet) > 0;
+}
+
 uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -90,7 +105,7 @@ uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan)
     }
     /* Without stand-ins, the classes that no member has are left out of the loss. */
     for (uint32_t label = 0; label < classes; ++label) {
-        if ((classes_is_given(fleet) || classes_has_samples(fleet, label)) &&
+        if ((gs_growth_is_given_class(fleet, label) || classes_has_samples(fleet, label)) &&
             !gs_set_has(bursts->call.classes, label)) {
             gs_set_add(plan->spared, label);
         }
@@ -103,6 +118,27 @@ uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan)
 }
 
 /* --- what the weights know -------------------------------------------------------------------------------------- */
+
+/* Given weights know classes without samples, by which results do not differ. */
+static uint32_t classes_count_known(const gs_fleet_t *fleet)
+{
+    uint32_t count = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        count += gs_set_has(gs_bursts_of(fleet)->known.classes, label) && classes_has_samples(fleet, label);
+    }
+    return count;
+}
+
+static void classes_know_only_given(gs_fleet_t *fleet)
+{
+    gs_known_t *known = &gs_bursts_of(fleet)->known;
+    memset(known->classes, 0, sizeof known->classes);
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        if (gs_growth_is_given_class(fleet, label)) {
+            gs_set_add(known->classes, label);
+        }
+    }
+}
 
 uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
 {
@@ -122,7 +158,7 @@ uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
         }
     }
     const uint32_t at_most = gs_maturity_classes(maturity) + gs_set_count(bursts->call.classes);
-    const uint32_t count = known->is_exact ? gs_set_count(known->classes) : at_most;
+    const uint32_t count = known->is_exact ? classes_count_known(fleet) : at_most;
     return gs_maturity_with_classes(maturity, gs_min_u32(count, bursts->tallies.census.classes));
 }
 
@@ -167,7 +203,7 @@ void gs_classes_watch(gs_fleet_t *fleet)
         known->has_named = false;
         if (result->maturity > 0 && result->basis == census->basis && (count == 0 || count >= census->classes)) {
             known->is_exact = true;
-            memset(known->classes, 0, sizeof known->classes);
+            classes_know_only_given(fleet);
             for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
                 if (classes_has_samples(fleet, label)) {
                     gs_set_add(known->classes, label);
@@ -185,10 +221,7 @@ void gs_classes_watch(gs_fleet_t *fleet)
 void gs_classes_open(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_known_t *known = &bursts->known;
-    known->is_exact = bursts->stored.result.maturity == 0;
-    if (classes_is_given(fleet)) {
-        memset(known->classes, 0xFF, sizeof known->classes);
-    }
+    bursts->known.is_exact = bursts->stored.result.maturity == 0;
+    classes_know_only_given(fleet);
     gs_classes_watch(fleet);
 }

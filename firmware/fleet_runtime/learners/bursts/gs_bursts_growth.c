@@ -14,6 +14,35 @@ typedef struct {
     bool takes_tallies;
 } growth_t;
 
+/* --- classes that were added to given weights ------------------------------------------------------------------- */
+
+/* An entry of the block ADDED has these u32. */
+enum { GROWTH_ADDED_LABEL = 0, GROWTH_EARLIER_MODEL = 4, GROWTH_ENTRY_BYTES = 8 };
+
+static bool growth_has_entry(const gs_fleet_t *fleet, size_t field, uint32_t value)
+{
+    size_t bytes;
+    const uint8_t *block = gs_config_block(fleet->config, GS_BLOCK_ADDED, &bytes);
+    for (size_t at = 0; at + GROWTH_ENTRY_BYTES <= bytes; at += GROWTH_ENTRY_BYTES) {
+        if (gs_load_u32(block + at + field) == value) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool gs_growth_is_given_class(const gs_fleet_t *fleet, uint32_t label)
+{
+    return fleet->config->init == GS_INIT_GIVEN && !growth_has_entry(fleet, GROWTH_ADDED_LABEL, label);
+}
+
+/* An owner who gives other weights wants boards to start from those. */
+static bool growth_has_other_given_weights(const gs_fleet_t *fleet)
+{
+    return fleet->config->init == GS_INIT_GIVEN &&
+           !growth_has_entry(fleet, GROWTH_EARLIER_MODEL, fleet->keep.stored.model);
+}
+
 /* --- the order of the classes ----------------------------------------------------------------------------------- */
 
 /* The record ORDER has the u32 model, and each label's id. Without one, the ids are the labels. */
@@ -72,7 +101,7 @@ static bool growth_find_classes(growth_t *growth)
     const gs_keep_t *keep = &fleet->keep;
     const gs_layer_t *last = growth_last_layer(fleet);
     if (last->kind != GS_KIND_DENSE || !gs_layer_learns(last) || last->lacks_bias ||
-        fleet->config->init == GS_INIT_GIVEN || keep->changes & GS_KEEP_BY_POSITION) {
+        growth_has_other_given_weights(fleet) || keep->changes & GS_KEEP_BY_POSITION) {
         return false;
     }
     uint32_t count = last->outputs - 1;

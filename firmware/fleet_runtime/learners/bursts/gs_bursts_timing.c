@@ -67,20 +67,13 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
 
-/* Beside stand-ins, a new class gets only part of each batch. */
-static bool timing_rehearses_for_new_class(const gs_fleet_t *fleet)
-{
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return gs_attendance_count_all_absent(fleet) > 0 && bursts->stored.result.maturity > 0 &&
-           bursts->stored.result.basis != bursts->tallies.census.basis;
-}
-
 uint32_t gs_timing_split(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t round_ms = timing_at_least(timing_air_ms(fleet), timing_training_ms(fleet->config));
     const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
-    const uint32_t samples = timing_rehearses_for_new_class(fleet) ? UINT16_MAX : bursts->tallies.census.samples;
+    /* Beside stand-ins, a new class gets only part of each batch. */
+    const uint32_t samples = gs_classes_rehearses_beside_new(fleet) ? UINT16_MAX : bursts->tallies.census.samples;
     return gs_min_u32(timing_split_for(fleet, samples), fitting);
 }
 

@@ -1,0 +1,92 @@
+"""Classes are added to a fleet of rows that starts from given weights, as a sketch's fleet does by default."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+from sklearn.neural_network import MLPClassifier
+
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet import Given, image_of
+from tests.fleet.school import School, table_of
+from tests.messages import mentions
+
+pytestmark = pytest.mark.long
+GIVEN = [0, 1, 2, 3, 4, 5]
+FLEET = (
+    'name = "rows"\n[model]\nbursts = true\n{model}\n[fleet]\nclasses = {classes}\nfeatures = 32\nscaling = "data"\n'
+)
+
+
+class GivenSchool(School):
+    """Its boards start from weights that scikit-learn has trained on the digits in GIVEN."""
+
+    def __init__(self, folder, boards):
+        self.file = folder / "rows.toml"
+        table = table_of("digits")
+        self.trained = list(np.flatnonzero(np.isin(table.labels, GIVEN))[:300])
+        self.give(table, seed=0)
+        super().__init__(folder, table, boards, classes=GIVEN)
+        self.unused = [row for row in self.unused if row not in self.trained]
+
+    def load(self, classes, model):
+        self.file.write_text(FLEET.format(model=model, classes=json.dumps([f"class {label}" for label in classes])))
+        return load_fleet(self.file)
+
+    def give(self, table, seed):
+        network = MLPClassifier([32], learning_rate_init=0.01, random_state=seed)
+        network.fit((table.rows[self.trained] - 128.0) / 32, table.labels[self.trained])
+        layers = zip(network.coefs_, network.intercepts_, strict=True)
+        weights = np.concatenate([part for matrix, biases in layers for part in (matrix.T.ravel(), biases)])
+        unchanged = np.repeat(np.float32([[128], [1]]), 32, axis=1)
+        given = Given.of_fleet(self.load(GIVEN, "layers = [32, 32, 6]"), unchanged, weights.astype(np.float32))
+        self.file.with_name("weights.npz").write_bytes(given.dumps())
+
+    def build(self, classes):
+        self.classes = list(classes)
+        self.house.fleet = self.load(classes, 'weights = "weights.npz"')
+        self.house.install(image_of(self.house.fleet, {}))
+
+    def upload(self, classes, boards):
+        self.build(classes)
+        for board in boards:
+            self.start(board)
+
+
+def test_added_classes_are_learned_and_outlive_their_teacher_and_a_further_class(tmp_path):
+    with GivenSchool(tmp_path, 2) as school:
+        school.upload([*GIVEN, 7, 8], [0, 1])
+        school.teach(0, school.pick(15, [7]) + school.pick(15, [8]))
+        school.settle()
+        assert school.percent(1, GIVEN) >= 85 and school.percent(1, [7, 8]) >= 65
+
+        school.stop(0)
+        before = school.answers(1, school.table.test_rows)
+        school.upload([*GIVEN[:2], 6, *GIVEN[2:], 7, 8], [1])
+        assert np.array_equal(school.answers(1, school.table.test_rows), before)
+        school.teach(1, school.pick(15, [6]))
+        school.house.run(300_000)
+        assert min(school.percent(1, classes) for classes in (GIVEN, [6], [7, 8])) >= 65
+        assert not school.said("lack it") and not school.said("is lost")
+
+
+def test_other_given_weights_replace_what_was_learned_although_a_class_is_added(tmp_path):
+    with GivenSchool(tmp_path, 1) as school:
+        school.teach(0, school.pick(10))
+        school.settle()
+        school.give(school.table, seed=1)
+        school.upload([*GIVEN, 7], [0])
+        assert school.said("the weights are reset")
+
+
+def test_a_build_says_that_boards_keep_their_weights(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    build = ["fleet", "build", "mine/fleet.toml", "--boards=2"]
+    assert main(["new", "mine", "--from", "arduino"]) == 0 == main(build)
+    file = Path("mine/fleet.toml")
+    file.write_text(file.read_text().replace('"virginica"]', '"virginica", "rose"]'))
+    capfd.readouterr()
+    assert main([*build, "--replace"]) == 0
+    assert mentions(capfd.readouterr().out, "keep their weights", "keep their samples")
