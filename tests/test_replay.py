@@ -43,6 +43,14 @@ def test_processes_on_bad_links_are_replayed(run, capsys):
 
 
 @pytest.mark.long
+def test_processes_that_wait_for_messages_are_replayed(tmp_path):
+    waits = ("time.wait_messages=3", "time.wait_s=0.3", "link.delay_ms=100.0", "link.loss=0.0", "experiment.rounds=3")
+    run = run_free(tmp_path / "run", *waits)
+    assert (read_run(run).at_s[0] > 0.1).all()
+    assert main(["replay", str(run)]) == 0
+
+
+@pytest.mark.long
 def test_rules_that_send_by_what_they_heard_are_replayed(tmp_path):
     run = run_free(tmp_path / "run", f"policy.name={EXAMPLES / 'rules/weakest_peer.py'}:WeakestPeer")
     assert main(["replay", str(run)]) == 0

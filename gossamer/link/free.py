@@ -1,4 +1,4 @@
-"""Run an experiment whose nodes wait for nobody (SPEC.md 10.5): each has the next round as soon as its last is over."""
+"""Run an experiment without barriers (SPEC.md 10.5): each node has the next round as soon as its last is over."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from gossamer.air.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, Experiment
 from gossamer.job import Job
+from gossamer.link._waiting import Waiting
 from gossamer.link._window import SendWindow
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
@@ -87,7 +88,8 @@ class FreeCoordinator(Coordinator):
         # A frugal node merges what it hears into the weights that it trains.
         self._is_frugal = [job.roles.of(node).frugal for node in range(nodes)]
         self._listed = job.plan.told(0)  # of all rounds
-        self._sharing: set[int] = set()  # nodes that are done, but for frames which are not sent yet
+        self._sharing: set[int] = set()  # nodes that are done, but for frames which are not sent yet or awaited
+        self._waiting = Waiting(job, key)
         self._slowdowns = job.experiment.slowdowns()
         self._resting: Agenda[int] = Agenda()  # slow nodes, until their next round
         self._given = 0  # rounds whose rows were given out
@@ -170,7 +172,7 @@ class FreeCoordinator(Coordinator):
     def _pump(self) -> None:
         """Carry what there is, waiting for the first of it."""
         self._carry()
-        until_s = min(self._medium.next_s, self._resting.next_s) - self._now_s()
+        until_s = min(self._medium.next_s, self._resting.next_s, self._waiting.next_s) - self._now_s()
         done: list[int] = []
         for node, type_, round_, message in self._dialogue.hear(max(0.0, min(until_s, self._poll_s))):
             self._heard_s[node] = self._clock_s()
@@ -198,9 +200,12 @@ class FreeCoordinator(Coordinator):
             self._look_for_silence()
 
     def _let_merge(self, nodes: Iterable[int]) -> None:
-        """Let nodes merge that are done, and whose frames are all sent."""
+        """Let those of these nodes wait that are done, as their frames are sent; let all merge whose wait is over."""
         for node in nodes:
-            if node in self._sharing and node not in self._dialogue.gone:
+            if node in self._sharing:
+                self._waiting.begin(node, self._now_s())
+        for node in self._waiting.end_due(self._now_s()):
+            if node not in self._dialogue.gone:
                 self._asked_s[node] = self._now_s()
                 self._windows[node].put(partial(self._send_commit, node, self._done[node]))
                 self._held.setdefault(node, [])
@@ -302,6 +307,7 @@ class FreeCoordinator(Coordinator):
         if node in self._held:
             self._held[node].append(frame)
             return
+        self._waiting.count(node, frame)
         self._windows[node].put(partial(self._send_data, node, frame), is_data=True)
 
     def _release(self, node: int) -> None:

@@ -36,6 +36,7 @@ SITUATIONS: dict[str, dict[str, Any]] = {
         "boards": {"groups": [{"nodes": "0", "clock_mhz": 80}]},
         "faults": {"event": [{"at": "round 1", "do": "slow", "nodes": [1]}]},
     },
+    "waiting for messages": {"link": LINKS, "time": {"wait_messages": 2, "wait_s": 0.05}},
     "radio, sleep and churn": {
         "radio": {"range_m": 500.0, "retries": 1},
         "duty": {"awake_s": 0.03, "period_s": 0.04},
