@@ -49,7 +49,8 @@ class Run(Recorded):
         """The guarantee of private training, or None without it.
 
         `epsilon` lists what each node spends in all rounds of the experiment, at `delta`. `noise`, `clip`,
-        `repeatable` and `accountant` say how it was reached.
+        `repeatable` and `accountant` say how it was reached. If the run starts from the weights of another with secret
+        noise, `total` has the `epsilon` and `delta` of all those runs together.
         """
         return self.info.get("privacy")
 

@@ -277,8 +277,8 @@ class Recorder:
         self._info["references"] = stored_references(self._info.get("references")) | dict(scores)
 
     def note_privacy(self, guarantee: Mapping[str, Any]) -> None:
-        """Keep `Run.privacy`."""
-        self._info["privacy"] = dict(guarantee)
+        """Keep `Run.privacy`. A resumed run keeps its total, because the earlier runs may be gone."""
+        self._info["privacy"] = {**self._info.get("privacy", {}), **guarantee}
         self._save_info()
 
     def note_last_scores(self, scores: Mapping[int, float]) -> None:

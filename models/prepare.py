@@ -165,6 +165,8 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         for at, node in boards.first_nodes(experiment.experiment.nodes).items()
     }
     doubts = (*_axes_warnings(experiment, dataset), *_board_warnings(experiment, image, roles, placements))
+    if privacy is not None:
+        doubts += tuple(privacy.overlap_warnings(dealt.shards))
     assumed = unmet_by_data(experiment, dealt.counts)
     warnings = (*dealt.warnings(), *empty_node_warnings(experiment, plan, empty), *assumed, *doubts)
     return Job(

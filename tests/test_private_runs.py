@@ -108,6 +108,21 @@ def test_a_run_from_a_private_runs_weights_tells_the_sum() -> None:
     assert first.privacy is not None
     (warning,) = run({"train.dp_noise": 2.0, "model.node_weights": "first/weights.npy"}).warnings
     assert mentions(warning, f"{2 * max(first.privacy['epsilon']):.3g}", "2e-05")
+    (warning,) = run({"train.dp_noise": 2.0, "model.node_weights": "run/weights.npy"}, "third").warnings
+    assert mentions(warning, f"{3 * max(first.privacy['epsilon']):.3g}", "3e-05")
+
+
+def test_the_weights_of_a_repeatable_run_count_as_unprotected() -> None:
+    run({"train.dp_noise": 2.0, "train.dp_repeatable": True}, "first")
+    (warning,) = run({"train.dp_noise": 2.0, "model.node_weights": "first/weights.npy"}).warnings
+    assert "not protected" in warning
+
+
+def test_samples_on_several_nodes_are_warned_of() -> None:
+    """Both nodes draw all 200 samples. Opacus gives each the epsilon 1.844, as above."""
+    data = {"x": X[:200], "y": Y[:200], "test": (X, Y), "partition": "iid", "samples_per_node": 200}
+    (warning,) = gs.run(EXPERIMENT | {"data": data}, set={"train.dp_noise": 2.0}, out="run", show=False).warnings
+    assert mentions(warning, "200 samples", "3.69", "2e-05", "data.samples_per_node")
 
 
 @pytest.mark.parametrize(

@@ -44,6 +44,8 @@ def show(request: Request, measure: bool) -> None:
     table = Table.load(request.table or STANDARD)
     numbers = _calibrating.rounds_to_measure(job, request.rounds, str(request.experiment))
     predicted = _calibrating.predicted(job, numbers, table)
+    if job.privacy is not None and (measure or request.bench is not None):
+        note("a private node reports 0 for the phase train; --cycles runs its steps on the cycle model")
     if request.bench is not None:
         _show_boards(job, request.bench, numbers, predicted)
         return
@@ -51,7 +53,8 @@ def show(request: Request, measure: bool) -> None:
     if measure:
         measured = _calibrating.emulated(job, numbers)
         # Nearly every release changes the firmware's hash, so that alone says nothing about the table.
-        if (error := abs(predicted.sum() / measured.sum() - 1)) > _TOLERANCE and not _calibrating.is_current(table):
+        error = abs(predicted.sum() / measured.sum() - 1)
+        if error > _TOLERANCE and job.privacy is None and not _calibrating.is_current(table):
             what = f"is off by {error:.0%}, and was measured with a different firmware, compiler or emulator"
             note(f"the cost table {what}; `gossamer board calibrate --fit` makes a current one")
     print(f"{'phase':<10}{'predicted':>15}{'ms':>10}" + (f"{'measured':>15}{'ratio':>8}" if measure else ""))

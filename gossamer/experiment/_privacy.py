@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._accounting import NOISE_MAX, Spending, epsilon_of, first_true, least_noise
@@ -56,6 +57,18 @@ class Privacy:
         least, most = (f"{value:.3g}" for value in (min(self.epsilons), max(self.epsilons)))
         spent = f"{most} for each node" if least == most else f"from {least} to {most}, depending on the node,"
         return f"privacy: epsilon {spent} at delta {self.delta:g}, with noise {self.noise:.4g} and clip {self.clip:.4g}"
+
+    def overlap_warnings(self, shards: Sequence[NDArray[np.int64]]) -> Iterator[str]:
+        """Warn if several nodes train on the same sample. `shards` lists the numbers of each node's samples."""
+        samples = np.concatenate(shards)
+        holders = np.bincount(samples)
+        if (shared := np.count_nonzero(holders > 1)) == 0:
+            return
+        spent = np.bincount(samples, np.repeat(self.epsilons, [len(shard) for shard in shards]))
+        yield (
+            f"data: {shared:,} samples are on several nodes, whose epsilons and deltas add up to as much as "
+            f"{spent.max():.3g} and {holders.max() * self.delta:g}; remove data.samples_per_node for separate shards"
+        )
 
 
 def _conflicts(e: Setup) -> Iterator[Finding]:

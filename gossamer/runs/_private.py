@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from gossamer._results.recorded import read_info
 from gossamer.errors import GossamerError, RunError
@@ -33,6 +33,13 @@ def check_resuming(job: Job, folder: Path, is_done: bool) -> None:
         raise RunError(what, str(folder), mend)
 
 
+def guarantee_of(job: Job) -> dict[str, Any]:
+    """Return what the record of a private run says of its guarantee."""
+    assert job.privacy is not None
+    total = _total(job)
+    return job.privacy.stored() if total is None else {**job.privacy.stored(), "total": total}
+
+
 def privacy_warnings(job: Job) -> Iterator[str]:
     """Yield what limits the guarantee of this run."""
     if job.privacy is None:
@@ -42,12 +49,29 @@ def privacy_warnings(job: Job) -> Iterator[str]:
             "train.dp_repeatable: the noise follows from experiment.seed, so the run protects no sample from anyone "
             "who knows it; remove the option for secret noise"
         )
-    model = job.experiment.model
-    if (first := model.node_weights or model.weights) is None:
+    if _first_weights(job) is None:
         return
     earlier = "any samples that they were trained on are not protected"
-    with suppress(GossamerError, KeyError, TypeError, ValueError):
-        spent = read_info(Path(first).parent)["privacy"]
-        epsilon, delta = max(spent["epsilon"]) + max(job.privacy.epsilons), spent["delta"] + job.privacy.delta
-        earlier = f"with the run that made them, a sample in both spends epsilon {epsilon:.3g} at delta {delta:g}"
+    if (total := _total(job)) is not None:
+        spent = f"epsilon {total['epsilon']:.3g} at delta {total['delta']:g}"
+        earlier = f"with the private runs that made them, a sample in all of them spends {spent}"
     yield f"model: this run's epsilon does not cover its first weights; {earlier}"
+
+
+def _first_weights(job: Job) -> Path | None:
+    model = job.experiment.model
+    first = model.node_weights or model.weights
+    return None if first is None else Path(first)
+
+
+def _total(job: Job) -> dict[str, float] | None:
+    """Add up this run and those that led to its first weights, or return None unless those had secret noise."""
+    if job.privacy is None or (first := _first_weights(job)) is None:
+        return None
+    with suppress(GossamerError, KeyError, TypeError, ValueError):
+        recorded = read_info(first.parent)["privacy"]
+        if not recorded["repeatable"]:
+            spent = recorded.get("total") or {"epsilon": max(recorded["epsilon"]), "delta": recorded["delta"]}
+            epsilon = spent["epsilon"] + max(job.privacy.epsilons)
+            return {"epsilon": epsilon, "delta": spent["delta"] + job.privacy.delta}
+    return None

@@ -27,7 +27,7 @@ from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_
 from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
-from gossamer.runs._private import NOT_RESUMABLE, check_resuming, has_secret_noise, privacy_warnings
+from gossamer.runs._private import NOT_RESUMABLE, check_resuming, guarantee_of, has_secret_noise, privacy_warnings
 from gossamer.runs._profiles import check_profiles, place_misfits
 from gossamer.runs._recovering import recover_weights
 from gossamer.runs._stopping import has_reached
@@ -117,7 +117,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             if recorder.is_extended:
                 _carry_over(job, folder, request.on, watcher)
             if job.privacy is not None:
-                recorder.note_privacy(job.privacy.stored())
+                recorder.note_privacy(guarantee_of(job))
                 watcher.say(job.privacy.describe())
             for warning in (untold := [*request.untold, *table_warnings(job), *privacy_warnings(job)]):
                 watcher.warn(warning)

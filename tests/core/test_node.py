@@ -310,6 +310,18 @@ def test_reports_hold_the_ticks_of_every_phase() -> None:
     assert found[0][0] > 2000 and found[0][1:] == (3000, 2000, 1000, 0, 1000, 1000)
 
 
+def test_a_private_node_does_not_tell_how_long_it_trained() -> None:
+    with Node(words(val_permille=0, privacy_noise=1.0, privacy_clip=1.0), clock=(0, 1000)) as node:
+        node.start()
+        node.take_raw()
+        assert node.control(Type.WELCOME, node.session.welcome(0) + bytes(range(32))) == OK
+        node.provision()
+        node.peers([1])
+        node.train(0)
+        _, train, _, share, *_ = node.commit(0).ticks
+    assert (train, share) == (0, 1000)
+
+
 def test_ticks_are_zero_without_a_clock(node: Node) -> None:
     node.ready([1])
     node.train(0)
