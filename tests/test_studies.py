@@ -6,6 +6,7 @@ import csv
 import gzip
 import shutil
 import struct
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,7 @@ import pytest
 from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.runs import studying as _study
-from gossamer.trials import Outcome, load_study, table
+from gossamer.trials import Outcome, Trial, load_study, table
 
 STUDIES = Path(__file__).parents[1] / "studies"
 COMMITTED = sorted(path.parent.name for path in STUDIES.glob("results/*/table.csv"))
@@ -65,11 +66,8 @@ def test_a_study_of_cifar_says_how_to_get_its_data_and_then_has_the_committed_ru
     ]
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(("task", "parameters", "classes"), [("mnist", 9550, {3, 4, 5}), ("gestures", 3460, {1, 2})])
-def test_the_studies_of_tinygist_set_up_its_nodes(
-    task: str, parameters: int, classes: set[int], tmp_path: Path
-) -> None:
+@pytest.fixture
+def _tinygist_data(tmp_path: Path) -> None:
     """Their data is not in the repository, so random files of the same form stand in for it."""
     shutil.copytree(STUDIES / "tinygist", tmp_path / "tinygist", ignore=shutil.ignore_patterns("data"))
     data = tmp_path / "tinygist/data"
@@ -82,12 +80,32 @@ def test_the_studies_of_tinygist_set_up_its_nodes(
         labels = struct.pack(">2I", 0x801, count) + bytes(range(10)) * (count // 10)
         (data / f"{part}-images-idx3-ubyte.gz").write_bytes(gzip.compress(images))
         (data / f"{part}-labels-idx1-ubyte.gz").write_bytes(gzip.compress(labels))
-    for suffix, runs in (("_tuned", 9 * 5), ("", 3 * 5 * 3), ("_schedule", 6 * 5)):
-        name = f"tinygist_{task}{suffix}"
-        trials = load_study(Path(shutil.copy(STUDIES / f"{name}.toml", tmp_path))).trials
-        rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))
-        assert len(trials) == runs
-        assert [(trial.case, str(trial.seed)) for trial in trials] == [(row["case"], row["seed"]) for row in rows]
+
+
+def committed_trials(name: str, runs: int, folder: Path) -> Sequence[Trial]:
+    """Load a study beside the stand-ins, and check that its committed table has a row for each of its runs."""
+    trials = load_study(Path(shutil.copy(STUDIES / f"{name}.toml", folder))).trials
+    rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))
+    assert len(trials) == runs
+    assert [(trial.case, str(trial.seed)) for trial in trials] == [(row["case"], row["seed"]) for row in rows]
+    return trials
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("_tinygist_data")
+@pytest.mark.parametrize(("name", "runs"), [("tinygist_boards", 3 * 3), ("tinygist_private", 4 * 3)])
+def test_the_studies_of_tinygists_figures_have_the_committed_runs(name: str, runs: int, tmp_path: Path) -> None:
+    committed_trials(name, runs, tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("_tinygist_data")
+@pytest.mark.parametrize(("task", "parameters", "classes"), [("mnist", 9550, {3, 4, 5}), ("gestures", 3460, {1, 2})])
+def test_the_studies_of_tinygist_set_up_its_nodes(
+    task: str, parameters: int, classes: set[int], tmp_path: Path
+) -> None:
+    for suffix, runs in (("_base", 2 * 3), ("_tuned", 9 * 5), ("", 3 * 5 * 3), ("_schedule", 6 * 5)):
+        trials = committed_trials(f"tinygist_{task}{suffix}", runs, tmp_path)
     job = models.prepare(trials[0].experiment)
     _, y = job.shards[1]
     assert (job.starts.shape, len(y), set(y[100:])) == ((parameters, 10), 700, classes)
