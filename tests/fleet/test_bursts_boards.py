@@ -136,11 +136,12 @@ def test_spoken_digits_are_learned_as_well_as_from_shared_examples(tmp_path):
 def test_a_burst_that_rehearses_replays(tmp_path):
     run = tmp_path / "run"
     with open_air(write_fleet(tmp_path, 130, labelled=(0, 1), lessons=16), run, "model.bursts=true") as air:
-        list(air.run(50_000))
+        list(air.run(100_000))  # The first burst is over by then.
         air.stop(air.boards[0])
         list(air.run(130_000))
     assert notes_of(run / "1", Note.FORMER)
-    _, heir = replay(FleetFolder.read(run))
+    teacher, heir = replay(FleetFolder.read(run))
+    assert teacher.difference is None and teacher.rounds >= 20
     assert heir.difference is None and heir.rounds > 30  # The second burst is the first with weights to rehearse.
 
 
