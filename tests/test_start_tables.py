@@ -282,6 +282,18 @@ def test_blank_boards_learn_their_tables_as_previewed(capsys):
     assert float(untaught) == pytest.approx(float(together), abs=3.4)  # This is one row in 30.
 
 
+@pytest.mark.long
+def test_a_build_that_adds_a_class_advises_once_to_flash_the_program(capsys):
+    build, file = ["fleet", "build", "mine/fleet.toml", "--boards=2"], Path("mine/fleet.toml")
+    assert main(["new", "mine", "--from", "arduino"]) == 0 == main(build)
+    for last, added, harm in ("virginica", "rose", "refuses the new image"), ("rose", "tulip", "drops the weights"):
+        file.write_text(file.read_text().replace(f'"{last}"]', f'"{last}", "{added}"]'))
+        capsys.readouterr()
+        assert main([*build, "--replace"]) == 0
+        (advice,) = (line for line in capsys.readouterr().out.splitlines() if "flash the program" in line)
+        assert harm in advice
+
+
 def given_answers(fleet_file: str, x: np.ndarray) -> list[str]:
     """Answer with the weights in a fleet's image, by the textbook formula."""
     fleet = load_fleet(fleet_file)

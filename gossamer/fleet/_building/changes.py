@@ -97,7 +97,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         ],
         keeps_weights=has_weights and (is_same_model or only_grows),
         keeps_samples=not lost_samples,
-        notes=[*([_GROWTH_NOTE] if only_grows else []), *_notes(before.fleet, fleet, old, new)],
+        notes=list(_notes(before.fleet, fleet, old, new, only_grows)),
     )
     if Block.CLASSES in old.blocks:
         return changes
@@ -207,7 +207,7 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
         yield Cost(Harm.OLD_FIRMWARE, sentence)
 
 
-def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]:
+def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool) -> Iterator[str]:
     if before.own.classes != fleet.own.classes and before.own.home != "off":
         yield "Home Assistant has the old classes: run `gossamer fleet announce` when boards run the new image"
     added = new.blocks.keys() - old.blocks.keys()
@@ -222,6 +222,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield f"firmware from before fleet.unknown_beyond {refuses}"
     if Block.ADDED in added:
         yield f"firmware from before version 0.12.0, which adds classes to given weights, {refuses}"
+    elif only_grows:
+        yield _GROWTH_NOTE
     if Block.ASKING in added:
         yield f"firmware from before fleet.ask {refuses}"
     if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:
