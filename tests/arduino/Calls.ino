@@ -17,6 +17,7 @@ static int call(const char *command, const char *argument) {
   if (is("teach-far")) return Gossamer.teach(far, 0);
   if (is("teach-wide")) return Gossamer.teach(wide, 0);
   if (is("predict")) return Gossamer.predict(row).label;
+  if (is("predict-other")) return Gossamer.predict(other).label;
   if (is("predict-nan")) return Gossamer.predict(broken).known;
   if (is("feed")) return Gossamer.feed(readings, 1);
   if (is("undo")) return Gossamer.undo();

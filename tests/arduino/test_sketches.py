@@ -204,17 +204,23 @@ def test_a_lesson_is_taken_back(calls: Path, plug: Plug) -> None:
     await_result(board, "samples", 1)
 
 
-def test_a_board_forgets_its_own_lessons_and_those_of_another(calls: Path, plug: Plug) -> None:
+def test_a_board_forgets_its_own_lessons_and_those_of_another(build: Build, plug: Plug, tmp_path: Path) -> None:
+    """A board withdraws only the lessons that it has heard of. With means, its answers show at once that it has."""
+    library = write_library(tmp_path, PLANTS + "[model]\nlayers = [2, 3]\nmeans = true\n")
+    calls = build.link(HERE / "Calls.ino", tmp_path / "calls", library)
     board, other = plug(calls), plug(calls, "f412fa000005")
+    assert board.send(["begin", "teach dry", "teach-other 2"]) == ["1"] * 3
+    assert other.send(["begin", "teach fine", "teach-other 1"]) == ["1"] * 3
     for one in board, other:
-        assert one.send(["begin", "teach dry", "teach-other 2"]) == ["1"] * 3
         await_result(one, "samples", 2)
-    await_result(other, "peers", 1)
     assert other.send(["forget"]) == ["1"]
     await_result(other, "samples", 0)
+    await_result(other, "predict-other", 2)
+    await_result(other, "predict", 0)
     assert board.send(["samples"]) == ["2"]
-    # A board can withdraw only the lessons that it has heard of, which may be a moment after their teacher.
-    until(lambda: other.send([f"forget-board {NUMBER}"]) == ["1"] and board.send(["samples"]) == ["0"], PATIENCE_S)
+    assert other.send([f"forget-board {NUMBER}"]) == ["1"]
+    other.wait_for(f"board {NUMBER} is forgotten; samples withdrawn: 2")
+    await_result(board, "samples", 0)
 
 
 def test_classes_that_are_named_by_numbers_have_those_numbers(build: Build, plug: Plug, tmp_path: Path) -> None:
