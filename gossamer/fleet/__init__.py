@@ -64,6 +64,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._importing.finding import TEST_FOLDERS
     from gossamer.fleet._importing.target import Sense
     from gossamer.fleet._messages import PIN_CAUSES, Line, Way
+    from gossamer.fleet._numbers import by_position, derived_ids, needs_numbers
     from gossamer.fleet._releases.review import history
     from gossamer.fleet._releases.rollout import Plan, Rollout
     from gossamer.fleet._releases.signing import HEAD_BYTES

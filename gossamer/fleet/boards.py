@@ -21,6 +21,7 @@ from gossamer.fleet._building.app_options import option_flags
 from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._devices.setup import DEVICE_FILE
 from gossamer.fleet._messages import TIME_BYTES, Line, Way, time_of
+from gossamer.fleet._numbers import by_position
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air, loses_packet
 from gossamer.fleet._trying.missing_names import build_remedy
@@ -106,12 +107,16 @@ class Air:
 
     If `is_timed` is set before the boards start, their flash pauses them. On ESP-NOW, a frame then arrives only after
     the step in which `radio` delivers it, and its sender's learning task waits until it has been sent.
+
+    Boards are addressed by their position. Their firmware and frames have that number too, unless `set_ids` is called.
     """
 
     _options: tuple[str, ...] = ()  # of the program
 
     def __init__(self, program: Path, image: bytes, key: bytes, traces: Sequence[Trace], folder: Path) -> None:
         self._program = program
+        self._image_bytes = len(image)
+        self._key = key
         self.boards = [Board(number, folder / str(number), trace) for number, trace in enumerate(traces)]
         self.ms = 0
         self.owner: Callable[[int, bytes], object] = lambda ms, frame: None
@@ -139,8 +144,8 @@ class Air:
         for board in self.boards:
             board.folder.mkdir(parents=True, exist_ok=True)
             (board.folder / "experiment.bin").write_bytes(image)
-            (board.folder / "identity.bin").write_bytes(pack_identity(board.number, len(image), key))
             board.trace.write(board.folder / "trace.bin")
+        self.set_ids(())
         self.attach_device(b"")
 
     def __enter__(self) -> Self:
@@ -188,6 +193,13 @@ class Air:
     def type_keys(self, board: Board, keys: bytes) -> None:
         """Type on a board's USB console. The keys are lost if it has no power."""
         board.unsent_inputs += [Line.KEY.pack(key=key) for key in keys]
+
+    def set_ids(self, ids: Sequence[int]) -> None:
+        """Give the boards' firmware these numbers before it starts, or their positions if there are none."""
+        self.ids = tuple(ids)
+        self._head_of = by_position(ids)
+        for board, number in zip(self.boards, ids or range(len(self.boards)), strict=True):
+            (board.folder / "identity.bin").write_bytes(pack_identity(number, self._image_bytes, self._key))
 
     def attach_device(self, setup: bytes) -> None:
         """Give all boards a simulated device from their next start on, or none with an empty setup."""
@@ -274,7 +286,7 @@ class Air:
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
                     if board.number in self._silenced:
                         continue
-                    head = Header.of(data)
+                    head = self._head_of(data)
                     self._carry(board, head, data, fates[data], running, is_counted=not are_doubles)
                     if head.dst == COORDINATOR:
                         owner(self.ms, data)
@@ -320,7 +332,7 @@ class Air:
         for number in self._silenced.intersection(work):
             work[number] = [done._replace(arrives=False) for done in work[number]]
         for frame in radio.step(work, self.ms):
-            if (head := Header.of(frame)).type not in _OUTSIDE_ROUNDS:
+            if (head := self._head_of(frame)).type not in _OUTSIDE_ROUNDS:
                 self.lost(head.src)
 
     def _carry(
@@ -343,7 +355,7 @@ class Air:
                 self._duplicated.add(frame)
             return
         for copy in copies:
-            head = Header.of(copy)
+            head = self._head_of(copy)
             is_broadcast = head.type == MessageType.HELLO
             for board in boards:
                 is_meant = is_broadcast or head.dst == board.number

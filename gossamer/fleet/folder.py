@@ -1,6 +1,7 @@
 """Keep a fleet in a folder as its boards have it, whatever becomes of its file and traces.
 
-fleet.json       format, how many boards there are, the overrides; what the rule file says of [policy], if there is one
+fleet.json       format, how many boards there are, the overrides; what the rule file says of [policy], if there is one;
+                 the numbers in the boards' frames and journals, if they do not count from 0
 fleet-file.toml  the fleet's file
 NAME.py          its rule files, if it has any; reading a folder never runs them
 backbone.tflite  the model of its front end, if it has one
@@ -59,11 +60,12 @@ class FleetFolder:
     fleet: Fleet
     image: bytes
     boards: int
+    ids: tuple[int, ...] = ()  # The boards' numbers in frames and journals, if those are not their positions.
 
     @classmethod
-    def write(cls, path: Path, fleet: Fleet, image: bytes, boards: int) -> Self:
+    def write(cls, path: Path, fleet: Fleet, image: bytes, boards: int, ids: Sequence[int] = ()) -> Self:
         """Write into a folder that is there. Raises OSError."""
-        folder = cls(path, fleet, image, boards)
+        folder = cls(path, fleet, image, boards, tuple(ids))
         write_together(path, folder.files())
         return folder
 
@@ -78,6 +80,9 @@ class FleetFolder:
             check_format(info["format"], FORMAT, path / _INFO)
             boards, overrides = int(info["boards"]), [str(text) for text in info["set"]]
             known = dict(info.get("policy", {}))
+            ids = tuple(map(int, info.get("ids", ())))
+            if ids and len(ids) != boards:
+                raise ValueError(f"it has {len(ids)} ids for {boards} boards")
         except (ValueError, TypeError, KeyError) as error:
             raise RunError(f"is damaged: {error}", str(path / _INFO), "restore it") from error
         if missing := [name for name in (_FILE, _IMAGE) if not (path / name).is_file()]:
@@ -93,12 +98,14 @@ class FleetFolder:
         fleet = load_stored_fleet(path / _FILE, overrides, known)
         if info["format"] == 1 and fleet.rules.policy.bits != config["bits"]:
             fleet = load_stored_fleet(path / _FILE, [*overrides, f"policy.bits={config['bits']}"], known)
-        return cls(path, fleet, image, boards)
+        return cls(path, fleet, image, boards, ids)
 
     def files(self) -> dict[str, bytes]:
         """Return the contents of the files by name; the one that marks the folder comes last. Raises OSError."""
         files = {_FILE: self.fleet.path.read_bytes(), _IMAGE: self.image}
         info: dict[str, Any] = {"format": FORMAT, "boards": self.boards, "set": self.fleet.overrides}
+        if self.ids:
+            info["ids"] = self.ids
         if (backbone := self.fleet.own.front.file) is not None:
             files[STORED_BACKBONE] = backbone.path.read_bytes()
         if (rule_file := self.fleet.rule_file) is not None:
@@ -117,6 +124,14 @@ class FleetFolder:
     def key(self) -> bytes:
         """Return the key of the boards' frames. Raises RunError."""
         return data_key(self.image, read_fleet_key(self.path))
+
+    def id_of(self, board: int) -> int:
+        """Return the number that the board at a position has in frames and journals."""
+        return self.ids[board] if self.ids else board
+
+    def position_of(self, number: int) -> int:
+        """Return the position of the board that has a number in frames and journals."""
+        return self.ids.index(number) if number in self.ids else number
 
     def journal(self, board: int) -> Path:
         """Return where a board's journal is."""

@@ -17,6 +17,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.given import given_for
 from gossamer.fleet._building.rules import rules_sources
+from gossamer.fleet._numbers import by_position
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import (
     F32,
@@ -34,7 +35,6 @@ from gossamer.spec import roles_of
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network, evaluate
-from gossamer.spec.wire import Header
 
 _FLIGHT_MS: Final = 100  # of a frame
 
@@ -81,7 +81,7 @@ class History:
         places, begun, is_ours = self._samples[board], None, False
         for ms, kind, data in entries:
             if kind is Note.CHAPTER:
-                is_ours = data.startswith(struct.pack("<II", board, self._crc))
+                is_ours = data.startswith(struct.pack("<II", self._folder.id_of(board), self._crc))
             if not is_ours:
                 continue
             if kind is Note.SAMPLE and len(data) == SAMPLE.size:  # An undo has freed the place.
@@ -115,6 +115,7 @@ class History:
         rules = rules_sources(fleet, image)
         twins = {board: Twin(image, fleet.rules.network, made, rules) for board in self._samples}
         rounds: Counter[int] = Counter()
+        head_of = by_position(self._folder.ids)
 
         def follow(board: int, kind: Note, data: bytes) -> None:
             if not twins[board].follow(kind, data):
@@ -124,12 +125,12 @@ class History:
                 )
 
         for board in twins:
-            follow(board, Note.CHAPTER, CHAPTER.pack(board, 0, 0, 0, 0))
+            follow(board, Note.CHAPTER, CHAPTER.pack(self._folder.id_of(board), 0, 0, 0, 0))
         flying: deque[tuple[int, bytes]] = deque()
         for ms, board, kind, data in self._steps:
             while flying and flying[0][0] <= ms:
                 frame = flying.popleft()[1]
-                follow(Header.of(frame).dst, Note.FRAME, frame)
+                follow(head_of(frame).dst, Note.FRAME, frame)
             if kind is not Note.ROUND:
                 follow(board, kind, data)
                 continue
@@ -138,7 +139,7 @@ class History:
             follow(board, Note.MERGE, number + b"\x01")  # convex, as boards merge
             rounds[board] += 1
             sent_bytes += sum(map(len, made))
-            flying += [(ms + _FLIGHT_MS, frame) for frame in made if Header.of(frame).dst in twins]
+            flying += [(ms + _FLIGHT_MS, frame) for frame in made if head_of(frame).dst in twins]
             made.clear()
         if not rounds:
             raise RunError("no journal has a complete round", str(self._folder.path), "record for longer")

@@ -77,6 +77,7 @@ class _Life:
 
     def __init__(self, folder: FleetFolder, board: int, sent: dict[Header, set[int]], editions: Editions) -> None:
         self._editions, self._edition, self._sent = editions, editions.own, sent
+        self._folder = folder
         self._made: list[bytes] = []
         self._taken: list[tuple[int, int, Header, int]] = []  # ms, round, head, CRC
         self._samples: dict[bytes, bytes] = {}  # by place
@@ -99,7 +100,8 @@ class _Life:
             if crc in self._sent.get(head, ()):
                 self.found.confirmed += 1
             elif head in self._sent:
-                self.found.difference = Difference(ms, self.found.node, round_, f"frame {head.seq} of node {head.src}")
+                what = f"frame {head.seq} of node {self._folder.position_of(head.src)}"
+                self.found.difference = Difference(ms, self.found.node, round_, what)
                 return
 
     def _new_twin(self) -> Twin | SolvingTwin:
@@ -140,7 +142,7 @@ class _Life:
         board, crc, rounds, *_ = CHAPTER.unpack_from(data.ljust(CHAPTER.size))
         self._made.clear()
         self._samples.clear()
-        edition = self._editions.find(crc) if board == self.found.node else None
+        edition = self._editions.find(crc) if board == self._folder.id_of(self.found.node) else None
         if edition is None or edition.fleet.kind is not self._editions.own.fleet.kind:
             self.found.foreign += 1
             return None

@@ -9,7 +9,7 @@ import math
 import struct
 import zlib
 from collections import Counter
-from collections.abc import Mapping, Set
+from collections.abc import Mapping, Sequence, Set
 from functools import cached_property
 from itertools import combinations
 from pathlib import Path
@@ -25,22 +25,24 @@ _ALL_KNOW: Final = 5  # so many boards are all neighbours
 _LASTING: Final = ("weights_crc", "tensor_crcs", "test_correct", "test_count")  # until a board's next round
 
 
-def links_of(fleet: Fleet, boards: int) -> list[tuple[int, int]]:
-    """Return who are neighbours when all boards are there (SPEC.md 15.5)."""
+def links_of(fleet: Fleet, boards: int, ids: Sequence[int] = ()) -> list[tuple[int, int]]:
+    """Return who are neighbours when all boards are there (SPEC.md 15.5). `ids` are as in a `FleetFolder`."""
     if fleet.own.links:
         return fleet.own.pairs
     if boards <= min(_ALL_KNOW, fleet.own.peers + 1):
         return list(combinations(range(boards), 2))
-    ring = sorted(range(boards), key=lambda board: zlib.crc32(struct.pack("<H", board)))
+    ring = sorted(range(boards), key=lambda board: zlib.crc32(struct.pack("<H", ids[board] if ids else board)))
     steps = range(1, min(fleet.own.peers, boards) // 2 + 1)
     pairs = [(board, ring[(at + step) % boards]) for at, board in enumerate(ring) for step in steps]
     return sorted({(min(pair), max(pair)) for pair in pairs})
 
 
-def open_record(path: Path, fleet: Fleet, boards: int, engine: str, *, resume: bool = False) -> Recorder:
+def open_record(
+    path: Path, fleet: Fleet, boards: int, engine: str, *, resume: bool = False, ids: Sequence[int] = ()
+) -> Recorder:
     """Begin or continue the record of a fleet. Raises RunError."""
     begin = Recorder.resume if resume else Recorder.create
-    experiment = fleet.experiment(boards, links_of(fleet, boards))
+    experiment = fleet.experiment(boards, links_of(fleet, boards, ids))
     if resume and (weights := experiment.model.weights) is not None:  # reading a record makes its paths absolute
         model = experiment.model.model_copy(update={"weights": str((path / weights).resolve())})
         experiment = experiment.model_copy(update={"model": model})

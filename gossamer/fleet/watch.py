@@ -71,7 +71,7 @@ class Watcher:
         heard = self._owner.hear(ms, frame)
         if heard is None or heard.is_replayed:
             return heard is not None
-        board = heard.board
+        board = self._folder.position_of(heard.board)
         if board >= self._folder.boards:
             self.warn(board, "is not among the boards that were built; build again with more --boards")
             return True
@@ -237,9 +237,9 @@ def watching(built: FleetFolder, key: bytes, path: Path, engine: str) -> Iterato
         before = FleetFolder.read(path) if is_fleet_folder(path) and recorded_engine(path) == engine else None
         if before is None or (before.image, before.boards) != (built.image, built.boards):
             raise RunError("holds another run, or other boards", str(path), "choose another folder")
-    with _naming(path), open_record(path, built.fleet, built.boards, engine, resume=resume) as recorder:
+    with _naming(path), open_record(path, built.fleet, built.boards, engine, resume=resume, ids=built.ids) as recorder:
         Store(built.path).copy_to(path)  # so that a replay can cross updates
-        watcher = Watcher(FleetFolder.write(path, built.fleet, built.image, built.boards), key, recorder)
+        watcher = Watcher(FleetFolder.write(path, built.fleet, built.image, built.boards, built.ids), key, recorder)
         try:
             yield watcher
         finally:

@@ -12,7 +12,17 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet import Answerer, Answers, Counts, Line, RadioOptions, Teacher, judge_boards, leave_radio
+from gossamer.fleet import (
+    Answerer,
+    Answers,
+    Counts,
+    Line,
+    RadioOptions,
+    Teacher,
+    by_position,
+    judge_boards,
+    leave_radio,
+)
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
@@ -60,6 +70,7 @@ class Questions:
     def __init__(self, fleet: Fleet, air: Air, answerer: Answerer) -> None:
         self._fleet, self._answerer = fleet, answerer
         self._owner, self._fate = air.owner, air.fate
+        self._head_of = by_position(air.ids)
         self._closed: list[list[Event]] = [[] for _ in air.boards]
         self._bytes: Counter[int] = Counter()  # by the board that asked
         self._counted: Counter[int] = Counter()  # the last sequence number, by sender
@@ -106,7 +117,7 @@ class Questions:
             self._answerer.hear(ms, copy)
 
     def _carry(self, frame: bytes) -> list[bytes]:
-        head = Header.of(frame)
+        head = self._head_of(frame)
         is_new = head.seq > self._counted[head.src]  # an emulated double repeats each frame
         if head.type in (MessageType.QUESTION, MessageType.ANSWER) and is_new:
             self._counted[head.src] = head.seq
@@ -114,8 +125,8 @@ class Questions:
         return self._fate(frame)
 
     def _replies(self, ms: int) -> Iterator[tuple[int, bytes]]:
-        for board, frame in self._answerer.tick(ms):
-            yield from ((board, copy) for copy in self._carry(frame))
+        for _, frame in self._answerer.tick(ms):
+            yield from ((self._head_of(frame).dst, copy) for copy in self._carry(frame))
 
 
 def _window_ms(closed: Event) -> int:

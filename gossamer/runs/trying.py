@@ -30,6 +30,7 @@ from gossamer.fleet import (
     check_backbone,
     check_fit,
     check_output,
+    derived_ids,
     describe_asking,
     describe_boards,
     describe_start,
@@ -43,6 +44,7 @@ from gossamer.fleet import (
     lesson_warnings,
     mark,
     must_show_source,
+    needs_numbers,
     pack_device,
     read_radio_options,
     read_recordings,
@@ -143,6 +145,7 @@ class _Setup:
     unheard: set[tuple[int, int]]  # The air and the radio share this set.
     teacher: Teacher | None
     folder: Path
+    ids: tuple[int, ...]  # The numbers of a sketch's boards. Those of other fleets have their positions.
 
 
 class Trying:
@@ -272,12 +275,16 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
     with (
         _room_for(len(traces) * (2 if request.emulate or request.chip else 1)),
         emptied(kept),
-        watching(FleetFolder(kept, fleet, image, len(traces)), data_key(image, key), kept, "try") as watcher,
+        watching(FleetFolder(kept, fleet, image, len(traces), setup.ids), data_key(image, key), kept, "try") as watcher,
     ):
         mark(kept)
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
         air = _air_of(request, setup, key)
         air.is_timed = fleet.own.trial.timed and not (request.emulate or request.chip)
+        if setup.ids:
+            air.set_ids(setup.ids)
+            numbers = ", ".join(f"board {board} is {number}" for board, number in enumerate(setup.ids))
+            say(f"the boards' own logs use the numbers that sketches derive from their addresses: {numbers}")
         air.attach_device(pack_device(fleet))
         with air:
             yield Trying(request, setup, air, watcher, key)
@@ -328,13 +335,19 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     if fleet.own.trial.timed and (request.emulate or request.chip):
         say(_NOT_TIMED)
     unheard = _unheard_pairs(fleet, len(traces), say)
-    radio = _model_radio(fleet, app, len(traces), unheard)
+    ids = derived_ids(len(traces)) if _derives_numbers(fleet, app) else ()
+    radio = _model_radio(fleet, app, len(traces), unheard, ids)
     teacher, lines = load_teacher(request.teacher, fleet, image, read_radio_options(app))
     for line in lines or describe_asking(fleet, image, len(traces), app):
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept)
+    return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept, ids)
+
+
+def _derives_numbers(fleet: Fleet, app: Path) -> bool:
+    """Tell whether this is a sketch's fleet, which has rows and no application, and its file names no board."""
+    return bool(fleet.own.features) and app == IDLE_APP and not needs_numbers(fleet)
 
 
 def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
@@ -382,13 +395,15 @@ def _unheard_pairs(fleet: Fleet, boards: int, say: Callable[[str], None]) -> set
     return unheard
 
 
-def _model_radio(fleet: Fleet, app: Path, boards: int, unheard: set[tuple[int, int]]) -> RadioModel | None:
+def _model_radio(
+    fleet: Fleet, app: Path, boards: int, unheard: set[tuple[int, int]], ids: Sequence[int]
+) -> RadioModel | None:
     """Return the model of ESP-NOW; None if the project does not use it and could not. Raises RunError."""
     options, link = read_radio_options(app), fleet.rules.link
     assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
         return RadioModel(
-            options, boards, link.mtu_bytes, link.reassembly, unheard, has_independent_frames(fleet.rules)
+            options, boards, link.mtu_bytes, link.reassembly, unheard, has_independent_frames(fleet.rules), ids
         )
     if options.is_on:
         raise RunError(f"link.mtu_bytes is {link.mtu_bytes}, too long for ESP-NOW", str(fleet.path), "lower it")

@@ -14,7 +14,7 @@ from typing import Final
 from gossamer._bundling import with_includes
 from gossamer.codegen import c_string
 from gossamer.experiment import Fleet
-from gossamer.fleet import export_backbone, rules_text
+from gossamer.fleet import export_backbone, needs_numbers, rules_text
 from gossamer.native import FIRMWARE, core_sources, fleet_sources
 from gossamer.spec import Backbone
 
@@ -38,13 +38,6 @@ _BYTES_PER_LINE: Final = 24
 def count_features(fleet: Fleet) -> int:
     """Return the length of a fleet's rows, or 0 if it reads a signal."""
     return 0 if fleet.own.features is None else fleet.own.front.features
-
-
-def needs_numbers(fleet: Fleet) -> bool:
-    """Tell whether a fleet file names boards by their numbers."""
-    own = fleet.own
-    has_voters = own.ask is not None and own.ask.models is not None
-    return bool(own.pairs or fleet.rules.boards.groups or has_voters or any(action.boards for action in own.actions))
 
 
 def source_files(fleet: Fleet, image: bytes) -> dict[str, bytes]:

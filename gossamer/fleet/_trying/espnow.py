@@ -27,6 +27,7 @@ from gossamer.air import Channel
 from gossamer.experiment import RadioSection
 from gossamer.fleet._building.journal_sizes import PIECE_HEAD_BYTES
 from gossamer.fleet._building.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES, RadioOptions, declared
+from gossamer.fleet._numbers import by_position
 from gossamer.native import FIRMWARE, declarations, shared_library
 from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, MessageType
 from gossamer.spec.wire import Frame, Header, Reassembler
@@ -125,6 +126,7 @@ class RadioModel:
 
     `unheard` has the pairs of a sender and a board that does not hear it, and may change between steps. With
     `has_slices`, the fleet's frames are independent, so each frame of a SEGMENT counts as a message of its own.
+    `ids` are the boards' numbers in frames, if those are not their positions.
     """
 
     def __init__(
@@ -135,8 +137,9 @@ class RadioModel:
         reassembly: int,
         unheard: Container[tuple[int, int]] = (),
         has_slices: bool = False,
+        ids: Sequence[int] = (),
     ) -> None:
-        self._head_of: Callable[[bytes], Header] = _head_of_slice if has_slices else Header.of
+        self._head_of = by_position(ids, _head_of_slice if has_slices else Header.of)
         self.options = options
         self._unheard = unheard
         self._sizes = {INBOX: options.inbox, OPEN_FRAMES: options.open_frames, REASSEMBLY: reassembly}
