@@ -8,16 +8,16 @@
 #define GS_CLASS_SET_BYTES 32u
 
 enum {
-    GS_PLAN_TEACHES = 1,     /* The node trains, even on one class. Otherwise it listens. */
-    GS_PLAN_RELAYS = 2,      /* It shares although it listens. */
-    GS_PLAN_ONLY_SHARES = 4, /* It takes no training step. */
-    GS_PLAN_CONTESTS = 8,    /* A spared class counts for the samples on which it beats the label. */
-    GS_PLAN_NEW_RATE = 16,   /* The schedule starts again. */
-    GS_PLAN_NEW_RUN = 32,    /* So do the optimizer, the policy and the rules. */
-    GS_PLAN_FROM_MEANS = 64, /* The weights start again, as the nearest mean. */
-    GS_PLAN_SHRINKS = 128,   /* They lose a fifth of their size. */
-    GS_PLAN_REHEARSES = 256, /* Stand-ins keep the spared classes, which then stay in the loss. */
-    GS_PLAN_PRESUMES = 512,  /* No former weights judge the stand-ins: all are of the one spared class. */
+    GS_PLAN_TEACHES = 1,         /* The node trains, even on one class. Otherwise it listens. */
+    GS_PLAN_RELAYS = 2,          /* It shares although it listens. */
+    GS_PLAN_ONLY_SHARES = 4,     /* It takes no training step. */
+    GS_PLAN_CONTESTS = 8,        /* A spared class counts for the samples on which it beats the label. */
+    GS_PLAN_NEW_RATE = 16,       /* The schedule starts again. */
+    GS_PLAN_NEW_RUN = 32,        /* So do the optimizer, the policy and the rules. */
+    GS_PLAN_FROM_MEANS = 64,     /* The weights start again, as the nearest mean. */
+    GS_PLAN_SHRINKS = 128,       /* They lose a fifth of their size. */
+    GS_PLAN_REHEARSES = 256,     /* Stand-ins join each batch, and the spared classes stay in the loss. */
+    GS_PLAN_RECALLS_GIVEN = 512, /* The image's weights judge the stand-ins, instead of the former ones. */
 };
 
 typedef struct {

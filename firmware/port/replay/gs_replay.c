@@ -170,9 +170,15 @@ static bool take_sample(gs_replay_t *replay, const uint8_t *data, size_t len)
 /* A journal may be damaged. */
 static bool can_rehearse(const gs_replay_t *replay, const gs_plan_t *plan)
 {
-    const gs_rehearsal_t *rehearsal = &replay->coach.rehearsal;
-    const bool has_judge = rehearsal->former || gs_plan_has(plan, GS_PLAN_PRESUMES);
-    return has_judge && rehearsal->targets && plan->attendance >= 0.0f && plan->attendance <= 1.0f;
+    return replay->coach.rehearsal.absent && plan->attendance >= 0.0f && plan->attendance <= 1.0f;
+}
+
+/* The note lacks the outlines if the round uses none. */
+static bool take_absent(const gs_replay_t *replay, const uint8_t *data, size_t len)
+{
+    gs_absent_t *absent = replay->coach.rehearsal.absent;
+    const size_t bytes = len == sizeof *absent ? len : gs_rehearsal_absent_bytes(&replay->node.config);
+    return absent && restore(absent, bytes, data, len);
 }
 
 /* Firmware before release 0.9.0 noted no plan. */
@@ -226,6 +232,8 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
     case GS_NOTE_FORMER:
         replay->coach.rehearsal.former = replay->former;
         return restore(replay->former, weights_bytes(&node->config), data, len);
+    case GS_NOTE_ABSENT:
+        return take_absent(replay, data, len);
     case GS_NOTE_ADOPT:
         if (len != weights_bytes(&node->config)) {
             return false;

@@ -12,7 +12,14 @@
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_LOG, BURSTS_PARTS };
+enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_SCRATCH, BURSTS_LOG, BURSTS_PARTS };
+
+/* Of the longest record. */
+static size_t bursts_record_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t outline_bytes = gs_rehearsal_places(config) ? gs_outline_bytes(config) : 0;
+    return outline_bytes > gs_tally_bytes(config, learning) ? outline_bytes : gs_tally_bytes(config, learning);
+}
 
 static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
 {
@@ -20,7 +27,8 @@ static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *
     parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
     parts[BURSTS_COACH] = gs_coach_bytes(config);
     parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
-    parts[BURSTS_LOG] = gs_tally_bytes(config, learning);
+    parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;
+    parts[BURSTS_LOG] = bursts_record_bytes(config, learning);
     return gs_parts_align(parts, BURSTS_PARTS);
 }
 
@@ -48,8 +56,9 @@ static void bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
     radio->message = at[BURSTS_FRAMES];
     radio->sealed = radio->message + fleet->config->mtu;
     radio->heard = radio->sealed + fleet->config->mtu;
+    bursts->outlines.scratch = at[BURSTS_SCRATCH];
     log->room = at[BURSTS_LOG];
-    log->room_bytes = bursts->tallies.tally_bytes;
+    log->room_bytes = bursts_record_bytes(fleet->config, &fleet->learning);
     bursts->phase = GS_BURST_SAVING;
 }
 
@@ -60,6 +69,8 @@ static void bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *dat
         memcpy(&bursts->stored, data, len);
     } else if (kind == GS_RECORD_TALLY && gs_tallies_read(&bursts->tallies, data, len)) {
         (void)gs_tallies_accept(&bursts->tallies, false);
+    } else if (kind == GS_RECORD_OUTLINE) {
+        gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
     }
 }
 
@@ -71,6 +82,9 @@ static bool bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uin
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);
+    }
+    if (kind == GS_RECORD_OUTLINE) {
+        return gs_outlines_need_record(fleet, data, len);
     }
     return kind == GS_RECORD_TALLY && gs_tallies_has(&bursts->tallies, data, len);
 }
@@ -338,12 +352,19 @@ static void bursts_note_means(gs_fleet_t *fleet)
     }
 }
 
-static void bursts_note_former(gs_fleet_t *fleet)
+static void bursts_note_rehearsal(gs_fleet_t *fleet, const gs_plan_t *plan)
 {
     gs_network_t *network = gs_network_of(fleet);
-    if (!network->has_noted_coach) {
+    const gs_absent_t *absent = network->coach.rehearsal.absent;
+    const bool has_judge = absent->others > 0 || gs_set_count(absent->judged) > 0;
+    if (has_judge && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN) && !network->has_noted_coach) {
         gs_notes_add(fleet, GS_NOTE_FORMER, fleet->copy, sizeof(float) * fleet->config->model.parameters);
         network->has_noted_coach = true;
+    }
+    if (!network->has_noted_absent) {
+        gs_notes_add(fleet, GS_NOTE_ABSENT, absent,
+                     absent->outlined ? gs_rehearsal_absent_bytes(fleet->config) : sizeof *absent);
+        network->has_noted_absent = true;
     }
 }
 
@@ -370,7 +391,7 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
     return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
 }
 
-static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
+static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint32_t flags)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_config_t *config = fleet->config;
@@ -401,8 +422,8 @@ static void bursts_begin_round(gs_fleet_t *fleet)
         (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
     ++bursts->round;
     bursts_note_means(fleet);
-    if (gs_plan_has(&plan, GS_PLAN_REHEARSES) && !gs_plan_has(&plan, GS_PLAN_PRESUMES)) {
-        bursts_note_former(fleet);
+    if (gs_plan_has(&plan, GS_PLAN_REHEARSES)) {
+        bursts_note_rehearsal(fleet, &plan);
     }
     (void)gs_network_begin_round(fleet, &plan);
 }
@@ -487,6 +508,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
         bursts_include_late_tallies(fleet);
         bursts_note_learned(fleet);
         gs_classes_watch(fleet);
+        gs_outlines_work(fleet);
         gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);
         bursts_show_failure(fleet);

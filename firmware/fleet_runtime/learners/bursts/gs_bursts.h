@@ -8,6 +8,7 @@
    - gs_bursts_attendance.c chooses the peers of those rounds, and notices whose weights do not come.
    - gs_bursts_radio.c encrypts all messages, and exchanges notices with the boards that gossip names.
    - gs_bursts_lists.c fetches the tallies in which a notice differs.
+   - gs_bursts_outlines.c fetches the outlines that belong to those tallies.
    - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
    - gs_bursts_routes.c carries the frames of a round to teachers that are out of reach.
    - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
@@ -25,15 +26,24 @@
 #define GS_BURST_PERIOD_MS_MAX 60000u
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
 
-#define GS_BURST_TRIP_MS 750u /* within which an answer usually comes */
-#define GS_BURST_TAKES_MANY \
-    1u /* The round of a frame tells that its sender takes several classes or tallies at once. */
+#define GS_BURST_TRIP_MS 750u                                                 /* within which an answer usually comes */
 #define GS_BURST_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
 #define GS_BURST_HEAD_BYTES 2u
 #define GS_BURST_ITEM_BYTES 10u /* of a list: u16 board, u32 version, u32 CRC */
 
 /* The first byte of a message of the type BURST. */
-enum { GS_BURST_NOTICE = 1, GS_BURST_LIST, GS_BURST_TALLY, GS_BURST_WANT, GS_BURST_PIECE };
+enum {
+    GS_BURST_NOTICE = 1,
+    GS_BURST_LIST,
+    GS_BURST_TALLY,
+    GS_BURST_WANT,
+    GS_BURST_PIECE,
+    GS_BURST_ASK_OUTLINES,
+    GS_BURST_OUTLINES
+};
+
+/* The round of its frame tells that the sender takes several classes or tallies at once, or also the last two kinds. */
+enum { GS_BURST_TAKES_MANY = 1, GS_BURST_HAS_OUTLINES };
 
 /* What a board is doing about its weights. tests/fleet/bursts_check.h states what holds in each phase.
 
@@ -186,6 +196,16 @@ typedef struct {
     bool has_named; /* those that are missing in this state */
 } gs_known_t;
 
+/* A board's requests for outlines. The outlines themselves are the coach's. */
+typedef struct {
+    int32_t *scratch;  /* for gs_outline_make */
+    uint32_t followed; /* the digest in which it last looked for replaced boards */
+    uint32_t asked_ms;
+    uint16_t requests;
+    uint16_t source; /* whom it asks */
+    uint8_t tries;   /* that are left */
+} gs_outlines_t;
+
 typedef struct {
     gs_bursts_record_t stored;
     gs_tallies_t tallies;
@@ -196,6 +216,7 @@ typedef struct {
     gs_attendance_t attendance;
     gs_spacing_t spacing;
     gs_known_t known;
+    gs_outlines_t outlines;
 
     /* This board's samples. */
     uint8_t classes[GS_CLASS_SET_BYTES];
@@ -299,7 +320,7 @@ void gs_classes_watch(gs_fleet_t *fleet);
 bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet);
 
 /* Fill in how a round keeps what absent teachers taught. Returns the samples of the teachers that take part. */
-uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan);
+uint32_t gs_classes_protect(gs_fleet_t *fleet, gs_plan_t *plan);
 
 /* The trained weights become the result; returns their `maturity` with the classes that they know. */
 uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity);
@@ -340,7 +361,8 @@ void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
 /* Return the members whose weights this board lacks. */
 uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
 
-/* Return the samples whose teachers take no part in the burst, of one class or of all. */
+/* Return the samples whose teachers take no part in the burst, of one tally, of one class or of all. */
+uint32_t gs_attendance_count_absent_of(const gs_fleet_t *fleet, const gs_tally_t *tally);
 uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label);
 uint32_t gs_attendance_count_all_absent(const gs_fleet_t *fleet);
 
@@ -356,6 +378,9 @@ size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece
 
 /* Send the first bytes of `message`, which overwrites it. */
 void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len);
+
+/* Likewise for a further message of an exchange, whose airtime gossip has to allow for. */
+void gs_bursts_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len);
 
 /* Make the notices a topic of gossip. */
 void gs_bursts_open_topic(gs_fleet_t *fleet);
@@ -375,6 +400,26 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
 /* Take LIST, or the tallies of TALLY. Both return whether the message is well formed. */
 bool gs_lists_answer(gs_fleet_t *fleet, const gs_frame_t *frame);
 bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len);
+
+/* --- gs_bursts_outlines.c --------------------------------------------------------------------------------------- */
+
+/* Return the outline of a board's present samples of a class, or NULL. */
+gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t board);
+
+/* Take a record of the image with this `model`; tell whether one of this image is still needed; write all again. */
+void gs_outlines_read_record(gs_fleet_t *fleet, const uint8_t *data, size_t len, uint32_t model);
+bool gs_outlines_need_record(const gs_fleet_t *fleet, const uint8_t *data, size_t len);
+void gs_outlines_store_all(gs_fleet_t *fleet);
+
+/* The sender of this message can be asked. A notice earns it one request, and any other message several. */
+void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame);
+
+/* Between rounds: ask for the outlines that are lacking. */
+void gs_outlines_work(gs_fleet_t *fleet);
+
+/* Take ASK_OUTLINES, or OUTLINES. Both return whether the message is well formed. */
+bool gs_outlines_answer(gs_fleet_t *fleet, const gs_frame_t *frame);
+bool gs_outlines_take(gs_fleet_t *fleet, const gs_frame_t *frame);
 
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 
@@ -423,6 +468,12 @@ size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
 size_t gs_routes_hear_part(gs_fleet_t *fleet, const gs_frame_t *part);
 
 /* --- gs_bursts_heirs.c ------------------------------------------------------------------------------------------ */
+
+/* The tallies of a board's predecessors are kept under this number, as those of an absent teacher. */
+static inline uint16_t gs_heirs_predecessors_of(uint16_t board)
+{
+    return (uint16_t)~board;
+}
 
 /* Withdraw all that a board and its predecessors were taught. */
 void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);

@@ -93,15 +93,18 @@ static bool attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tal
            (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board));
 }
 
+uint32_t gs_attendance_count_absent_of(const gs_fleet_t *fleet, const gs_tally_t *tally)
+{
+    const bool is_absent = tally->count > 0 && !attendance_has_holder(fleet, tally);
+    return is_absent ? gs_tallies_weight(&gs_bursts_of(fleet)->tallies, tally) : 0;
+}
+
 uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label)
 {
     const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
     uint32_t samples = 0;
     for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
-        if (tally->count > 0 && !attendance_has_holder(fleet, tally)) {
-            samples += gs_tallies_weight(tallies, tally);
-        }
+        samples += gs_attendance_count_absent_of(fleet, gs_tallies_at(tallies, label, slot));
     }
     return samples;
 }

@@ -25,55 +25,104 @@ static bool classes_has_weights(const gs_fleet_t *fleet)
     return gs_bursts_of(fleet)->stored.result.maturity > 0 || classes_is_given(fleet);
 }
 
-/* A teacher of a single class trains no weights. If it leaves before a second class comes, its class is all that the fleet
-   could have answered. */
-static bool classes_has_lone_absent(const gs_fleet_t *fleet)
-{
-    uint32_t absent = 0;
-    bool is_attended = false;
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        if (gs_attendance_count_absent(fleet, label) > 0) {
-            ++absent;
-            is_attended = gs_set_has(gs_bursts_of(fleet)->call.classes, label);
-        }
-    }
-    return absent == 1 && !is_attended;
-}
-
 /* Rules that change the targets of a batch would not see the stand-ins. */
 static bool classes_can_rehearse(const gs_fleet_t *fleet)
 {
     const bool has_own_targets = gs_rules_are_policy(fleet->config) && fleet->port.rules->policy.needs_targets;
-    return (classes_has_weights(fleet) || classes_has_lone_absent(fleet)) && gs_rehearsal_bytes(fleet->config) > 0 &&
-           !has_own_targets;
+    return gs_network_of(fleet)->coach.rehearsal.absent && !has_own_targets;
 }
 
-static uint32_t classes_count_absent(const gs_fleet_t *fleet, uint32_t label)
+/* Return the samples of absent teachers whose outlines this board lacks. */
+static uint32_t classes_count_without_outline(const gs_fleet_t *fleet, uint32_t label)
 {
-    return gs_attendance_count_absent(fleet, label) +
+    uint32_t samples = 0;
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&gs_bursts_of(fleet)->tallies, label, slot);
+        const uint32_t absent = gs_attendance_count_absent_of(fleet, tally);
+        samples += absent > 0 && !gs_outlines_find(fleet, label, tally->board) ? absent : 0;
+    }
+    return samples;
+}
+
+/* Return the samples that only weights remember. */
+static uint32_t classes_count_in_weights(const gs_fleet_t *fleet, uint32_t label)
+{
+    return classes_count_without_outline(fleet, label) +
            (gs_growth_is_given_class(fleet, label) ? CLASSES_GIVEN_SAMPLES : 0);
+}
+
+/* Given weights have learned nothing that was withdrawn later, and do not drift. So they are the better judge, unless the
+   result remembers samples that are neither here nor outlined. */
+static bool classes_recalls_given(const gs_fleet_t *fleet)
+{
+    bool recalls_given = gs_rehearsal_has_given(fleet->config);
+    for (uint32_t label = 0; recalls_given && label < fleet->config->model.classes; ++label) {
+        recalls_given = classes_count_without_outline(fleet, label) == 0;
+    }
+    return recalls_given;
 }
 
 /* The former weights have learned from withdrawn samples too. A few of those hardly show in random rows, but many do. */
 static bool classes_is_tainted(const gs_fleet_t *fleet, uint32_t label)
 {
     const uint32_t withdrawn = gs_bursts_of(fleet)->tallies.notes[label].withdrawn;
-    return withdrawn > 1 && withdrawn * CLASSES_WITHDRAWN_SHARE > classes_count_absent(fleet, label);
+    return withdrawn > 1 && withdrawn * CLASSES_WITHDRAWN_SHARE > classes_count_in_weights(fleet, label) &&
+           !classes_recalls_given(fleet);
+}
+
+/* Outlines need no judge, so they do without one as soon as a single sample was withdrawn. */
+static bool classes_can_judge_outlines(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bool can_judge = bursts->stored.result.maturity > 0 && !classes_recalls_given(fleet);
+    for (uint32_t label = 0; can_judge && label < fleet->config->model.classes; ++label) {
+        can_judge = bursts->tallies.notes[label].withdrawn == 0;
+    }
+    return can_judge;
+}
+
+/* Give each outline of a class the samples that it stands for, and return their sum. */
+static uint32_t classes_weigh_outlines(gs_fleet_t *fleet, uint32_t label)
+{
+    gs_network_t *network = gs_network_of(fleet);
+    const gs_rehearsal_t *rehearsal = &network->coach.rehearsal;
+    uint32_t samples = 0;
+    for (uint32_t place = 0; place < rehearsal->places; ++place) {
+        gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
+        const gs_tally_t *tally = gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, outline->board);
+        const bool is_valid = gs_outlines_find(fleet, label, outline->board) == outline;
+        const uint32_t absent = is_valid ? gs_attendance_count_absent_of(fleet, tally) : 0;
+        network->has_noted_absent &= outline->absent == absent;
+        outline->absent = (uint16_t)absent;
+        samples += absent;
+    }
+    return samples;
 }
 
 /* Returns false if there is nothing to rehearse. */
-static bool classes_plan_rehearsal(const gs_fleet_t *fleet, gs_plan_t *plan, uint32_t attending)
+static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan, uint32_t attending)
 {
-    uint32_t rehearsed = 0;
+    gs_network_t *network = gs_network_of(fleet);
+    const gs_known_t *known = &gs_bursts_of(fleet)->known;
+    const bool can_judge = classes_can_judge_outlines(fleet);
+    gs_absent_t absent = {0};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const uint32_t absent = classes_count_absent(fleet, label);
-        if (absent > 0 && !classes_is_tainted(fleet, label)) {
+        const uint32_t outlined = classes_weigh_outlines(fleet, label);
+        const uint32_t others = classes_has_weights(fleet) ? classes_count_in_weights(fleet, label) : 0;
+        absent.outlined += outlined;
+        if (outlined > 0 && can_judge && (!known->is_exact || gs_set_has(known->classes, label))) {
+            gs_set_add(absent.judged, label);
+        }
+        if (others > 0 && !classes_is_tainted(fleet, label)) {
             gs_set_add(plan->spared, label);
-            rehearsed += absent;
+            absent.others += others;
         }
     }
+    network->has_noted_absent &= memcmp(network->coach.rehearsal.absent, &absent, sizeof absent) == 0;
+    *network->coach.rehearsal.absent = absent;
+    const uint32_t rehearsed = absent.outlined + absent.others;
     if (rehearsed > 0) {
-        plan->flags |= GS_PLAN_REHEARSES | (classes_has_weights(fleet) ? 0u : GS_PLAN_PRESUMES);
+        plan->flags |= GS_PLAN_REHEARSES | (classes_recalls_given(fleet) ? GS_PLAN_RECALLS_GIVEN : 0u);
         plan->attendance = (float)attending / (float)(attending + rehearsed);
     }
     return rehearsed > 0;
@@ -93,7 +142,7 @@ bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
     return bursts->stored.result.maturity > 0 && gs_attendance_count_all_absent(fleet) > 0;
 }
 
-uint32_t gs_classes_protect(const gs_fleet_t *fleet, gs_plan_t *plan)
+uint32_t gs_classes_protect(gs_fleet_t *fleet, gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t classes = fleet->config->model.classes;
@@ -140,6 +189,17 @@ static void classes_know_only_given(gs_fleet_t *fleet)
     }
 }
 
+/* Whether the last round has trained on a class, by its samples or by an outline. */
+static bool classes_was_trained(const gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_rehearsal_t *rehearsal = &gs_network_of(fleet)->coach.rehearsal;
+    bool was_trained = gs_set_has(gs_bursts_of(fleet)->call.classes, label);
+    for (uint32_t place = 0; place < rehearsal->places; ++place) {
+        was_trained |= gs_rehearsal_outline(rehearsal, label, place)->absent > 0;
+    }
+    return was_trained;
+}
+
 uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -147,17 +207,18 @@ uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
     if (fleet->config->bursts.has_means) {
         return maturity;
     }
+    uint32_t at_most = gs_maturity_classes(maturity);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        if (gs_set_has(bursts->call.classes, label)) {
+        if (classes_was_trained(fleet, label)) {
             gs_set_add(known->classes, label);
-        } else if (classes_count_absent(fleet, label) > 0 && classes_is_tainted(fleet, label)) {
+            ++at_most;
+        } else if (classes_count_in_weights(fleet, label) > 0 && classes_is_tainted(fleet, label)) {
             gs_owner_log(fleet,
                          "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "
                          "away; switch them on, or teach it again",
                          label + 1, 0);
         }
     }
-    const uint32_t at_most = gs_maturity_classes(maturity) + gs_set_count(bursts->call.classes);
     const uint32_t count = known->is_exact ? classes_count_known(fleet) : at_most;
     return gs_maturity_with_classes(maturity, gs_min_u32(count, bursts->tallies.census.classes));
 }

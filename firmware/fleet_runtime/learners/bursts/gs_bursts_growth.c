@@ -1,5 +1,5 @@
-/* What a board in bursts keeps when its fleet file gains classes (SPEC.md 16.12): its weights, and the tallies that say whom
-   they stand for. Otherwise all that absent teachers taught would be lost. */
+/* What a board in bursts keeps when its fleet file gains classes (SPEC.md 16.12): its weights, and the tallies and outlines
+   that say whom they stand for. Otherwise all that absent teachers taught would be lost. */
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
@@ -174,11 +174,14 @@ static bool growth_carry_weights(growth_t *growth)
 
 /* --- the tallies ------------------------------------------------------------------------------------------------ */
 
-static void growth_on_tally(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+static void growth_on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 {
     growth_t *growth = ctx;
     gs_fleet_t *fleet = growth->fleet;
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    if (kind == GS_RECORD_OUTLINE && growth->takes_tallies) {
+        gs_outlines_read_record(fleet, data, len, fleet->keep.stored.model);
+    }
     if (kind != GS_RECORD_TALLY || !gs_tallies_read_earlier(tallies, data, len, fleet->keep.stored.model)) {
         return;
     }
@@ -221,9 +224,10 @@ void gs_growth_carry(gs_fleet_t *fleet)
     if (keep->stored.front_crc == keep->image.stamp.front_crc) {
         growth_t growth = {.fleet = fleet};
         growth.takes_tallies = growth_carry_weights(&growth);
-        gs_log_read_with(&keep->log, growth_on_tally, &growth);
+        gs_log_read_with(&keep->log, growth_on_record, &growth);
         if (growth.takes_tallies) {
             gs_tallies_store_all(&gs_bursts_of(fleet)->tallies);
+            gs_outlines_store_all(fleet);
         }
         growth_name_lost_classes(&growth);
     }

@@ -7,19 +7,13 @@
 #define HEIRS_VERSIONS_SLOW 0x40000000u /* From here on it is only 1 ahead, so that the versions do not run out. */
 #define HEIRS_PATIENCE_MS 60000u        /* for neighbours that never agree */
 
-/* The tallies of a board's predecessors are kept under this number, as those of an absent teacher. */
-static uint16_t heirs_predecessors_of(uint16_t board)
-{
-    return (uint16_t)~board;
-}
-
 /* --- replacing a board ------------------------------------------------------------------------------------------ */
 
 /* Add a predecessor's tally to those of earlier ones. Its checksum shows whether a start before this one has done so. */
 static void heirs_keep_tally(gs_fleet_t *fleet, uint32_t label, const gs_tally_t *left)
 {
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
-    const gs_tally_t *earlier = gs_tallies_draft_next(tallies, label, heirs_predecessors_of(fleet->id));
+    const gs_tally_t *earlier = gs_tallies_draft_next(tallies, label, gs_heirs_predecessors_of(fleet->id));
     gs_tally_t *draft = tallies->draft;
     if (earlier->lessons == left->crc) {
         return;
@@ -42,7 +36,7 @@ static void heirs_inherit(gs_fleet_t *fleet, uint32_t label)
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
     const gs_tally_t *left = gs_tallies_count(tallies, label);
     const uint8_t withdrawals = left->withdrawals;
-    if (tallies->draft->count == 0 && !gs_tallies_slot_for(tallies, label, heirs_predecessors_of(fleet->id))) {
+    if (tallies->draft->count == 0 && !gs_tallies_slot_for(tallies, label, gs_heirs_predecessors_of(fleet->id))) {
         return; /* The class has no room for the predecessors, so the old tally stays until there is a new one. */
     }
     if (tallies->draft->count < left->count) {
@@ -87,7 +81,7 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
     uint32_t words[] = {board, 0};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         words[1] += heirs_forget_tally(&bursts->tallies, label, board);
-        words[1] += heirs_forget_tally(&bursts->tallies, label, heirs_predecessors_of(board));
+        words[1] += heirs_forget_tally(&bursts->tallies, label, gs_heirs_predecessors_of(board));
         if (board == fleet->id) { /* at once, so that the next lessons stay */
             heirs_obey_forgetting(fleet, label);
         }

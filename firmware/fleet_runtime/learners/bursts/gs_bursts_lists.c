@@ -5,12 +5,6 @@
 #define LISTS_PER_NOTICE 3u /* messages in answer to one notice */
 #define LISTS_ANSWERS 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
 
-static void lists_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len)
-{
-    gs_bursts_send(fleet, to, len);
-    gs_gossip_pay(fleet->gossip, GS_BURST_FRAME_BYTES + len);
-}
-
 /* The bytes that a message may have for a board that has sent this frame. Older firmware takes one class or tally at a time. */
 static size_t lists_room_for(const gs_fleet_t *fleet, const gs_frame_t *frame, size_t least)
 {
@@ -87,13 +81,13 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
             ++lists;
         }
         if (len > 0 && len + list_bytes > lists_room_for(fleet, notice, 0)) {
-            lists_send_paid(fleet, notice->src, len);
+            gs_bursts_send_paid(fleet, notice->src, len);
             len = 0;
             ++sent;
         }
     }
     if (len > 0) {
-        lists_send_paid(fleet, notice->src, len);
+        gs_bursts_send_paid(fleet, notice->src, len);
     }
 }
 
@@ -131,7 +125,7 @@ static void lists_flush_answer(gs_fleet_t *fleet, lists_answer_t *answer)
 {
     if (answer->len > GS_BURST_HEAD_BYTES) {
         gs_store_u16(gs_bursts_of(fleet)->radio.message, GS_BURST_TALLY);
-        lists_send_paid(fleet, answer->to, answer->len);
+        gs_bursts_send_paid(fleet, answer->to, answer->len);
         answer->len = GS_BURST_HEAD_BYTES;
         --answer->messages_left;
     }

@@ -90,15 +90,22 @@ void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 
 void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
 {
+    const bool has_outlines = gs_network_of(fleet)->coach.rehearsal.places > 0;
     /* The highest bit keeps these numbers apart from those of the node's frames. */
     radio_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
                                           .src = fleet->id,
                                           .dst = to,
-                                          .round = GS_BURST_TAKES_MANY,
+                                          .round = has_outlines ? GS_BURST_HAS_OUTLINES : GS_BURST_TAKES_MANY,
                                           .seq = ++fleet->published | 1u << 31,
                                           .fragments = 1,
                                           .len = (uint32_t)len,
                                           .payload = gs_bursts_of(fleet)->radio.message});
+}
+
+void gs_bursts_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len)
+{
+    gs_bursts_send(fleet, to, len);
+    gs_gossip_pay(fleet->gossip, GS_BURST_FRAME_BYTES + len);
 }
 
 /* --- notices ---------------------------------------------------------------------------------------------------- */
@@ -289,14 +296,20 @@ static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
     const size_t len = frame->len;
     switch (len < GS_BURST_HEAD_BYTES ? 0 : message[0]) {
     case GS_BURST_NOTICE:
+        gs_outlines_meet(fleet, frame);
         return radio_hear_notice(fleet, frame);
     case GS_BURST_LIST:
         return gs_lists_answer(fleet, frame);
     case GS_BURST_TALLY:
+        gs_outlines_meet(fleet, frame);
         return gs_lists_take_tallies(fleet, message + GS_BURST_HEAD_BYTES, len - GS_BURST_HEAD_BYTES);
     case GS_BURST_WANT:
     case GS_BURST_PIECE:
         return gs_handover_hear(fleet, from, message, len);
+    case GS_BURST_ASK_OUTLINES:
+        return gs_outlines_answer(fleet, frame);
+    case GS_BURST_OUTLINES:
+        return gs_outlines_take(fleet, frame);
     default:
         return false;
     }

@@ -80,5 +80,6 @@ bool gs_spacing_shrinks(const gs_fleet_t *fleet, const gs_plan_t *plan, uint32_t
         return false;
     }
     return gs_maturity_samples(bursts->stored.result.maturity) / SPACING_SHRINKS_AFTER > samples &&
-           attending > samples / 2 && memcmp(plan->spared, no_classes, sizeof no_classes) == 0;
+           attending > samples / 2 && !gs_plan_has(plan, GS_PLAN_REHEARSES) &&
+           memcmp(plan->spared, no_classes, sizeof no_classes) == 0;
 }

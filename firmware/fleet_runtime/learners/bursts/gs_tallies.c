@@ -63,8 +63,7 @@ static uint32_t tally_key(const gs_tallies_t *tallies, uint32_t label)
     return gs_load_u32(gs_config_block(tallies->fleet->config, GS_BLOCK_CLASSES, &bytes) + 4 * label) ^ tallies->salt;
 }
 
-/* Returns the number of classes if the image has none with this key. */
-static uint32_t tally_label(const gs_tallies_t *tallies, uint32_t key)
+uint32_t gs_tallies_label(const gs_tallies_t *tallies, uint32_t key)
 {
     uint32_t label = 0;
     while (label < tallies->fleet->config->model.classes && tally_key(tallies, label) != key) {
@@ -75,7 +74,7 @@ static uint32_t tally_label(const gs_tallies_t *tallies, uint32_t key)
 
 uint32_t gs_tallies_draft_label(const gs_tallies_t *tallies)
 {
-    return tally_label(tallies, tallies->draft->key);
+    return gs_tallies_label(tallies, tallies->draft->key);
 }
 
 bool gs_tallies_has_room(const gs_tallies_t *tallies)
@@ -96,8 +95,8 @@ bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len)
         return false;
     }
     const gs_tally_t *draft = memcpy(tallies->draft, data, len);
-    return tally_label(tallies, draft->key) < fleet->config->model.classes && draft->crc == tally_draft_crc(tallies) &&
-           draft->version > 0 && draft->version <= INT32_MAX &&
+    return gs_tallies_label(tallies, draft->key) < fleet->config->model.classes &&
+           draft->crc == tally_draft_crc(tallies) && draft->version > 0 && draft->version <= INT32_MAX &&
            draft->count <= TALLY_STORE_BYTES / (fleet->config->row_bytes + 16) &&
            draft->signatures <= tally_signatures_max(fleet->config, &fleet->learning);
 }
@@ -131,7 +130,7 @@ void gs_tallies_store_all(const gs_tallies_t *tallies)
 
 bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len)
 {
-    const uint32_t label = len == tallies->tally_bytes ? tally_label(tallies, gs_load_u32(data)) : UINT32_MAX;
+    const uint32_t label = len == tallies->tally_bytes ? gs_tallies_label(tallies, gs_load_u32(data)) : UINT32_MAX;
     if (label >= tallies->fleet->config->model.classes) {
         return false;
     }
@@ -224,7 +223,7 @@ bool gs_tallies_accept(gs_tallies_t *tallies, bool stores)
 {
     gs_fleet_t *fleet = tallies->fleet;
     const gs_tally_t *draft = tallies->draft;
-    gs_tally_t *slot = gs_tallies_slot_for(tallies, tally_label(tallies, draft->key), draft->board);
+    gs_tally_t *slot = gs_tallies_slot_for(tallies, gs_tallies_label(tallies, draft->key), draft->board);
     if (!slot || (slot->board == draft->board && !gs_tally_is_newer(draft, slot->version, slot->crc))) {
         return false;
     }

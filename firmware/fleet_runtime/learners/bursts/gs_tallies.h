@@ -80,6 +80,9 @@ bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len);
 /* Likewise for a record without means from an image with another `model`. The draft gets this image's key. */
 bool gs_tallies_read_earlier(gs_tallies_t *tallies, const uint8_t *data, size_t len, uint32_t model);
 
+/* Returns the number of classes if the image has none with this key. */
+uint32_t gs_tallies_label(const gs_tallies_t *tallies, uint32_t key);
+
 uint32_t gs_tallies_draft_label(const gs_tallies_t *tallies);
 
 /* Write the whole table to the flash. */

@@ -459,6 +459,7 @@ static bool work_between_rounds(gs_fleet_t *fleet)
     skip_used_numbers(fleet);
     if (gs_notes_work(fleet)) {
         gs_network_of(fleet)->has_noted_coach = false;
+        gs_network_of(fleet)->has_noted_absent = false;
         return true;
     }
     if (take_wish(fleet)) {

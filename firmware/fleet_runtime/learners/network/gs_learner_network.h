@@ -6,7 +6,14 @@
 #include "../../gs_fleet_internal.h"
 #include "gs_coach.h"
 
-enum { GS_RECORD_UNDO = GS_KEEP_GUEST_KINDS, GS_RECORD_TAUGHT, GS_RECORD_TALLY, GS_RECORD_BURSTS, GS_RECORD_ORDER };
+enum {
+    GS_RECORD_UNDO = GS_KEEP_GUEST_KINDS,
+    GS_RECORD_TAUGHT,
+    GS_RECORD_TALLY,
+    GS_RECORD_BURSTS,
+    GS_RECORD_ORDER,
+    GS_RECORD_OUTLINE
+};
 
 /* All of these are called in the learning task, and only `carry` and `meet` may be NULL. */
 typedef struct {
@@ -59,8 +66,9 @@ typedef struct {
 typedef struct {
     gs_coach_t coach;
     gs_undo_t undo;
-    void *pacer;          /* its memory, zeroed at the start */
-    bool has_noted_coach; /* The journal's chapter has the present means, or the former weights. */
+    void *pacer;           /* its memory, zeroed at the start */
+    bool has_noted_coach;  /* The journal's chapter has the present means, or the former weights. */
+    bool has_noted_absent; /* likewise for what is rehearsed */
 } gs_network_t;
 
 static inline gs_network_t *gs_network_of(const gs_fleet_t *fleet)

@@ -2,7 +2,11 @@
 
 #include "gs_loss.h"
 #include "gs_node_internal.h"
+#include "gs_wire.h"
 
+#define REHEARSAL_PLACES_MAX 4u
+#define REHEARSAL_OUTLINES_BYTES 6144u /* at most, which the flash has to spare beside a full store */
+#define REHEARSAL_JUDGED_SHARE 0.5f
 #define REHEARSAL_CANDIDATES 3u /* for each stand-in, so that classes which few random rows have are rehearsed too */
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
 #define REHEARSAL_NEARNESS_MAX 100u
@@ -14,34 +18,153 @@ static size_t rehearsal_target_bytes(const gs_config_t *config)
     return sizeof(float) * config->batch * config->model.classes;
 }
 
-size_t gs_rehearsal_bytes(const gs_config_t *config)
+static bool rehearsal_is_possible(const gs_config_t *config)
 {
-    if (!config->bursts.rounds || config->bursts.has_means || config->model.batchwise) {
+    return config->bursts.rounds && !config->bursts.has_means && !config->model.batchwise;
+}
+
+/* Outlines take no more memory than the weights, and each fits a message behind its kind. */
+uint32_t gs_rehearsal_places(const gs_config_t *config)
+{
+    const uint32_t outline_bytes = (uint32_t)gs_outline_bytes(config);
+    if (!rehearsal_is_possible(config) || 2 + outline_bytes > gs_wire_room(gs_config_frame_bytes(config), true)) {
         return 0;
     }
-    return 2 * rehearsal_target_bytes(config) + ((size_t)config->batch + 1) * config->row_bytes + config->batch;
+    const uint32_t bytes = 4 * gs_min_u32(config->model.parameters, REHEARSAL_OUTLINES_BYTES / 4);
+    return gs_min_u32(bytes / (config->model.classes * outline_bytes), REHEARSAL_PLACES_MAX);
+}
+
+size_t gs_rehearsal_absent_bytes(const gs_config_t *config)
+{
+    return sizeof(gs_absent_t) + config->model.classes * gs_rehearsal_places(config) * gs_outline_bytes(config);
+}
+
+size_t gs_rehearsal_bytes(const gs_config_t *config)
+{
+    if (!rehearsal_is_possible(config)) {
+        return 0;
+    }
+    return gs_rehearsal_absent_bytes(config) + 2 * rehearsal_target_bytes(config) +
+           ((size_t)config->batch + 1) * config->row_bytes + config->batch;
 }
 
 void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, void *memory)
 {
     const size_t floats = rehearsal_target_bytes(config) / sizeof(float);
-    rehearsal->targets = memory;
+    rehearsal->absent = memory;
+    rehearsal->places = gs_rehearsal_places(config);
+    rehearsal->outline_bytes = gs_outline_bytes(config);
+    rehearsal->targets = (float *)(void *)((uint8_t *)memory + gs_rehearsal_absent_bytes(config));
     rehearsal->outputs = rehearsal->targets + floats;
     rehearsal->features = (uint8_t *)(rehearsal->outputs + floats);
     rehearsal->labels = rehearsal->features + ((size_t)config->batch + 1) * config->row_bytes;
 }
 
-/* --- stand-ins -------------------------------------------------------------------------------------------------- */
+/* --- draws ------------------------------------------------------------------------------------------------------ */
 
 typedef struct {
     gs_rng_t rng;
     uint32_t next;
+    uint32_t noise;
 } rehearsal_draws_t;
 
 static uint32_t rehearsal_draw(rehearsal_draws_t *draws, uint32_t limit)
 {
     return gs_rng_below(gs_rng_at(&draws->rng, draws->next++), limit);
 }
+
+/* Return the noise of feature `i`, from 0 to 255. One draw serves four features, which come in order. */
+static int32_t rehearsal_draw_noise(rehearsal_draws_t *draws, uint32_t i)
+{
+    draws->noise = i % 4 == 0 ? gs_rng_at(&draws->rng, draws->next++) : draws->noise >> 8;
+    return (int32_t)(draws->noise & 255);
+}
+
+/* --- the judge -------------------------------------------------------------------------------------------------- */
+
+/* Return the earlier weights, which give stand-ins their targets. Only a damaged journal has none where they are needed. */
+static const float *rehearsal_judge(const gs_rehearsal_t *rehearsal, const gs_node_t *node)
+{
+    const bool recalls_given = gs_plan_has(node->config.model.plan, GS_PLAN_RECALLS_GIVEN);
+    const float *judge =
+        recalls_given && gs_rehearsal_has_given(&node->config) ? node->config.model.given : rehearsal->former;
+    return judge ? judge : node->w;
+}
+
+static const float *rehearsal_logits(gs_node_t *node, const float *weights, const uint8_t *row)
+{
+    gs_samples_t sample = node->samples;
+    sample.features = row;
+    return gs_nn_logits(&node->config.model, weights, &sample, node->scratch);
+}
+
+static void rehearsal_softmax(float *values, uint32_t classes)
+{
+    gs_losses_t losses = {0};
+    gs_loss(values, 1, classes, 1, &losses);
+    for (uint32_t label = 0; label < classes; ++label) {
+        values[label] = values[label] / losses.sum[0];
+    }
+}
+
+/* --- stand-ins from outlines ------------------------------------------------------------------------------------ */
+
+static void rehearsal_draw_outlined_row(rehearsal_draws_t *draws, const gs_outline_t *outline, uint32_t width,
+                                        uint8_t *row)
+{
+    const uint32_t sides = rehearsal_draw(draws, 1u << GS_OUTLINE_AXES);
+    for (uint32_t i = 0; i < width; ++i) {
+        /* Uniform noise reaches twice as far as its mean distance from 0. */
+        const int32_t noise =
+            (2 * rehearsal_draw_noise(draws, i) - 255) * outline->rows[GS_OUTLINE_SPREAD * width + i] / 128;
+        int32_t value = outline->rows[GS_OUTLINE_MEAN * width + i] + noise;
+        for (uint32_t axis = 0; axis < GS_OUTLINE_AXES; ++axis) {
+            const int32_t step = outline->rows[(GS_OUTLINE_AXIS + axis) * width + i] - GS_OUTLINE_ZERO;
+            value += sides >> axis & 1 ? step : -step;
+        }
+        row[i] = gs_outline_byte(value);
+    }
+}
+
+/* An outline is coarse, so near the border of its class, weights that were trained on the real samples know better. But
+   alone, they would drift further from burst to burst. */
+static void rehearsal_set_outlined_targets(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row,
+                                           uint32_t label, float *targets)
+{
+    const uint32_t classes = node->config.model.classes;
+    if (!gs_set_has(rehearsal->absent->judged, label)) {
+        memset(targets, 0, sizeof(float) * classes);
+        targets[label] = 1.0f;
+        return;
+    }
+    memcpy(targets, rehearsal_logits(node, rehearsal_judge(rehearsal, node), row), sizeof(float) * classes);
+    rehearsal_softmax(targets, classes);
+    for (uint32_t other = 0; other < classes; ++other) {
+        targets[other] = REHEARSAL_JUDGED_SHARE * targets[other];
+    }
+    targets[label] = targets[label] + (1.0f - REHEARSAL_JUDGED_SHARE);
+}
+
+/* Replace a sample of the batch by a stand-in for the outlined sample with this number. */
+static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
+                                         uint32_t number, uint32_t place)
+{
+    const gs_config_t *config = &node->config;
+    uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
+    for (uint32_t i = 0; i < config->model.classes * rehearsal->places; ++i) {
+        const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, 0, i);
+        if (number < outline->absent) {
+            rehearsal->labels[place] = (uint8_t)(i / rehearsal->places);
+            rehearsal_draw_outlined_row(draws, outline, config->row_bytes, row);
+            rehearsal_set_outlined_targets(rehearsal, node, row, rehearsal->labels[place],
+                                           rehearsal->targets + (size_t)place * config->model.classes);
+            return;
+        }
+        number -= outline->absent;
+    }
+}
+
+/* --- random stand-ins ------------------------------------------------------------------------------------------- */
 
 /* The set is not empty. */
 static uint32_t rehearsal_draw_class(rehearsal_draws_t *draws, const uint8_t *set, uint32_t classes)
@@ -62,45 +185,18 @@ static void rehearsal_draw_row(rehearsal_draws_t *draws, const uint8_t *sample, 
 {
     const int32_t nearness = is_near ? (int32_t)rehearsal_draw(draws, 256) /* in 256ths of the way to the sample */
                                      : (int32_t)rehearsal_draw(draws, 256 + REHEARSAL_NEARNESS_MAX) - 256;
-    uint32_t bits = 0;
-    for (uint32_t i = 0; i < width; ++i, bits >>= 8) {
-        if (i % 4 == 0) {
-            bits = gs_rng_at(&draws->rng, draws->next++);
-        }
-        const int32_t noise = (int32_t)(bits & 255) * (2 * REHEARSAL_NOISE + 1) / 256 - REHEARSAL_NOISE;
-        const int32_t value = REHEARSAL_ZERO + (sample[i] - REHEARSAL_ZERO) * nearness / 256 + noise;
-        row[i] = (uint8_t)(value < 0 ? 0 : gs_min_u32((uint32_t)value, UINT8_MAX));
+    for (uint32_t i = 0; i < width; ++i) {
+        const int32_t noise = rehearsal_draw_noise(draws, i) * (2 * REHEARSAL_NOISE + 1) / 256 - REHEARSAL_NOISE;
+        row[i] = gs_outline_byte(REHEARSAL_ZERO + (sample[i] - REHEARSAL_ZERO) * nearness / 256 + noise);
     }
 }
 
-static const float *rehearsal_logits(gs_node_t *node, const float *weights, const uint8_t *row)
-{
-    gs_samples_t sample = node->samples;
-    sample.features = row;
-    return gs_nn_logits(&node->config.model, weights, &sample, node->scratch);
-}
-
-static void rehearsal_softmax(float *values, uint32_t classes)
-{
-    gs_losses_t losses = {0};
-    gs_loss(values, 1, classes, 1, &losses);
-    for (uint32_t label = 0; label < classes; ++label) {
-        values[label] = values[label] / losses.sum[0];
-    }
-}
-
-/* Write the former weights' probabilities of a row, among the rehearsed classes. Returns false if they answer with another
+/* Write the judge's probabilities of a row, among the spared classes. Returns false if it answers with another
    class, since that answer may have been withdrawn. */
 static bool rehearsal_ask(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *probabilities)
 {
     const gs_model_t *model = &node->config.model;
-    if (gs_plan_has(model->plan, GS_PLAN_PRESUMES)) {
-        for (uint32_t label = 0; label < model->classes; ++label) {
-            probabilities[label] = gs_set_has(model->plan->spared, label) ? 1.0f : 0.0f;
-        }
-        return true;
-    }
-    const float *logits = rehearsal_logits(node, rehearsal->former, row);
+    const float *logits = rehearsal_logits(node, rehearsal_judge(rehearsal, node), row);
     uint32_t best = 0;
     for (uint32_t label = 0; label < model->classes; ++label) {
         best = logits[label] > logits[best] ? label : best;
@@ -110,7 +206,7 @@ static bool rehearsal_ask(const gs_rehearsal_t *rehearsal, gs_node_t *node, cons
     return gs_set_has(model->plan->spared, best);
 }
 
-/* The former weights rule a new class out everywhere, even where it truly lies. So the classes that are not rehearsed keep
+/* The judge rules a new class out everywhere, even where it truly lies. So the classes that are not rehearsed keep
    a part of the probability that the present weights give them. */
 static void rehearsal_give_leeway(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
 {
@@ -133,8 +229,8 @@ static void rehearsal_give_leeway(const gs_rehearsal_t *rehearsal, gs_node_t *no
 
 /* Replace a sample of the batch by the candidate that is most like a random rehearsed class. If all candidates are of other
    classes, the sample stays. */
-static void rehearsal_replace(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
-                              const uint8_t *sample, uint32_t place)
+static void rehearsal_replace_at_random(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
+                                        const uint8_t *sample, uint32_t place)
 {
     const gs_config_t *config = &node->config;
     const uint32_t classes = config->model.classes;
@@ -182,7 +278,7 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     gs_config_t *config = &node->config;
     const gs_plan_t *plan = config->model.plan;
     const uint32_t classes = config->model.classes;
-    const uint32_t draws_per_sample = 1 + REHEARSAL_CANDIDATES * (1 + (config->row_bytes + 3) / 4);
+    const uint32_t draws_per_sample = 2 + REHEARSAL_CANDIDATES * (1 + (config->row_bytes + 3) / 4);
     rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
     gs_rng_init(&draws.rng, config->seed, GS_STREAM_REHEARSAL, node->round, node->id);
     const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
@@ -193,8 +289,14 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
         memcpy(rehearsal->features + (size_t)place * config->row_bytes, sample, config->row_bytes);
         rehearsal->labels[place] = node->samples.labels[row];
         rehearsal->targets[place * classes + rehearsal->labels[place]] = 1.0f;
-        if (place < stand_ins) {
-            rehearsal_replace(rehearsal, node, &draws, sample, place);
+        if (place >= stand_ins) {
+            continue;
+        }
+        const uint32_t number = rehearsal_draw(&draws, rehearsal->absent->outlined + rehearsal->absent->others);
+        if (number < rehearsal->absent->outlined) {
+            rehearsal_replace_by_outline(rehearsal, node, &draws, number, place);
+        } else {
+            rehearsal_replace_at_random(rehearsal, node, &draws, sample, place);
         }
     }
 

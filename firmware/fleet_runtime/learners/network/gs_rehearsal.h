@@ -1,30 +1,56 @@
 /* Keeping what absent teachers taught (SPEC.md 16.11).
 
-   A network that trains only on the samples at hand forgets the others. So part of each batch consists of stand-ins: random
-   rows, whose targets are the probabilities that the weights from before the burst give them. This is pseudorehearsal
-   (Robins, 1995). It needs no message and stores no sample of another board. */
+   A network that trains only on the samples at hand forgets the others. So part of each batch consists of stand-ins, which
+   are drawn from the absent teachers' outlines. For samples without an outline they are random rows, whose targets are the
+   probabilities that earlier weights give them. That is pseudorehearsal (Robins, 1995). */
 #ifndef GS_REHEARSAL_H
 #define GS_REHEARSAL_H
 
-#include "gs_node.h"
+#include "gs_outline.h"
 
-/* Room for one batch. */
+/* What the stand-ins of a round are for. The outlines follow it, and both form the note ABSENT. */
+typedef struct {
+    uint32_t outlined;                  /* the sum of the outlines' absent samples */
+    uint32_t others;                    /* those of the plan's spared classes, which have none */
+    uint8_t judged[GS_CLASS_SET_BYTES]; /* The earlier weights have a say in the targets of these classes' outlines. */
+} gs_absent_t;
+
 typedef struct {
     const float *former; /* the weights from before the burst; the owner sets this */
-    float *targets;      /* [batch][classes] */
-    float *outputs;      /* likewise */
-    uint8_t *features;   /* [batch + 1][features]; the last row is the candidate that is being tried */
-    uint8_t *labels;     /* [batch] */
+    gs_absent_t *absent; /* NULL: this image never rehearses */
+    uint32_t places;     /* for outlines, in each class */
+    size_t outline_bytes;
+    /* Room for one batch. */
+    float *targets;    /* [batch][classes] */
+    float *outputs;    /* likewise */
+    uint8_t *features; /* [batch + 1][features]; the last row is the candidate that is being tried */
+    uint8_t *labels;   /* [batch] */
 } gs_rehearsal_t;
 
-/* Returns 0 for an image that never rehearses. Means need no stand-ins, and running statistics would be spoiled by them. */
+/* Both return 0 for an image that never rehearses. Means need no stand-ins, and running statistics would be spoiled by them. */
 size_t gs_rehearsal_bytes(const gs_config_t *config);
+uint32_t gs_rehearsal_places(const gs_config_t *config);
 
-/* `memory` has gs_rehearsal_bytes, aligned to 4. */
+/* Return the bytes of `absent` with all outlines. */
+size_t gs_rehearsal_absent_bytes(const gs_config_t *config);
+
+/* `memory` has gs_rehearsal_bytes, zeroed and aligned to 4. */
 void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, void *memory);
 
-/* Write the node's gradient for a batch in which stand-ins for the plan's spared classes replace all but the share
-   `attendance` of the samples. Returns the loss. */
+static inline gs_outline_t *gs_rehearsal_outline(const gs_rehearsal_t *rehearsal, uint32_t label, uint32_t place)
+{
+    uint8_t *outlines = (uint8_t *)(rehearsal->absent + 1);
+    return (gs_outline_t *)(void *)(outlines + (label * rehearsal->places + place) * rehearsal->outline_bytes);
+}
+
+/* Whether the image holds all first weights as one vector, so that a plan can have RECALLS_GIVEN. */
+static inline bool gs_rehearsal_has_given(const gs_config_t *config)
+{
+    return config->init == GS_INIT_GIVEN && config->model.given_count == config->model.parameters;
+}
+
+/* Write the node's gradient for a batch in which stand-ins replace all but the plan's share `attendance` of the samples.
+   Returns the loss. */
 float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch);
 
 #endif

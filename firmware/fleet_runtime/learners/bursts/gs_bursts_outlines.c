@@ -1,0 +1,303 @@
+/* How a board comes to hold the outlines of other boards' samples (SPEC.md 16.13). The tallies show which ones it lacks, and
+   it asks for those wherever it last had a notice or a tally from. */
+#include "gs_bursts.h"
+#include "gs_node_internal.h"
+
+#define OUTLINES_SAMPLES_MIN 8u /* Fewer could be read from their outline. */
+#define OUTLINES_VERSIONS 32u   /* of a tally, after which its outline is made again */
+#define OUTLINES_PAUSE_MS 1500u /* between two requests, and after news, of which more may be coming */
+#define OUTLINES_TRIES 4u
+#define OUTLINES_ITEMS_MAX 20u      /* in a request, which then fits one ESP-NOW packet */
+#define OUTLINES_ANSWERS 3u         /* messages in answer to one request */
+#define OUTLINES_MESSAGE_BYTES 420u /* unless a single outline is longer; this fills two such packets */
+
+/* One outline that a request names. */
+typedef struct {
+    uint32_t version; /* of the one that its sender holds */
+    uint16_t board;
+    uint16_t label;
+} outlines_item_t;
+
+static const gs_rehearsal_t *outlines_rehearsal(const gs_fleet_t *fleet)
+{
+    return &gs_network_of(fleet)->coach.rehearsal;
+}
+
+static const gs_tally_t *outlines_tally(const gs_fleet_t *fleet, uint32_t label, uint16_t board)
+{
+    return gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, board);
+}
+
+/* --- the table -------------------------------------------------------------------------------------------------- */
+
+/* An outline ends with the first withdrawal from its tally, since it may describe those samples. */
+static bool outlines_is_valid(const gs_fleet_t *fleet, uint32_t label, const gs_outline_t *outline)
+{
+    const gs_tally_t *tally = outlines_tally(fleet, label, outline->board);
+    return outline->version > 0 && outline->version <= tally->version && tally->count > 0 &&
+           outline->withdrawals == tally->withdrawals;
+}
+
+gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t board)
+{
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    for (uint32_t place = 0; place < rehearsal->places; ++place) {
+        gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
+        if (outline->board == board && outlines_is_valid(fleet, label, outline)) {
+            return outline;
+        }
+    }
+    return NULL;
+}
+
+/* Return the first place of a class from `place` on that has no valid outline, or the number of places. */
+static uint32_t outlines_find_free(const gs_fleet_t *fleet, uint32_t label, uint32_t place)
+{
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    while (place < rehearsal->places &&
+           outlines_is_valid(fleet, label, gs_rehearsal_outline(rehearsal, label, place))) {
+        ++place;
+    }
+    return place;
+}
+
+/* The journal has the outlines as they were when the round began. */
+static bool outlines_are_in_use(const gs_fleet_t *fleet)
+{
+    return gs_network_is_in_round(fleet) && gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_REHEARSES);
+}
+
+static void outlines_store(gs_fleet_t *fleet, gs_outline_t *outline)
+{
+    gs_network_t *network = gs_network_of(fleet);
+    outline->absent = 0;
+    network->has_noted_absent = false;
+    const gs_err_t err =
+        gs_keep_write_record(&fleet->keep, GS_RECORD_OUTLINE, outline, gs_outline_bytes(fleet->config));
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+}
+
+/* Return the place in the table for a record of the image with this `model`, or NULL if there is none. */
+static gs_outline_t *outlines_place_of(const gs_fleet_t *fleet, const uint8_t *data, size_t len, uint32_t model,
+                                       uint32_t *label)
+{
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    if (len != gs_outline_bytes(fleet->config)) {
+        return NULL;
+    }
+    const uint32_t place = data[offsetof(gs_outline_t, place)];
+    *label = gs_tallies_label(&gs_bursts_of(fleet)->tallies, gs_load_u32(data) ^ model ^ fleet->fleet.model);
+    const bool has_place = *label < fleet->config->model.classes && place < rehearsal->places;
+    return has_place ? gs_rehearsal_outline(rehearsal, *label, place) : NULL;
+}
+
+void gs_outlines_read_record(gs_fleet_t *fleet, const uint8_t *data, size_t len, uint32_t model)
+{
+    uint32_t label;
+    gs_outline_t *outline = outlines_place_of(fleet, data, len, model, &label);
+    if (outline) {
+        memcpy(outline, data, len);
+        outline->key ^= model ^ fleet->fleet.model;
+    }
+}
+
+bool gs_outlines_need_record(const gs_fleet_t *fleet, const uint8_t *data, size_t len)
+{
+    uint32_t label;
+    const gs_outline_t *outline = outlines_place_of(fleet, data, len, fleet->fleet.model, &label);
+    return outline && memcmp(outline, data, offsetof(gs_outline_t, absent)) == 0 &&
+           outlines_is_valid(fleet, label, outline);
+}
+
+void gs_outlines_store_all(gs_fleet_t *fleet)
+{
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        for (uint32_t place = 0; place < rehearsal->places; ++place) {
+            if (outlines_is_valid(fleet, label, gs_rehearsal_outline(rehearsal, label, place))) {
+                outlines_store(fleet, gs_rehearsal_outline(rehearsal, label, place));
+            }
+        }
+    }
+}
+
+/* When a board is replaced, its tally moves to the number of its predecessors, and its outline has to follow. */
+static void outlines_follow_heirs(gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    for (uint32_t place = 0; place < rehearsal->places; ++place) {
+        gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
+        const gs_tally_t *left = outlines_tally(fleet, label, gs_heirs_predecessors_of(outline->board));
+        const gs_tally_t *heir = outlines_tally(fleet, label, outline->board);
+        if (left->mark == GS_TALLY_INHERITED && outline->version > 0 && outline->count > heir->count &&
+            outline->withdrawals == heir->withdrawals && !gs_outlines_find(fleet, label, left->board)) {
+            outline->board = left->board;
+            outline->version = left->version;
+            outline->withdrawals = left->withdrawals;
+            outlines_store(fleet, outline);
+        }
+    }
+}
+
+/* --- asking ----------------------------------------------------------------------------------------------------- */
+
+static bool outlines_is_outdated(const gs_outline_t *outline, const gs_tally_t *tally)
+{
+    const bool has_other_size = 2u * tally->count >= 3u * outline->count || 3u * tally->count <= 2u * outline->count;
+    return tally->mark != GS_TALLY_INHERITED &&
+           (has_other_size || tally->version - outline->version >= OUTLINES_VERSIONS);
+}
+
+/* Add the outlines that a class lacks and has room for to the request in `message`. Returns its new number of items. */
+static uint32_t outlines_list_lacking(gs_fleet_t *fleet, uint32_t label, uint32_t items, uint32_t items_max)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t teachers = fleet->config->bursts.teachers;
+    uint32_t place = outlines_find_free(fleet, label, 0);
+    for (uint32_t i = 0; i < teachers && items < items_max; ++i) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, (i + bursts->outlines.requests) % teachers);
+        if (tally->count < OUTLINES_SAMPLES_MIN || tally->is_local) {
+            continue;
+        }
+        const gs_outline_t *held = gs_outlines_find(fleet, label, tally->board);
+        if (held ? outlines_is_outdated(held, tally) : place < outlines_rehearsal(fleet)->places) {
+            const outlines_item_t item = {held ? held->version : 0, tally->board, (uint16_t)label};
+            memcpy(bursts->radio.message + GS_BURST_HEAD_BYTES + sizeof item * items++, &item, sizeof item);
+            place = held ? place : outlines_find_free(fleet, label, place + 1);
+        }
+    }
+    return items;
+}
+
+/* Each request begins with another class and teacher, so that outlines which nobody has cannot block the others. */
+static void outlines_ask(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_outlines_t *outlines = &bursts->outlines;
+    const uint32_t classes = fleet->config->model.classes;
+    const uint32_t fitting = (gs_bursts_room(fleet->config) - GS_BURST_HEAD_BYTES) / sizeof(outlines_item_t);
+    uint32_t items = 0;
+    for (uint32_t i = 0; i < classes; ++i) {
+        const uint32_t label = (i + outlines->requests) % classes;
+        items = outlines_list_lacking(fleet, label, items, gs_min_u32(fitting, OUTLINES_ITEMS_MAX));
+    }
+    outlines->tries = items ? (uint8_t)(outlines->tries - 1) : 0;
+    if (items) {
+        ++outlines->requests;
+        outlines->asked_ms = gs_fleet_now(fleet);
+        gs_store_u16(bursts->radio.message, GS_BURST_ASK_OUTLINES);
+        gs_bursts_send_paid(fleet, outlines->source, GS_BURST_HEAD_BYTES + sizeof(outlines_item_t) * items);
+    }
+}
+
+void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame)
+{
+    gs_outlines_t *outlines = &gs_bursts_of(fleet)->outlines;
+    if (frame->round >= GS_BURST_HAS_OUTLINES && outlines_rehearsal(fleet)->places > 0) {
+        outlines->source = frame->src;
+        outlines->tries = frame->payload[0] != GS_BURST_NOTICE ? OUTLINES_TRIES : outlines->tries ? outlines->tries : 1;
+    }
+}
+
+void gs_outlines_work(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_outlines_t *outlines = &bursts->outlines;
+    if (outlines->followed != bursts->tallies.census.digest) {
+        outlines->followed = bursts->tallies.census.digest;
+        for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+            outlines_follow_heirs(fleet, label);
+        }
+    }
+    const bool is_calm = bursts->call.is_on || gs_fleet_since(fleet, bursts->news_ms) >= OUTLINES_PAUSE_MS;
+    const bool is_rehearsing =
+        bursts->phase == GS_BURST_TRAINING && gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_REHEARSES);
+    if (outlines->tries > 0 && is_calm && !is_rehearsing &&
+        gs_fleet_since(fleet, outlines->asked_ms) >= gs_gossip_stretch(fleet->gossip, OUTLINES_PAUSE_MS)) {
+        outlines_ask(fleet);
+    }
+}
+
+/* --- answering -------------------------------------------------------------------------------------------------- */
+
+/* Write an outline for a message, and return whether this board has a newer one than the item. It makes its own afresh. */
+static bool outlines_write(const gs_fleet_t *fleet, const outlines_item_t *item, uint8_t *out)
+{
+    const gs_keep_t *keep = &fleet->keep;
+    const gs_tally_t *tally = outlines_tally(fleet, item->label, item->board);
+    const gs_outline_t *held = gs_outlines_find(fleet, item->label, item->board);
+    if (tally->is_local && tally->version > item->version) {
+        const gs_outline_source_t source = {keep->features,           keep->labels, keep->held_out, keep->count,
+                                            fleet->config->row_bytes, item->label};
+        const gs_outline_t head = {tally->key, tally->version, tally->board, tally->count, tally->withdrawals, 0, 0};
+        memcpy(out, &head, sizeof head);
+        return gs_outline_make(&source, gs_bursts_of(fleet)->outlines.scratch, out + sizeof head) >=
+               OUTLINES_SAMPLES_MIN;
+    }
+    if (!held || held->version <= item->version) {
+        return false;
+    }
+    memcpy(out, held, gs_outline_bytes(fleet->config));
+    memset(out + offsetof(gs_outline_t, place), 0, sizeof *held - offsetof(gs_outline_t, place));
+    return true;
+}
+
+bool gs_outlines_answer(gs_fleet_t *fleet, const gs_frame_t *frame)
+{
+    uint8_t *message = gs_bursts_of(fleet)->radio.message;
+    const size_t outline_bytes = gs_outline_bytes(fleet->config);
+    const size_t room = gs_min_u32(gs_bursts_room(fleet->config), OUTLINES_MESSAGE_BYTES);
+    outlines_item_t item;
+    if ((frame->len - GS_BURST_HEAD_BYTES) % sizeof item) {
+        return false;
+    }
+    uint32_t messages_left = outlines_rehearsal(fleet)->places ? OUTLINES_ANSWERS : 0;
+    size_t len = GS_BURST_HEAD_BYTES;
+    for (size_t at = GS_BURST_HEAD_BYTES; at < frame->len && messages_left > 0; at += sizeof item) {
+        memcpy(&item, frame->payload + at, sizeof item);
+        if (item.label >= fleet->config->model.classes) {
+            return false;
+        }
+        len += outlines_write(fleet, &item, message + len) ? outline_bytes : 0;
+        if (len > GS_BURST_HEAD_BYTES && (len + outline_bytes > room || at + sizeof item == frame->len)) {
+            gs_store_u16(message, GS_BURST_OUTLINES);
+            gs_bursts_send_paid(fleet, frame->src, len);
+            len = GS_BURST_HEAD_BYTES;
+            --messages_left;
+        }
+    }
+    return true;
+}
+
+/* --- taking the answer ------------------------------------------------------------------------------------------ */
+
+static bool outlines_take_one(gs_fleet_t *fleet, const gs_frame_t *frame, const uint8_t *data)
+{
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    gs_outline_t head;
+    memcpy(&head, data, sizeof head);
+    const uint32_t label = gs_tallies_label(&gs_bursts_of(fleet)->tallies, head.key);
+    if (label >= fleet->config->model.classes) {
+        return false;
+    }
+    const gs_outline_t *held = gs_outlines_find(fleet, label, head.board);
+    const uint32_t place = held ? held->place : outlines_find_free(fleet, label, 0);
+    if (place < rehearsal->places && head.version > (held ? held->version : 0) &&
+        outlines_is_valid(fleet, label, &head) && !outlines_are_in_use(fleet)) {
+        gs_outline_t *outline = memcpy(gs_rehearsal_outline(rehearsal, label, place), data, rehearsal->outline_bytes);
+        outline->place = (uint8_t)place;
+        outlines_store(fleet, outline);
+        gs_outlines_meet(fleet, frame);
+    }
+    return true;
+}
+
+bool gs_outlines_take(gs_fleet_t *fleet, const gs_frame_t *frame)
+{
+    const size_t outline_bytes = gs_outline_bytes(fleet->config);
+    bool is_valid = (frame->len - GS_BURST_HEAD_BYTES) % outline_bytes == 0;
+    for (size_t at = GS_BURST_HEAD_BYTES; is_valid && at < frame->len; at += outline_bytes) {
+        is_valid = outlines_take_one(fleet, frame, frame->payload + at);
+    }
+    return is_valid;
+}
