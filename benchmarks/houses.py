@@ -26,7 +26,7 @@ from numpy.typing import NDArray
 
 from gossamer._flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
 from gossamer.door import try_request
-from gossamer.fleet import Line, Meter, true_spans
+from gossamer.fleet import Line, Meter, image_of, true_spans
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.fleet._building.wear import journal_years_at, noted_bytes, steady_years
 from gossamer.fleet._traces.rows import blank_rows
@@ -82,7 +82,7 @@ class House:
         unchanged = np.repeat(np.array([[128], [1]], np.float32), features, axis=1)
         self.made = made
         self.fleet = fleet
-        self.image = build_fleet_image(fleet, scaling=unchanged)
+        self.image = image_of(fleet, {}) if fleet.rules.model.weights else build_fleet_image(fleet, scaling=unchanged)
         self.air = _LossyAir.over_esp_now(fleet, self.image, made.boards, work)
         self.air.is_timed = True
         self.air.idle_step_ms = 4 * STEP_MS

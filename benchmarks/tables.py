@@ -1,6 +1,6 @@
 """Measure how well a fleet learns public tables, beside a pooled random forest, and what it keeps without its teacher.
 
-Run: python benchmarks/tables.py DATA [--cases random classes corrections new_classes] [--tables wifi ...] [--seeds 3]
+Run: python benchmarks/tables.py DATA [--cases random corrections ...] [--tables wifi ...] [--seeds 3]
 
 docs/results/bursts.md has the results, and says where the tables in DATA come from. The firmware runs on the timed
 twin, with the default network of a sketch, no option but room for 500 rows, and 10 % of all frames lost. The last fifth
@@ -12,6 +12,7 @@ from __future__ import annotations
 import argparse
 import gzip
 import re
+import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -22,8 +23,12 @@ from houses import House, open_house
 from numpy.typing import NDArray
 from sklearn.ensemble import RandomForestClassifier
 
+from gossamer.fleet import Given
 from gossamer.fleet._building.recordings import scaling_for_spread
-from gossamer.spec.constants import BurstEvent
+from gossamer.fleet.folder import JOURNAL
+from gossamer.fleet.image import scaling_of
+from gossamer.fleet.journal import read_journal
+from gossamer.spec.constants import BurstEvent, Note
 from gossamer.spec.front import to_bytes
 
 Rows = NDArray[np.int64]
@@ -92,6 +97,7 @@ class Script:
     def __init__(self, table: Table, boards: int, seed: int, overrides: Sequence[str]) -> None:
         self.table = table
         self.adopted_s: list[float] = []  # when the last board took a result
+        self.adopted = np.zeros(0, np.float32)  # the weights of the last one
         self.made = Situation(Task(table.features, table.labels, np.zeros_like(table.labels)), seed, boards)
         self.made.tested = table.tested
         layers = [table.features.shape[1], 32, len(self.made.classes)]
@@ -119,6 +125,8 @@ class Script:
                 house.air.stop(house.air.boards[0])
             house.run_until(until_s + 10)  # A script runs late by the time that its board took to store the lessons.
             self.adopted_s = house.burst_times_s(BurstEvent.ADOPTED)[-1]
+            for entry in read_journal(house.air.boards[-1].folder / JOURNAL).entries:
+                self.adopted = np.frombuffer(entry.data, "<f4") if entry.kind is Note.ADOPT else self.adopted
         return house
 
 
@@ -152,25 +160,46 @@ def by_class(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, flo
     return _taught_together(table, shares, seed, overrides)
 
 
-def corrections(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
-    """The teacher of 300 rows is switched off, and another board gets three of its mistakes corrected, three times."""
+def _first_lessons(table: Table, seed: int, overrides: Sequence[str]) -> tuple[Rows, Rows, Given]:
+    """Return 300 rows, nine others that a fleet gets wrong after it was taught those, and that fleet's weights."""
     rows = np.random.default_rng(seed).permutation(table.pool)
     taught, others = rows[:300], rows[300:700]
     probe = Script(table, 2, seed, overrides)
     probe.teach(0, taught, 30)
     for row in others:
         probe.ask(1, row[None], 80)
-    wrong = others[np.array(probe.play(80).percent()[1]) == 0][:9]
-    script = Script(table, 2, seed, overrides)
-    script.teach(0, taught, 30)
-    script.ask(1, table.tested, 80)
+    house = probe.play(80)
+    given = Given.of_fleet(house.fleet, scaling_of(house.image), probe.adopted)
+    given = given.with_outlines(table.features[taught], np.array(given.classes)[table.labels[taught]])
+    return taught, others[np.array(house.percent()[1]) == 0][:9], given
+
+
+def _correct(script: Script, wrong: Rows) -> dict[str, float]:
+    tested = script.table.tested
+    script.ask(1, tested, 80)
     for turn in range(3):
         script.teach(1, wrong[3 * turn : 3 * turn + 3], 90 + 40 * turn)
-    script.ask(1, table.tested, 210)
+    script.ask(1, tested, 210)
     script.ask(1, wrong, 210)
     before, after, right = script.play(210, dies_s=85).percent()[1]
-    learned = right * len(table.tested) / len(wrong) if len(wrong) else np.nan
+    learned = right * len(tested) / len(wrong) if len(wrong) else np.nan
     return {"before": before, "after": after, "corrections learned": learned}
+
+
+def corrections(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """The teacher of 300 rows is switched off, and another board gets three of its mistakes corrected, three times."""
+    taught, wrong, _ = _first_lessons(table, seed, overrides)
+    script = Script(table, 2, seed, overrides)
+    script.teach(0, taught, 30)
+    return _correct(script, wrong)
+
+
+def given_corrections(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """Likewise, but the boards start from the weights of those rows, as those of a new sketch do."""
+    _, wrong, given = _first_lessons(table, seed, overrides)
+    with tempfile.TemporaryDirectory() as folder:
+        (file := Path(folder, "weights.npz")).write_bytes(given.dumps())
+        return _correct(Script(table, 2, seed, [*overrides, f"model.weights={file.as_posix()}"]), wrong)
 
 
 def new_classes(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
@@ -191,13 +220,14 @@ CASES: dict[str, Callable[[Table, int, Sequence[str]], dict[str, float]]] = {
     "random": at_random,
     "classes": by_class,
     "corrections": corrections,
+    "given_corrections": given_corrections,
     "new_classes": new_classes,
 }
 
 
 def _print_means(title: str, results: Sequence[dict[str, float]]) -> None:
     means = (f"{key} {np.nanmean([result[key] for result in results]):5.1f}" for key in results[0])
-    print(f"{title:24}", ", ".join(means), flush=True)
+    print(f"{title:30}", ", ".join(means), flush=True)
 
 
 def main() -> None:

@@ -17,7 +17,7 @@ enum {
     GS_PLAN_FROM_MEANS = 64,     /* The weights start again, as the nearest mean. */
     GS_PLAN_SHRINKS = 128,       /* They lose a fifth of their size. */
     GS_PLAN_REHEARSES = 256,     /* Stand-ins join each batch, and the spared classes stay in the loss. */
-    GS_PLAN_RECALLS_GIVEN = 512, /* The image's weights judge the stand-ins, instead of the former ones. */
+    GS_PLAN_RECALLS_GIVEN = 512, /* The image's weights judge random stand-ins, instead of the former ones. */
 };
 
 typedef struct {

@@ -66,6 +66,7 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     scores["forest"] = float(forest.score(x[is_test], names[y[is_test]]))
     rows = frozenset(map(row_checksum, x[~is_test], names[y[~is_test]]))
     given = replace(Given.of_fleet(fleet, scaling, weights), rows=rows)
+    given = given.with_outlines((steps[~is_test] + 128).astype(np.uint8), names[y[~is_test]])
     model = given.model | {"layers": [*given.model["layers"][:-1], len(present)]}
     return Preview(
         scores, replace(given, model=model, classes=tuple(names[present].tolist())), _reach(x, y, scaling), forest

@@ -22,6 +22,7 @@ from gossamer.fleet._building.bursts import bursts_block, check_roles
 from gossamer.fleet._building.fit import board_sizes, check_backbone, fits_as_well
 from gossamer.fleet._building.front import front_block, front_tables, meaning_of_block
 from gossamer.fleet._building.given_examples import command_rules, given_rows
+from gossamer.fleet._building.outlines import outlines_block
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
 from gossamer.fleet._building.voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
@@ -51,12 +52,13 @@ def build_fleet_image(
     given: F32 | None = None,
     rows: GivenRows | None = None,
     added: Sequence[str] = (),
+    outlines: Mapping[str, NDArray[np.uint8]] = MappingProxyType({}),
 ) -> bytes:
     """Return the image, with a `scaling` as `scaling_of` gives it, or else that of the fleet's traces.
 
     `given` are the weights [P] of a fleet with `model.weights`; `_given.image_of` reads and checks them.
     `rows` replace the examples and wordings that the fleet file makes boards start with.
-    `added` are the classes that the given weights were not trained on.
+    `added` are the classes that the given weights were not trained on, and `outlines` describe the others.
     Raises RunError where the traces cannot be read.
     """
     own, front = fleet.own, fleet.own.front
@@ -114,7 +116,7 @@ def build_fleet_image(
         behind += pack_block(Block.SENSITIVITY, struct.pack("<I", own.sensitivity_percent))
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if given is not None:
-        behind += added_block(fleet, added, given, model_word)
+        behind += added_block(fleet, added, given, model_word) + outlines_block(fleet, outlines)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
     if rules := command_rules(fleet).pack():

@@ -49,7 +49,7 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
         measured = measure_scaling(fleet, read)
         _check_columns(fleet, given)
         scaling = _checked_scaling(fleet, given, measured)
-    return build_fleet_image(fleet, read, scaling, given.weights, added=given.added)
+    return build_fleet_image(fleet, read, scaling, given.weights, added=given.added, outlines=given.outlines)
 
 
 def read_given(fleet: Fleet) -> Given | None:

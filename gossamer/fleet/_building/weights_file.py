@@ -6,7 +6,7 @@ import io
 import json
 import zipfile
 import zlib
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, Self
 
@@ -17,6 +17,7 @@ from gossamer._interface import Interface
 from gossamer.errors import RunError
 from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
 from gossamer.experiment import Experiment, Fleet, MisfitError, layer_options, network_of
+from gossamer.fleet._building.outlines import OUTLINE_ROWS, U8, outlines_by_class
 from gossamer.formats import check_format
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum
@@ -41,6 +42,7 @@ class Given:
     features: tuple[str, ...] = ()  # The names of a row's features, if the fleet had any.
     rows: frozenset[int] = frozenset()  # The `row_checksum` of each row that `gossamer new` trained on.
     added: tuple[str, ...] = ()  # These classes have outputs, but were not trained. A weights file has none.
+    outlines: dict[str, U8] = field(default_factory=dict)  # Where the training samples of a class lie, [4, features].
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:
@@ -71,14 +73,20 @@ class Given:
         """The layers, none of them frozen. Raises ValueError, MisfitError."""
         return network_of(self.model)
 
+    def with_outlines(self, samples: U8, names: NDArray[np.str_]) -> Self:
+        """Add outlines of the training samples, from their features as boards store them and their classes' names."""
+        return replace(self, outlines=outlines_by_class(samples, names))
+
     def dumps(self) -> bytes:
         """Return the contents of a weights file. Equal values give equal bytes."""
         about = {"format": FORMAT, "model": self.model, "classes": self.classes, "front": self.front}
         if self.features:
             about["features"] = self.features
         content = io.BytesIO()
-        rows: dict[str, Any] = {"rows": np.array(sorted(self.rows), np.uint32)} if self.rows else {}
-        np.savez(content, about=json.dumps(about), weights=self.weights, scaling=self.scaling, **rows)
+        arrays: dict[str, Any] = {"rows": np.array(sorted(self.rows), np.uint32)} if self.rows else {}
+        if self.outlines:
+            about["outlined"], arrays["outlines"] = list(self.outlines), np.array(list(self.outlines.values()))
+        np.savez(content, about=json.dumps(about), weights=self.weights, scaling=self.scaling, **arrays)
         return content.getvalue()
 
     @classmethod
@@ -90,16 +98,18 @@ class Given:
                 check_format(about["format"], FORMAT, path)
                 weights, scaling = (file[name].astype(np.float32) for name in ("weights", "scaling"))
                 rows = frozenset(map(int, file.get("rows", ())))
+                outlines = dict(zip(map(str, about.get("outlined", ())), file.get("outlines", ()), strict=True))
             front = None if about["front"] is None else dict(about["front"])
             names = tuple(map(str, about.get("features", ())))
-            given = cls(
-                weights, scaling, about["model"], tuple(map(str, about["classes"])), front, features=names, rows=rows
-            )
+            classes = tuple(map(str, about["classes"]))
+            given = cls(weights, scaling, about["model"], classes, front, features=names, rows=rows, outlines=outlines)
             model = given.network
         except (OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile) as error:
             fix = f"name the {WEIGHTS_FILE} that `gossamer fit` or `gossamer fleet fetch` wrote"
             raise RunError("is not a weights file, or is damaged", str(path), fix) from error
-        if (weights.shape, scaling.shape) != ((model.parameters,), (2, model.input.numbers)):
+        features = model.input.numbers
+        are_outlines = all((one.shape, one.dtype) == ((OUTLINE_ROWS, features), np.uint8) for one in outlines.values())
+        if (weights.shape, scaling.shape) != ((model.parameters,), (2, features)) or not are_outlines:
             raise RunError("is damaged: its arrays do not fit its layers", str(path), "restore it")
         return given
 

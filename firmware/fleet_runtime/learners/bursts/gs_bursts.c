@@ -356,8 +356,9 @@ static void bursts_note_rehearsal(gs_fleet_t *fleet, const gs_plan_t *plan)
 {
     gs_network_t *network = gs_network_of(fleet);
     const gs_absent_t *absent = network->coach.rehearsal.absent;
-    const bool has_judge = absent->others > 0 || gs_set_count(absent->judged) > 0;
-    if (has_judge && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN) && !network->has_noted_coach) {
+    const bool asks_former =
+        (absent->others > 0 && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN)) || gs_set_count(absent->judged) > 0;
+    if (asks_former && !network->has_noted_coach) {
         gs_notes_add(fleet, GS_NOTE_FORMER, fleet->copy, sizeof(float) * fleet->config->model.parameters);
         network->has_noted_coach = true;
     }

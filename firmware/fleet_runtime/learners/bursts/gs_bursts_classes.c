@@ -3,7 +3,6 @@
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
 
-#define CLASSES_GIVEN_SAMPLES 16u /* Given weights count as an absent teacher with so many samples of each class. */
 /* A class is not rehearsed if more than one in so many of its samples was withdrawn. */
 #define CLASSES_WITHDRAWN_SHARE 8u
 #define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
@@ -47,8 +46,8 @@ static uint32_t classes_count_without_outline(const gs_fleet_t *fleet, uint32_t 
 /* Return the samples that only weights remember. */
 static uint32_t classes_count_in_weights(const gs_fleet_t *fleet, uint32_t label)
 {
-    return classes_count_without_outline(fleet, label) +
-           (gs_growth_is_given_class(fleet, label) ? CLASSES_GIVEN_SAMPLES : 0);
+    const bool is_given = gs_growth_is_given_class(fleet, label) && !gs_rehearsal_given_outline(fleet->config, label);
+    return classes_count_without_outline(fleet, label) + (is_given ? GS_REHEARSAL_GIVEN_SAMPLES : 0);
 }
 
 /* Given weights have learned nothing that was withdrawn later, and do not drift. So they are the better judge, unless the
@@ -74,7 +73,7 @@ static bool classes_is_tainted(const gs_fleet_t *fleet, uint32_t label)
 static bool classes_can_judge_outlines(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    bool can_judge = bursts->stored.result.maturity > 0 && !classes_recalls_given(fleet);
+    bool can_judge = bursts->stored.result.maturity > 0;
     for (uint32_t label = 0; can_judge && label < fleet->config->model.classes; ++label) {
         can_judge = bursts->tallies.notes[label].withdrawn == 0;
     }
@@ -120,7 +119,7 @@ static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan, uint32_t 
     }
     network->has_noted_absent &= memcmp(network->coach.rehearsal.absent, &absent, sizeof absent) == 0;
     *network->coach.rehearsal.absent = absent;
-    const uint32_t rehearsed = absent.outlined + absent.others;
+    const uint32_t rehearsed = absent.outlined + gs_rehearsal_given_samples(fleet->config) + absent.others;
     if (rehearsed > 0) {
         plan->flags |= GS_PLAN_REHEARSES | (classes_recalls_given(fleet) ? GS_PLAN_RECALLS_GIVEN : 0u);
         plan->attendance = (float)attending / (float)(attending + rehearsed);

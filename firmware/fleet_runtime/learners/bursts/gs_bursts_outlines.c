@@ -3,7 +3,6 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define OUTLINES_SAMPLES_MIN 8u /* Fewer could be read from their outline. */
 #define OUTLINES_VERSIONS 32u   /* of a tally, after which its outline is made again */
 #define OUTLINES_PAUSE_MS 1500u /* between two requests, and after news, of which more may be coming */
 #define OUTLINES_TRIES 4u
@@ -156,7 +155,7 @@ static uint32_t outlines_list_lacking(gs_fleet_t *fleet, uint32_t label, uint32_
     uint32_t place = outlines_find_free(fleet, label, 0);
     for (uint32_t i = 0; i < teachers && items < items_max; ++i) {
         const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, (i + bursts->outlines.requests) % teachers);
-        if (tally->count < OUTLINES_SAMPLES_MIN || tally->is_local) {
+        if (tally->count < GS_OUTLINE_SAMPLES_MIN || tally->is_local) {
             continue;
         }
         const gs_outline_t *held = gs_outlines_find(fleet, label, tally->board);
@@ -232,7 +231,7 @@ static bool outlines_write(const gs_fleet_t *fleet, const outlines_item_t *item,
         const gs_outline_t head = {tally->key, tally->version, tally->board, tally->count, tally->withdrawals, 0, 0};
         memcpy(out, &head, sizeof head);
         return gs_outline_make(&source, gs_bursts_of(fleet)->outlines.scratch, out + sizeof head) >=
-               OUTLINES_SAMPLES_MIN;
+               GS_OUTLINE_SAMPLES_MIN;
     }
     if (!held || held->version <= item->version) {
         return false;

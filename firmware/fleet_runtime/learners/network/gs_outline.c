@@ -1,7 +1,5 @@
 #include "gs_outline.h"
 
-#define OUTLINE_ITERATIONS 4u /* for each axis */
-
 typedef struct {
     const gs_outline_source_t *source;
     uint8_t *rows;
@@ -106,7 +104,7 @@ uint32_t gs_outline_make(const gs_outline_source_t *source, int32_t *scratch, ui
     outline_average(&work, GS_OUTLINE_MEAN);
     for (uint32_t row = GS_OUTLINE_AXIS; row < GS_OUTLINE_SPREAD; ++row) {
         outline_start_axis(&work, row);
-        for (uint32_t iteration = 0; iteration < OUTLINE_ITERATIONS; ++iteration) {
+        for (uint32_t iteration = 0; iteration < GS_OUTLINE_ITERATIONS; ++iteration) {
             outline_average(&work, row);
         }
     }

@@ -7,7 +7,6 @@
 
 #include "gs_node.h"
 
-#define GS_OUTLINE_AXES 2u
 #define GS_OUTLINE_ZERO 128 /* the byte of an axis that is 0 */
 
 enum { GS_OUTLINE_MEAN, GS_OUTLINE_AXIS, GS_OUTLINE_SPREAD = GS_OUTLINE_AXIS + GS_OUTLINE_AXES, GS_OUTLINE_ROWS };

@@ -60,6 +60,44 @@ void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, voi
     rehearsal->labels = rehearsal->features + ((size_t)config->batch + 1) * config->row_bytes;
 }
 
+/* --- the image's outlines --------------------------------------------------------------------------------------- */
+
+/* An entry of the block OUTLINES has the u32 label and the rows. */
+static size_t rehearsal_entry_bytes(const gs_config_t *config)
+{
+    return sizeof(uint32_t) + GS_OUTLINE_ROWS * (size_t)config->row_bytes;
+}
+
+/* Return an entry by its position, or NULL if it is beyond the last or invalid. */
+static const uint8_t *rehearsal_entry(const gs_config_t *config, uint32_t position)
+{
+    size_t bytes;
+    const uint8_t *block = gs_config_block(config, GS_BLOCK_OUTLINES, &bytes);
+    if (!gs_rehearsal_has_given(config) || position >= bytes / rehearsal_entry_bytes(config)) {
+        return NULL;
+    }
+    const uint8_t *entry = block + position * rehearsal_entry_bytes(config);
+    return gs_load_u32(entry) < config->model.classes ? entry : NULL;
+}
+
+const uint8_t *gs_rehearsal_given_outline(const gs_config_t *config, uint32_t label)
+{
+    const uint8_t *entry = rehearsal_entry(config, 0);
+    for (uint32_t next = 1; entry && gs_load_u32(entry) != label; ++next) {
+        entry = rehearsal_entry(config, next);
+    }
+    return entry ? entry + sizeof(uint32_t) : NULL;
+}
+
+uint32_t gs_rehearsal_given_samples(const gs_config_t *config)
+{
+    uint32_t entries = 0;
+    while (rehearsal_entry(config, entries)) {
+        ++entries;
+    }
+    return entries * GS_REHEARSAL_GIVEN_SAMPLES;
+}
+
 /* --- draws ------------------------------------------------------------------------------------------------------ */
 
 typedef struct {
@@ -82,13 +120,18 @@ static int32_t rehearsal_draw_noise(rehearsal_draws_t *draws, uint32_t i)
 
 /* --- the judge -------------------------------------------------------------------------------------------------- */
 
-/* Return the earlier weights, which give stand-ins their targets. Only a damaged journal has none where they are needed. */
+/* Only a damaged journal has none where they are needed. */
+static const float *rehearsal_former(const gs_rehearsal_t *rehearsal, const gs_node_t *node)
+{
+    return rehearsal->former ? rehearsal->former : node->w;
+}
+
+/* Return the weights that give random stand-ins their targets. */
 static const float *rehearsal_judge(const gs_rehearsal_t *rehearsal, const gs_node_t *node)
 {
-    const bool recalls_given = gs_plan_has(node->config.model.plan, GS_PLAN_RECALLS_GIVEN);
-    const float *judge =
-        recalls_given && gs_rehearsal_has_given(&node->config) ? node->config.model.given : rehearsal->former;
-    return judge ? judge : node->w;
+    const gs_model_t *model = &node->config.model;
+    const bool recalls_given = gs_plan_has(model->plan, GS_PLAN_RECALLS_GIVEN) && gs_rehearsal_has_given(&node->config);
+    return recalls_given ? model->given : rehearsal_former(rehearsal, node);
 }
 
 static const float *rehearsal_logits(gs_node_t *node, const float *weights, const uint8_t *row)
@@ -109,59 +152,74 @@ static void rehearsal_softmax(float *values, uint32_t classes)
 
 /* --- stand-ins from outlines ------------------------------------------------------------------------------------ */
 
-static void rehearsal_draw_outlined_row(rehearsal_draws_t *draws, const gs_outline_t *outline, uint32_t width,
-                                        uint8_t *row)
+typedef struct {
+    const uint8_t *rows;
+    uint32_t label;
+    const float *judge; /* may be NULL */
+} rehearsal_choice_t;
+
+/* Find the outline of an absent sample by its number. The teachers' samples come before the image's. */
+static bool rehearsal_choose_outline(const gs_rehearsal_t *rehearsal, const gs_node_t *node, uint32_t number,
+                                     rehearsal_choice_t *choice)
+{
+    const gs_config_t *config = &node->config;
+    if (number >= rehearsal->absent->outlined) {
+        const uint8_t *entry =
+            rehearsal_entry(config, (number - rehearsal->absent->outlined) / GS_REHEARSAL_GIVEN_SAMPLES);
+        if (entry) {
+            *choice = (rehearsal_choice_t){entry + sizeof(uint32_t), gs_load_u32(entry), config->model.given};
+        }
+        return entry != NULL;
+    }
+    for (uint32_t i = 0; i < config->model.classes * rehearsal->places; ++i) {
+        const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, 0, i);
+        if (number < outline->absent) {
+            const uint32_t label = i / rehearsal->places;
+            const bool is_judged = gs_set_has(rehearsal->absent->judged, label);
+            *choice = (rehearsal_choice_t){outline->rows, label, is_judged ? rehearsal_former(rehearsal, node) : NULL};
+            return true;
+        }
+        number -= outline->absent;
+    }
+    return false;
+}
+
+static void rehearsal_draw_outlined_row(rehearsal_draws_t *draws, const uint8_t *rows, uint32_t width, uint8_t *row)
 {
     const uint32_t sides = rehearsal_draw(draws, 1u << GS_OUTLINE_AXES);
     for (uint32_t i = 0; i < width; ++i) {
         /* Uniform noise reaches twice as far as its mean distance from 0. */
-        const int32_t noise =
-            (2 * rehearsal_draw_noise(draws, i) - 255) * outline->rows[GS_OUTLINE_SPREAD * width + i] / 128;
-        int32_t value = outline->rows[GS_OUTLINE_MEAN * width + i] + noise;
+        const int32_t noise = (2 * rehearsal_draw_noise(draws, i) - 255) * rows[GS_OUTLINE_SPREAD * width + i] / 128;
+        int32_t value = rows[GS_OUTLINE_MEAN * width + i] + noise;
         for (uint32_t axis = 0; axis < GS_OUTLINE_AXES; ++axis) {
-            const int32_t step = outline->rows[(GS_OUTLINE_AXIS + axis) * width + i] - GS_OUTLINE_ZERO;
+            const int32_t step = rows[(GS_OUTLINE_AXIS + axis) * width + i] - GS_OUTLINE_ZERO;
             value += sides >> axis & 1 ? step : -step;
         }
         row[i] = gs_outline_byte(value);
     }
 }
 
-/* An outline is coarse, so near the border of its class, weights that were trained on the real samples know better. But
-   alone, they would drift further from burst to burst. */
-static void rehearsal_set_outlined_targets(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row,
-                                           uint32_t label, float *targets)
+/* An outline is coarse, so near the border of its class, weights that were trained on the real samples know better. But with
+   their targets alone, mistakes would add up from burst to burst. */
+static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
+                                         const rehearsal_choice_t *choice, uint32_t place)
 {
     const uint32_t classes = node->config.model.classes;
-    if (!gs_set_has(rehearsal->absent->judged, label)) {
+    uint8_t *row = rehearsal->features + (size_t)place * node->config.row_bytes;
+    float *targets = rehearsal->targets + (size_t)place * classes;
+    rehearsal_draw_outlined_row(draws, choice->rows, node->config.row_bytes, row);
+    rehearsal->labels[place] = (uint8_t)choice->label;
+    if (!choice->judge) {
         memset(targets, 0, sizeof(float) * classes);
-        targets[label] = 1.0f;
+        targets[choice->label] = 1.0f;
         return;
     }
-    memcpy(targets, rehearsal_logits(node, rehearsal_judge(rehearsal, node), row), sizeof(float) * classes);
+    memcpy(targets, rehearsal_logits(node, choice->judge, row), sizeof(float) * classes);
     rehearsal_softmax(targets, classes);
-    for (uint32_t other = 0; other < classes; ++other) {
-        targets[other] = REHEARSAL_JUDGED_SHARE * targets[other];
+    for (uint32_t label = 0; label < classes; ++label) {
+        targets[label] = REHEARSAL_JUDGED_SHARE * targets[label];
     }
-    targets[label] = targets[label] + (1.0f - REHEARSAL_JUDGED_SHARE);
-}
-
-/* Replace a sample of the batch by a stand-in for the outlined sample with this number. */
-static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
-                                         uint32_t number, uint32_t place)
-{
-    const gs_config_t *config = &node->config;
-    uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
-    for (uint32_t i = 0; i < config->model.classes * rehearsal->places; ++i) {
-        const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, 0, i);
-        if (number < outline->absent) {
-            rehearsal->labels[place] = (uint8_t)(i / rehearsal->places);
-            rehearsal_draw_outlined_row(draws, outline, config->row_bytes, row);
-            rehearsal_set_outlined_targets(rehearsal, node, row, rehearsal->labels[place],
-                                           rehearsal->targets + (size_t)place * config->model.classes);
-            return;
-        }
-        number -= outline->absent;
-    }
+    targets[choice->label] = targets[choice->label] + (1.0f - REHEARSAL_JUDGED_SHARE);
 }
 
 /* --- random stand-ins ------------------------------------------------------------------------------------------- */
@@ -282,6 +340,8 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
     gs_rng_init(&draws.rng, config->seed, GS_STREAM_REHEARSAL, node->round, node->id);
     const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
+    const uint32_t absent =
+        rehearsal->absent->outlined + gs_rehearsal_given_samples(config) + rehearsal->absent->others;
     memset(rehearsal->targets, 0, rehearsal_target_bytes(config));
     for (uint32_t place = 0; place < batch->count; ++place) {
         const size_t row = gs_batch_row(batch, place);
@@ -292,9 +352,9 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
         if (place >= stand_ins) {
             continue;
         }
-        const uint32_t number = rehearsal_draw(&draws, rehearsal->absent->outlined + rehearsal->absent->others);
-        if (number < rehearsal->absent->outlined) {
-            rehearsal_replace_by_outline(rehearsal, node, &draws, number, place);
+        rehearsal_choice_t choice;
+        if (rehearsal_choose_outline(rehearsal, node, rehearsal_draw(&draws, absent), &choice)) {
+            rehearsal_replace_by_outline(rehearsal, node, &draws, &choice, place);
         } else {
             rehearsal_replace_at_random(rehearsal, node, &draws, sample, place);
         }

@@ -8,11 +8,14 @@
 
 #include "gs_outline.h"
 
+#define GS_REHEARSAL_GIVEN_SAMPLES \
+    16u /* Given weights count as an absent teacher with so many samples of each class. */
+
 /* What the stand-ins of a round are for. The outlines follow it, and both form the note ABSENT. */
 typedef struct {
     uint32_t outlined;                  /* the sum of the outlines' absent samples */
     uint32_t others;                    /* those of the plan's spared classes, which have none */
-    uint8_t judged[GS_CLASS_SET_BYTES]; /* The earlier weights have a say in the targets of these classes' outlines. */
+    uint8_t judged[GS_CLASS_SET_BYTES]; /* The former weights have a say in the targets of these classes' outlines. */
 } gs_absent_t;
 
 typedef struct {
@@ -48,6 +51,12 @@ static inline bool gs_rehearsal_has_given(const gs_config_t *config)
 {
     return config->init == GS_INIT_GIVEN && config->model.given_count == config->model.parameters;
 }
+
+/* Return the rows of the image's outline of a class, or NULL. Each stands for GS_REHEARSAL_GIVEN_SAMPLES in every round. */
+const uint8_t *gs_rehearsal_given_outline(const gs_config_t *config, uint32_t label);
+
+/* Return the samples that all of those stand for. */
+uint32_t gs_rehearsal_given_samples(const gs_config_t *config);
 
 /* Write the node's gradient for a batch in which stand-ins replace all but the plan's share `attendance` of the samples.
    Returns the loss. */
