@@ -78,14 +78,14 @@ def test_new_classes_keep_those_of_an_absent_teacher(numbers, tmp_path):
 
 
 @long
-def test_the_single_class_of_an_absent_teacher_is_guessed_and_named(tmp_path):
-    """No weights were trained from it, so the other board knows only that it has samples."""
+def test_the_single_class_of_an_absent_teacher_is_learned_from_its_outline(tmp_path):
+    """No weights were trained from it."""
     with School(tmp_path, table_of("wine"), 2) as school:
         teach_and_leave(school, 0, school.pick(30, [0]))
         school.teach(1, school.pick(60, [1, 2]))
         school.house.run(300_000)
         assert school.percent(1) >= school.forest_percent() - 5 and school.percent(1, [0]) >= 80
-        assert school.said("the 1st class was taught, but")
+        assert not school.said("was taught, but")
 
 
 @long
@@ -105,11 +105,11 @@ def test_a_result_with_fewer_classes_never_wins(tmp_path):
 
 @long
 def test_a_class_that_the_weights_lack_is_named(tmp_path):
-    """Its teacher goes after it has told of its lessons, but before their burst."""
+    """Its teacher goes after it has told of its lessons, but before their burst, and they are too few for an outline."""
     with School(tmp_path, table_of("wine"), 2) as school:
         school.teach(0, school.pick(40, [0, 1]))
         school.settle()
-        school.teach(1, school.pick(10, [2]))
+        school.teach(1, school.pick(7, [2]))
         school.house.run(6000)
         school.stop(1)
         school.house.run(300_000)
@@ -143,10 +143,11 @@ def test_an_image_that_cannot_keep_the_weights_names_the_classes_that_go(tmp_pat
 
 
 @long
-def test_what_a_forgotten_board_taught_is_not_rehearsed(tmp_path):
+@pytest.mark.parametrize(("each", "is_outlined"), [(20, True), (7, False)])
+def test_what_a_forgotten_board_taught_is_not_rehearsed(each, is_outlined, tmp_path):
     """It has taught the digit 7 as a 1, of which the absent teacher has samples too."""
     with School(tmp_path, table_of("digits"), 3) as school:
-        teach_and_leave(school, 0, school.pick(100, LOW))
+        teach_and_leave(school, 0, [row for label in LOW for row in school.pick(each, [label])])
         school.teach(2, school.pick(50, HIGH))
         school.teach(1, school.pick(100, [7]), as_class=1)
         school.house.run(120_000)
@@ -155,7 +156,8 @@ def test_what_a_forgotten_board_taught_is_not_rehearsed(tmp_path):
         school.house.say("forget", 2, school.numbers[1])
         school.house.run(120_000)
         assert school.percent(2, [7]) >= 70 and school.percent(2, [0, 2, 3, 4]) >= 60
-        assert school.said("the 2nd class may be lost")
+        assert bool(school.said("the 2nd class may be lost")) != is_outlined
+        assert not is_outlined or school.percent(2, [1]) >= 70
 
 
 @long

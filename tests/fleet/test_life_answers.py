@@ -4,10 +4,7 @@ import pytest
 
 from tests.fleet.school import School, table_of
 
-# Digits stay within 15 points. With wine, a new class can lie at the mean of all rows, where the stand-ins are.
-MARGINS = {"digits": 15, "wine": 20}
-# For that reason, this life falls 27 points behind (docs/results/bursts.md). Remove it here once it passes.
-KNOWN_FAILURES = {("wine", 4)}
+MARGIN = 10
 BOARDS = 4
 
 
@@ -69,7 +66,7 @@ class Life:
             for board in self.school.running():
                 self.school.start(board)
 
-    def live(self, count, margin):
+    def live(self, count):
         events = [self.teach, self.correct, self.unplug_teacher] * 2
         events += [self.restart, self.erase, self.undo_a_wrong_lesson, self.learn_elsewhere, self.add_class]
         story = []
@@ -78,7 +75,7 @@ class Life:
             event()
             self.school.settle()
             percents = [self.school.percent(board) for board in self.school.running()]
-            assert min(percents) >= self.school.forest_percent() - margin, (percents, story)
+            assert min(percents) >= self.school.forest_percent() - MARGIN, (percents, story)
         assert not self.school.troubles() and not self.school.said("lack it"), story
 
 
@@ -87,8 +84,4 @@ class Life:
 @pytest.mark.parametrize(("name", "classes"), [("digits", range(8)), ("wine", range(3))])
 def test_the_answers_of_a_whole_life(name, classes, seed, tmp_path):
     with School(tmp_path, table_of(name, by_range=seed % 2 == 1), BOARDS, seed, classes=classes) as school:
-        if (name, seed) in KNOWN_FAILURES:
-            with pytest.raises(AssertionError, match="unplug_teacher"):
-                Life(school).live(9, MARGINS[name])
-        else:
-            Life(school).live(9, MARGINS[name])
+        Life(school).live(9)

@@ -422,8 +422,10 @@ def test_with_full_storage_a_lesson_stays_in_the_page_until_there_is_room(profil
         visitor.teach(WORD)
         visitor.is_told("storage is full", "Save recordings")
         visitor.boards_hold(1, 1, 1)
+        # Once there is room, any write of a board also saves, and removes the button. A handle outlives that.
+        retry = visitor.tab.get_by_role("button", name="Try again", exact=True).element_handle()
         system.send("Storage.overrideQuotaForOrigin", {"origin": origin})
-        visitor.press("Try again")
+        retry.evaluate("(button) => button.click()")
         visitor.sees("#kept", "1 lesson stored")
         visitor.load()
         visitor.boards_hold(1, 1, 1)
