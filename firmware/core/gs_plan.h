@@ -18,6 +18,7 @@ enum {
     GS_PLAN_SHRINKS = 128,       /* They lose a fifth of their size. */
     GS_PLAN_REHEARSES = 256,     /* Stand-ins join each batch, and the spared classes stay in the loss. */
     GS_PLAN_RECALLS_GIVEN = 512, /* The image's weights judge random stand-ins, instead of the former ones. */
+    GS_PLAN_FROM_GIVEN = 1024,   /* The weights start again, as the image's. */
 };
 
 typedef struct {

@@ -10,7 +10,13 @@ from sklearn.neural_network import MLPClassifier
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet import Given, image_of
+from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.image import scaling_of
+from gossamer.fleet.replay import replay
+from gossamer.spec.constants import Block, Note
+from gossamer.spec.image import parse_image
 from tests.fleet.school import School, table_of
+from tests.fleet.sensors import notes_of
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -23,7 +29,8 @@ FLEET = (
 class GivenSchool(School):
     """Its boards start from weights that scikit-learn has trained on the digits in GIVEN."""
 
-    def __init__(self, folder, boards):
+    def __init__(self, folder, boards, is_outlined=False):
+        self.is_outlined = is_outlined
         self.file = folder / "rows.toml"
         table = table_of("digits")
         self.trained = list(np.flatnonzero(np.isin(table.labels, GIVEN))[:300])
@@ -42,6 +49,8 @@ class GivenSchool(School):
         weights = np.concatenate([part for matrix, biases in layers for part in (matrix.T.ravel(), biases)])
         unchanged = np.repeat(np.float32([[128], [1]]), 32, axis=1)
         given = Given.of_fleet(self.load(GIVEN, "layers = [32, 32, 6]"), unchanged, weights.astype(np.float32))
+        if self.is_outlined:
+            given = given.with_outlines(table.rows[self.trained], np.array(given.classes)[table.labels[self.trained]])
         self.file.with_name("weights.npz").write_bytes(given.dumps())
 
     def build(self, classes):
@@ -72,6 +81,31 @@ def test_added_classes_are_learned_and_outlive_their_teacher_and_a_further_class
         assert not school.said("lack it") and not school.said("is lost")
 
 
+def test_with_outlines_an_added_class_is_learned_almost_as_well_as_the_given_ones(tmp_path):
+    with GivenSchool(tmp_path, 2, is_outlined=True) as school:
+        school.upload([7, *GIVEN, 8], [0, 1])
+        school.teach(0, school.pick(15, [7]) + school.pick(15, [8]))
+        school.settle()
+        assert school.percent(1, GIVEN) >= 90 and school.percent(1, [7, 8]) >= 80
+
+
+@pytest.mark.parametrize("is_outlined", [False, True])
+def test_undone_lessons_leave_no_trace_beside_given_weights(is_outlined, tmp_path):
+    with GivenSchool(tmp_path, 2, is_outlined) as school:
+        school.teach(0, school.pick(6))
+        wrong = school.pick(3, [2])
+        for row in wrong:
+            school.teach(0, [row], as_class=1)
+        school.settle()
+        assert 1 in school.answers(1, school.table.rows[wrong])
+        for _ in wrong:
+            school.house.say("undo", 0)
+            school.house.run(500)
+        school.settle()
+        assert list(school.answers(1, school.table.rows[wrong])) == [2] * 3 and school.percent(1, GIVEN) >= 90
+        assert not school.said("may be lost")
+
+
 def test_other_given_weights_replace_what_was_learned_although_a_class_is_added(tmp_path):
     with GivenSchool(tmp_path, 1) as school:
         school.teach(0, school.pick(10))
@@ -79,6 +113,20 @@ def test_other_given_weights_replace_what_was_learned_although_a_class_is_added(
         school.give(school.table, seed=1)
         school.upload([*GIVEN, 7], [0])
         assert school.said("the weights are reset")
+
+
+def test_a_new_sketch_rehearses_the_outlines_of_its_tables_and_replays(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert main(["new", "mine", "--from", "arduino"]) == 0
+    table = min(path for path in Path("mine/data").iterdir() if path.name != "test.csv")
+    table.write_text(table.read_text() + "".join(f"5.{i},3.4,1.55,0.25,setosa\n" for i in range(4)))
+    assert main(["fleet", "try", "mine/fleet.toml", "-o", "run"]) == 0
+    folder = FleetFolder.read(Path("run"))
+    setosa = np.frombuffer(parse_image(folder.image).blocks[Block.OUTLINES], np.uint8, 4, offset=4)
+    mean, gain = scaling_of(folder.image)
+    assert np.allclose((setosa - 128.0) / gain + mean, [5.006, 3.428, 1.462, 0.246], atol=0.06)  # Fisher's means
+    assert notes_of(Path("run/0"), Note.ABSENT) and not notes_of(Path("run/0"), Note.FORMER)
+    assert all(board.difference is None for board in replay(folder))
 
 
 def test_a_build_says_that_boards_keep_their_weights(tmp_path, monkeypatch, capfd):

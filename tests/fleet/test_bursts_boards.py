@@ -139,7 +139,8 @@ def test_a_burst_that_rehearses_replays(tmp_path):
         list(air.run(100_000))  # The first burst is over by then.
         air.stop(air.boards[0])
         list(air.run(130_000))
-    assert notes_of(run / "1", Note.FORMER)
+    outlined_samples = [struct.unpack_from("<I", data)[0] for data in notes_of(run / "1", Note.ABSENT)]
+    assert notes_of(run / "1", Note.FORMER) and max(outlined_samples) >= 16
     teacher, heir = replay(FleetFolder.read(run))
     assert teacher.difference is None and teacher.rounds >= 20
     assert heir.difference is None and heir.rounds > 30  # The second burst is the first with weights to rehearse.
@@ -147,13 +148,13 @@ def test_a_burst_that_rehearses_replays(tmp_path):
 
 def test_a_burst_that_rehearses_without_former_weights_replays(tmp_path):
     """One board is taught a single class and goes, before the other is taught the second."""
-    file, run, trace = write_fleet(tmp_path, 110, labelled=(0, 1)), tmp_path / "run", tmp_path / "traces/1.csv"
+    file, run, trace = write_fleet(tmp_path, 135, (0, 1), lessons=16), tmp_path / "run", tmp_path / "traces/1.csv"
     file.write_text(file.read_text().replace('background = "quiet"', ""))
-    trace.write_text(trace.read_text().replace("shaken", "", 8).replace("shaken", "quiet"))
+    trace.write_text(trace.read_text().replace("shaken", "", 12).replace("shaken", "quiet"))
     with open_air(file, run, "model.bursts=true") as air:
-        list(air.run(45_000))
+        list(air.run(70_000))
         air.stop(air.boards[0])
-        list(air.run(110_000))
-    assert not notes_of(run / "1", Note.FORMER)
+        list(air.run(135_000))
+    assert notes_of(run / "1", Note.ABSENT) and not notes_of(run / "1", Note.FORMER)
     _, heir = replay(FleetFolder.read(run))
     assert heir.difference is None and heir.rounds >= 20

@@ -105,7 +105,7 @@ def test_a_result_with_fewer_classes_never_wins(tmp_path):
 
 @long
 def test_a_class_that_the_weights_lack_is_named(tmp_path):
-    """Its teacher goes after it has told of its lessons, but before their burst, and they are too few for an outline."""
+    """Its teacher goes between its tally and the burst, and has too few lessons for an outline."""
     with School(tmp_path, table_of("wine"), 2) as school:
         school.teach(0, school.pick(40, [0, 1]))
         school.settle()

@@ -389,7 +389,8 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
            gs_timing_has_reached_round(fleet, bursts->round + 1)) {
         ++bursts->round;
     }
-    return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
+    return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u) |
+           (gs_classes_start_from_given(fleet) ? GS_PLAN_FROM_GIVEN : 0u);
 }
 
 static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint32_t flags)

@@ -319,6 +319,9 @@ void gs_classes_watch(gs_fleet_t *fleet);
 /* Whether the newest burst teaches a class that the weights lack, while it rehearses others. */
 bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet);
 
+/* Whether the burst can remove every trace of withdrawn samples, by learning all others again from the given weights. */
+bool gs_classes_start_from_given(const gs_fleet_t *fleet);
+
 /* Fill in how a round keeps what absent teachers taught. Returns the samples of the teachers that take part. */
 uint32_t gs_classes_protect(gs_fleet_t *fleet, gs_plan_t *plan);
 

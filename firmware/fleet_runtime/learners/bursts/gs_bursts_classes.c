@@ -5,6 +5,7 @@
 
 /* A class is not rehearsed if more than one in so many of its samples was withdrawn. */
 #define CLASSES_WITHDRAWN_SHARE 8u
+#define CLASSES_RELEARNED_MAX 256u                      /* samples, which the shortest burst can learn again */
 #define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
 
 static bool classes_has_samples(const gs_fleet_t *fleet, uint32_t label)
@@ -69,15 +70,13 @@ static bool classes_is_tainted(const gs_fleet_t *fleet, uint32_t label)
            !classes_recalls_given(fleet);
 }
 
-/* Outlines need no judge, so they do without one as soon as a single sample was withdrawn. */
-static bool classes_can_judge_outlines(const gs_fleet_t *fleet)
+static bool classes_has_withdrawals(const gs_fleet_t *fleet)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    bool can_judge = bursts->stored.result.maturity > 0;
-    for (uint32_t label = 0; can_judge && label < fleet->config->model.classes; ++label) {
-        can_judge = bursts->tallies.notes[label].withdrawn == 0;
+    bool has_any = false;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        has_any |= gs_bursts_of(fleet)->tallies.notes[label].withdrawn > 0;
     }
-    return can_judge;
+    return has_any;
 }
 
 /* Give each outline of a class the samples that it stands for, and return their sum. */
@@ -103,7 +102,8 @@ static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan, uint32_t 
 {
     gs_network_t *network = gs_network_of(fleet);
     const gs_known_t *known = &gs_bursts_of(fleet)->known;
-    const bool can_judge = classes_can_judge_outlines(fleet);
+    /* Outlines need no judge, so they do without one as soon as a single sample was withdrawn. */
+    const bool can_judge = gs_bursts_of(fleet)->stored.result.maturity > 0 && !classes_has_withdrawals(fleet);
     gs_absent_t absent = {0};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         const uint32_t outlined = classes_weigh_outlines(fleet, label);
@@ -139,6 +139,13 @@ bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
         }
     }
     return bursts->stored.result.maturity > 0 && gs_attendance_count_all_absent(fleet) > 0;
+}
+
+bool gs_classes_start_from_given(const gs_fleet_t *fleet)
+{
+    return gs_rehearsal_has_given(fleet->config) && classes_has_withdrawals(fleet) &&
+           gs_bursts_of(fleet)->tallies.census.samples <= CLASSES_RELEARNED_MAX &&
+           gs_attendance_count_all_absent(fleet) == 0;
 }
 
 uint32_t gs_classes_protect(gs_fleet_t *fleet, gs_plan_t *plan)

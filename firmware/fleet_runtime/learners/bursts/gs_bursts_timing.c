@@ -7,7 +7,7 @@
 #include "gs_node_internal.h"
 
 #define TIMING_LEAD_MS 2000u      /* from the call to the first round */
-#define TIMING_GIVEN_SAMPLES 256u /* that the outlines of an image count as */
+#define TIMING_GIVEN_SAMPLES 256u /* that given weights count as */
 #define TIMING_NEWS_FACTOR 4u     /* Once a quarter of the samples are new, a burst is as long as if all were. */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
@@ -74,7 +74,7 @@ uint32_t gs_timing_split(const gs_fleet_t *fleet)
     const uint32_t round_ms = timing_at_least(timing_air_ms(fleet), timing_training_ms(fleet->config));
     const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
     /* Beside stand-ins, lessons get only part of each batch. */
-    const uint32_t given = gs_rehearsal_given_samples(fleet->config) > 0 ? TIMING_GIVEN_SAMPLES : 0;
+    const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? TIMING_GIVEN_SAMPLES : 0;
     const uint32_t samples =
         gs_classes_rehearses_beside_new(fleet) ? UINT16_MAX : bursts->tallies.census.samples + given;
     return gs_min_u32(timing_split_for(fleet, samples), fitting);

@@ -207,6 +207,9 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
             coach_start_from_means(coach, node->w);
         }
     }
+    if (gs_plan_has(plan, GS_PLAN_FROM_GIVEN) && gs_rehearsal_has_given(&node->config)) {
+        memcpy(node->w, node->config.model.given, sizeof(float) * node->config.model.parameters);
+    }
     if (gs_plan_has(plan, GS_PLAN_SHRINKS)) {
         for (uint32_t i = 0; i < node->config.model.parameters; ++i) {
             node->w[i] = node->w[i] * COACH_SHRINK;

@@ -1,0 +1,106 @@
+"""Boards hold outlines of each other's samples, and rehearse from them when a teacher is gone (SPEC.md 16.13)."""
+
+import struct
+from itertools import product
+
+import numpy as np
+import pytest
+
+from gossamer.fleet._building.outlines import outline_of
+from gossamer.spec.constants import Trouble
+from tests.fleet.school import School, table_of
+from tests.fleet.sharing import House
+
+OUTLINE_RECORD = 37
+HEAD = struct.Struct("<IIHHBBH")
+LOW, HIGH = [0, 1, 2, 3, 4], [5, 6, 7, 8, 9]
+
+
+@pytest.fixture
+def house(tmp_path):
+    made = House(tmp_path, "bursts")
+    made.say("tick", 100)
+    made.say("air", 10, 5, 100, 1)
+    yield made
+    made.close()
+
+
+def outlines(house, board):
+    """Return the board, the count and the rows of each outline that a board has stored, the oldest first."""
+    records = (record.data for record in house.records(board) if record.kind == OUTLINE_RECORD)
+    return [(*HEAD.unpack_from(data)[2:4], data[HEAD.size :]) for data in records]
+
+
+def rows_of(samples):
+    return outline_of(np.array([list(features) for _, features in samples], np.uint8)).tobytes()
+
+
+def test_an_outline_finds_the_clusters_that_samples_were_made_of():
+    mean, first, second = np.array([100, 120, 140, 60]), np.array([40, -40, 0, 0]), np.array([0, 0, 15, 0])
+    noise = np.array([0, 0, 0, 3])
+    samples = [mean + a * first + b * second + c * noise for a, b, c in product((-1, 1), repeat=3)]
+    found = outline_of(np.array(samples, np.uint8)).astype(int)
+    assert found[0].tolist() == mean.tolist() and found[3].tolist() == noise.tolist()
+    for axis, made in zip(found[1:3] - 128, (first, second), strict=True):
+        assert axis.tolist() in (made.tolist(), (-made).tolist())
+
+
+def test_outlines_pass_from_board_to_board_but_not_those_of_few_samples(house):
+    house.on(0, 1, 2)
+    house.confine([{1}, {0, 2}, {1}])
+    many, _ = [[house.teach(0, label) for _ in range(count)] for label, count in ((0, 8), (1, 7))]
+    house.run(60_000)
+    assert outlines(house, 2) == [(0, 8, rows_of(many))] and not outlines(house, 0)
+
+
+def test_an_undone_lesson_leaves_the_outline(house):
+    house.on(0, 1)
+    kept = [house.teach(0, 0) for _ in range(10)]
+    house.run(10_000)
+    undone = house.teach(0, 0)
+    house.run(10_000)
+    house.say("erase", 1)
+    house.on(1)
+    house.run(30_000)
+    assert outlines(house, 1)[-1] == (0, 11, rows_of([*kept, undone]))
+    house.say("undo", 0)
+    house.run(30_000)
+    assert outlines(house, 1)[-1] == (0, 10, rows_of(kept))
+
+
+def test_mangled_requests_and_outlines_do_no_harm(house):
+    house.on(0, 1)
+    taught = [house.teach(0, label) for label in (0, 1) for _ in range(8)]
+    house.run(40_000)
+    draw = np.random.default_rng(0)
+    outline = next(record.data for record in house.records(1) if record.kind == OUTLINE_RECORD)
+    for message in [b"\6\0" + struct.pack("<IHH", 0, 0, 1) * 9, b"\7\0" + outline * 2] * 300:
+        mangled = np.frombuffer(message, np.uint8).copy()
+        mangled[draw.integers(1, 18, 2)] = draw.choice([0, 1, 4, 255], 2)
+        length = draw.choice([len(message), draw.integers(2, 70)])
+        house.say("inject", draw.integers(2), mangled[:length].tobytes().hex())
+    house.run(1000)
+    assert house.state(1).trouble == Trouble.NONSENSE and house.samples(0)[0] == sorted(taught)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("event", ["restart", "newcomer", "heir", "added classes"])
+def test_outlines_still_keep_the_classes_of_a_lost_teacher_after(event, tmp_path):
+    """The digits are scaled by their ranges. Random rows would then keep only about half of the old classes."""
+    classes = LOW if event == "added classes" else None
+    with School(tmp_path, table_of("digits", by_range=True), 3, classes=classes) as school:
+        school.stop(2)
+        school.teach(0, school.pick(100, LOW))
+        school.settle()
+        school.stop(0)
+        board = {"newcomer": 2, "heir": 0}.get(event, 1)
+        school.build(LOW + HIGH)
+        school.house.say("erase", 0)
+        for _ in range(2):
+            school.start(board)
+            school.settle()
+        if board != 1:
+            school.stop(1)
+        school.teach(board, school.pick(100, HIGH))
+        school.house.run(120_000)
+        assert min(school.percent(board, LOW), school.percent(board, HIGH)) >= 80
