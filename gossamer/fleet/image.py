@@ -116,7 +116,8 @@ def build_fleet_image(
         behind += pack_block(Block.SENSITIVITY, struct.pack("<I", own.sensitivity_percent))
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if given is not None:
-        behind += added_block(fleet, added, given, model_word) + outlines_block(fleet, outlines)
+        behind += added_block(fleet, added, given, model_word)
+    behind += outlines_block(fleet, outlines)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
     if rules := command_rules(fleet).pack():

@@ -210,12 +210,13 @@ def test_the_files_of_the_manual_work_with_the_starter_whose_labels_are_presses(
 def test_the_best_experiment_goes_into_the_fleet_file_with_its_meaning() -> None:
     with Path("sim.toml").open("a") as file:
         file.write('[policy]\nname = "dpsgd"\n[schedule]\n')  # A fleet has other defaults for both tables.
+    Path("levels.toml").write_text(FLEET.replace("bursts = true", "bursts = true\noutlines = false"))
     write_study("sim.toml", 'set = { "experiment.rounds" = 5 }\n[grid]\n"train.lr" = [1e-9, 0.07]')
     before = experiment()
     paste(gs.study("study.toml", jobs=1, show=False).folder / "best.toml")
     fleet = load_fleet("levels.toml")
     assert (fleet.bursts.rounds, fleet.rules.train.lr, fleet.rules.schedule.policy) == (5, 0.07, "constant")
-    assert fleet.rules.policy.model_dump() == before.policy.model_dump()
+    assert fleet.rules.policy.model_dump() == before.policy.model_dump() and fleet.bursts.declines_outlines
 
 
 def test_the_best_tables_that_version_0_10_wrote_go_into_the_fleet_file() -> None:

@@ -65,6 +65,7 @@ def test_named_tables_have_the_defaults_of_an_experiment(load):
         ([MEANS, "model.bursts=false"], ["model.means", "remove bursts = false"]),
         ([MEANS, "train.lr=3"], ["train.lr", "below 2"]),
         ([BURSTS, "model.teachers=3"], ["model.teachers", "means = true"]),
+        ([MEANS, "model.outlines=false"], ["model.outlines", "without means"]),
         (["model.burst_rounds=5"], ["model.burst_rounds", "bursts = true"]),
         ([BURSTS, "schedule.policy=plateau"], ["schedule.policy", "adaloss"]),
         (["model.bursts=false", "schedule.policy=cosine"], ["schedule.policy", "needs bursts"]),

@@ -53,6 +53,18 @@ def test_outlines_pass_from_board_to_board_but_not_those_of_few_samples(house):
     assert outlines(house, 2) == [(0, 8, rows_of(many))] and not outlines(house, 0)
 
 
+def test_a_board_that_declines_outlines_gives_and_takes_none_but_learns_with_the_others(house):
+    house.on(0, 1)
+    house.build("model.outlines=false")
+    house.on(2)
+    for board, label in product((0, 2), [0, 1] * 8):
+        house.teach(board, board + label)
+    house.run(90_000)
+    assert [outline[0] for outline in outlines(house, 1)] == [0, 0] and not outlines(house, 2)
+    assert len({house.state(board).weights for board in range(3)}) == 1
+    assert not any(house.state(board).trouble for board in range(3))
+
+
 def test_an_undone_lesson_leaves_the_outline(house):
     house.on(0, 1)
     kept = [house.teach(0, 0) for _ in range(10)]

@@ -138,7 +138,9 @@ def fleet_tables(experiment: Experiment) -> Tables:
     options = written["fleet"]
     if options.get("held_out", 0) != experiment.data.validation:
         tables["fleet"] = options | {"held_out": experiment.data.validation}
-    if (model := written.get("model", {})).get("means"):
+    if (model := written.get("model", {})).get("outlines") is False:
+        tables["model"]["outlines"] = False
+    if model.get("means"):
         kept = {key: model[key] for key in ("means", "teachers") if key in model}
         with_means = tables | {"model": tables["model"] | kept}
         with suppress(ExperimentError):

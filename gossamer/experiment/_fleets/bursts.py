@@ -48,6 +48,7 @@ class Bursts:
     tally_bytes: int
     states_rounds: bool = False
     states_teachers: bool = False
+    declines_outlines: bool = False
 
     @classmethod
     def of(cls, config: FleetConfig) -> Self | None:
@@ -61,7 +62,8 @@ class Bursts:
             tally_bytes += math.ceil((front.features + signature_bytes) / 4) * 4
         teachers = model.teachers or _default_teachers(tally_bytes, len(config.fleet.classes))
         states_rounds = "burst_rounds" in model.model_fields_set
-        return cls(model.burst_rounds, model.means, teachers, tally_bytes, states_rounds, bool(model.teachers))
+        states_teachers, declines = bool(model.teachers), not model.outlines
+        return cls(model.burst_rounds, model.means, teachers, tally_bytes, states_rounds, states_teachers, declines)
 
     def teachers_with(self, classes: int) -> int:
         """Return what `teachers` would be if the file had so many classes."""
@@ -120,6 +122,8 @@ def check_bursts(config: FleetConfig) -> Iterator[Finding]:
     model = config.model
     if model.teachers and not model.means:
         yield ("model", "teachers"), "has no effect without means", "remove it, or set means = true"
+    if "outlines" in model.model_fields_set and (model.means or not model.bursts):
+        yield ("model", "outlines"), "has an effect only with bursts and without means", "remove it"
     if (bursts := Bursts.of(config)) is None:
         if model.means:
             yield ("model", "means"), "needs bursts", "remove bursts = false"

@@ -285,6 +285,9 @@ class FleetModel(Section):
     within seconds. The mean of a single lesson reveals its features to whoever has the fleet's key."""
     teachers: Annotated[int, Field(ge=1, le=TALLY_TEACHERS_MAX)] | None = None
     """Number of boards whose means count for each class. The default is as many as fit 10 KiB, and at least 8."""
+    outlines: bool = True
+    """In bursts without `means`, also share the mean and shape of each class that has eight or more samples, so that
+    the others keep it well when its teacher is gone. Whoever has the fleet's key can read these outlines."""
 
     @property
     def rounds(self) -> int:

@@ -222,6 +222,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool
         yield f"firmware from before fleet.unknown_beyond {refuses}"
     if Block.ADDED in added:
         yield f"firmware from before version 0.12.0, which adds classes to given weights, {refuses}"
+    elif added & {Block.OUTLINES, Block.NO_OUTLINES}:
+        yield f"firmware from before version 0.12.0, which brought outlines, {refuses}"
     elif only_grows:
         yield _GROWTH_NOTE
     if Block.ASKING in added:
@@ -281,6 +283,8 @@ def _options(fleet: Fleet) -> dict[str, Any]:
         sections["model"] |= {"bursts": True, "burst_rounds": bursts.rounds}
         if bursts.has_means:
             sections["model"] |= {"means": True, "teachers": bursts.teachers}
+        if bursts.declines_outlines:
+            sections["model"]["outlines"] = False
     sections["fleet"] = fleet.own.model_dump(exclude={"board", "device", "trial"})  # These are no part of the image.
     if fleet.rule_file is not None:
         sections["policy"].pop("fifo", None)  # a stored folder has it written out

@@ -40,7 +40,9 @@ def outlines_by_class(samples: U8, names: NDArray[np.str_]) -> dict[str, U8]:
 
 
 def outlines_block(fleet: Fleet, outlines: Mapping[str, U8]) -> bytes:
-    """Return the block OUTLINES, if the fleet has a use for one."""
+    """Return the block OUTLINES or NO_OUTLINES, if the fleet needs one."""
+    if fleet.bursts and fleet.bursts.declines_outlines:
+        return pack_block(Block.NO_OUTLINES, b"")
     if not outlines or not fleet.bursts or fleet.bursts.has_means:
         return b""
     classes = enumerate(fleet.own.classes)

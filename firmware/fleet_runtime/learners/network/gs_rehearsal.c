@@ -23,15 +23,18 @@ static bool rehearsal_is_possible(const gs_config_t *config)
     return config->bursts.rounds && !config->bursts.has_means && !config->model.batchwise;
 }
 
-/* Outlines take no more memory than the weights, and each fits a message behind its kind. */
+/* The outlines' rows take no more memory than the weights, and each outline fits a message behind its kind. */
 uint32_t gs_rehearsal_places(const gs_config_t *config)
 {
     const uint32_t outline_bytes = (uint32_t)gs_outline_bytes(config);
-    if (!rehearsal_is_possible(config) || 2 + outline_bytes > gs_wire_room(gs_config_frame_bytes(config), true)) {
+    size_t no_bytes;
+    if (!rehearsal_is_possible(config) || gs_config_block(config, GS_BLOCK_NO_OUTLINES, &no_bytes) ||
+        2 + outline_bytes > gs_wire_room(gs_config_frame_bytes(config), true)) {
         return 0;
     }
-    const uint32_t bytes = 4 * gs_min_u32(config->model.parameters, REHEARSAL_OUTLINES_BYTES / 4);
-    return gs_min_u32(bytes / (config->model.classes * outline_bytes), REHEARSAL_PLACES_MAX);
+    const uint32_t beside_weights = config->model.parameters / (config->model.classes * config->row_bytes);
+    const uint32_t in_flash = REHEARSAL_OUTLINES_BYTES / (config->model.classes * outline_bytes);
+    return gs_min_u32(gs_min_u32(beside_weights, in_flash), REHEARSAL_PLACES_MAX);
 }
 
 size_t gs_rehearsal_absent_bytes(const gs_config_t *config)
