@@ -40,15 +40,15 @@ _IN_USE: Final = ".gossamer-in-use"
 
 
 def cache_home() -> Path:
-    return platformdirs.user_cache_path()
+    return Path(platformdirs.user_cache_path())
 
 
 def state_home() -> Path:
-    return platformdirs.user_state_path() / "gossamer-state"  # not in the cache's folder, which may be deleted
+    return Path(platformdirs.user_state_path()) / "gossamer-state"  # not in the cache's folder, which may be deleted
 
 
 def documents() -> Path:
-    return platformdirs.user_documents_path()  # OneDrive often moves it.
+    return Path(platformdirs.user_documents_path())  # OneDrive often moves it.
 
 
 def temporary_cache() -> Path:
