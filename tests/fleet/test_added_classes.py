@@ -101,6 +101,8 @@ def test_undone_lessons_leave_no_trace_beside_given_weights(is_outlined, tmp_pat
         for _ in wrong:
             school.house.say("undo", 0)
             school.house.run(500)
+        for board in range(2):  # A restart before the burst changes nothing.
+            school.start(board)
         school.settle()
         assert list(school.answers(1, school.table.rows[wrong])) == [2] * 3 and school.percent(1, GIVEN) >= 90
         assert not school.said("may be lost")

@@ -6,10 +6,12 @@ from itertools import product
 import numpy as np
 import pytest
 
+from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.outlines import outline_of
 from gossamer.spec.constants import Trouble
 from tests.fleet.school import School, table_of
 from tests.fleet.sharing import House
+from tests.messages import mentions
 
 OUTLINE_RECORD = 37
 HEAD = struct.Struct("<IIHHBBH")
@@ -78,6 +80,31 @@ def test_an_undone_lesson_leaves_the_outline(house):
     house.say("undo", 0)
     house.run(30_000)
     assert outlines(house, 1)[-1] == (0, 10, rows_of(kept))
+
+
+def test_a_lesson_that_is_undone_before_its_tally_is_sent_enters_no_outline(house):
+    house.on(0, 1)
+    kept = [house.teach(0, 0) for _ in range(12)]
+    house.run(500)
+    house.teach(0, 0)
+    house.run(3000)
+    house.say("undo", 0)
+    house.run(60_000)
+    assert outlines(house, 1)[-1] == (0, 12, rows_of(kept))
+
+
+@pytest.mark.parametrize(("features", "has_room"), [(149, True), (150, False)])
+def test_the_build_knows_whether_boards_have_room_for_outlines(house, features, has_room):
+    names = [f"class {label}" for label in range(10)]
+    house.build(f"fleet.classes={names}", f"fleet.front.channels={features}", f"model.layers=[{features}, 10]")
+    house.on(0, 1)
+    for _ in range(8):
+        house.say("add", 0, 0, house.make(0).hex())
+        house.run(100)
+    house.run(30_000)
+    assert (
+        bool(outlines(house, 1)) == has_room != mentions(list(burst_cautions(house.fleet, 2)), "no room for outlines")
+    )
 
 
 def test_mangled_requests_and_outlines_do_no_harm(house):

@@ -10,6 +10,7 @@ from typing import Final
 from gossamer.air import Channel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, RadioSection
+from gossamer.fleet._building.outlines import lacks_room_for_outlines
 from gossamer.fleet._building.wear import round_messages
 from gossamer.spec import Roles
 from gossamer.spec.constants import BURST_SHARING_ROUNDS, HEADER_BYTES, SEAL_BYTES, TAG_BYTES, Block
@@ -63,6 +64,12 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
         yield (
             f"warning: if all {boards} boards are taught, a burst takes {burst_s / 60:.0f} minutes, because its rounds "
             f"wait for ESP-NOW's airtime; {_SEND_LESS}"
+        )
+    if lacks_room_for_outlines(fleet):
+        yield (
+            f"hint: boards have no room for outlines of {len(fleet.own.classes)} classes with "
+            f"{fleet.own.front.features} features, so switch the old classes' teachers on before you teach a new "
+            "class; outlines = false under [model] hides this hint"
         )
     if "round_new" in fleet.own.model_fields_set:
         yield "warning: fleet.round_new has no effect with bursts, which follow every lesson; remove it"

@@ -10,7 +10,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
-from gossamer.spec.constants import OUTLINE_AXES, OUTLINE_ITERATIONS, OUTLINE_SAMPLES_MIN, Block
+from gossamer.spec.constants import (
+    HEADER_BYTES,
+    OUTLINE_AXES,
+    OUTLINE_HEAD_BYTES,
+    OUTLINE_ITERATIONS,
+    OUTLINE_SAMPLES_MIN,
+    OUTLINES_BYTES_MAX,
+    SEAL_BYTES,
+    TAG_BYTES,
+    Block,
+)
 from gossamer.spec.image import pack_block
 
 U8 = NDArray[np.uint8]
@@ -48,6 +58,19 @@ def outlines_block(fleet: Fleet, outlines: Mapping[str, U8]) -> bytes:
     classes = enumerate(fleet.own.classes)
     entries = (struct.pack("<I", label) + outlines[name].tobytes() for label, name in classes if name in outlines)
     return pack_block(Block.OUTLINES, b"".join(entries))
+
+
+def lacks_room_for_outlines(fleet: Fleet) -> bool:
+    """Tell whether boards would store each other's outlines if those were smaller; the C is gs_rehearsal_places."""
+    if not fleet.bursts or fleet.bursts.has_means or fleet.bursts.declines_outlines:
+        return False
+    classes, features = len(fleet.own.classes), fleet.own.front.features
+    outline_bytes = OUTLINE_HEAD_BYTES + OUTLINE_ROWS * features
+    return (
+        classes * outline_bytes > OUTLINES_BYTES_MAX
+        or classes * features > fleet.rules.network.parameters
+        or HEADER_BYTES + SEAL_BYTES + 2 + outline_bytes + TAG_BYTES > fleet.rules.link.mtu_bytes
+    )
 
 
 def _sides(rest: I64, axis: I64) -> I64:

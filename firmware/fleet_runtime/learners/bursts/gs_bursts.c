@@ -490,6 +490,9 @@ static void bursts_note_learned(gs_fleet_t *fleet)
     gs_tallies_t *tallies = &bursts->tallies;
     if (bursts->phase == GS_BURST_RESTING && bursts->stored.result.digest == tallies->census.digest &&
         !bursts_is_left_out(fleet)) {
+        gs_bursts_record_t record = bursts->stored;
+        record.withdrawals = tallies->census.withdrawals;
+        gs_bursts_store(fleet, &record);
         bursts->learned_samples = tallies->census.samples;
         for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
             tallies->notes[label].withdrawn = 0;

@@ -108,17 +108,17 @@ typedef struct {
 
 /* The record that outlives a restart. */
 typedef struct {
-    gs_result_t result;  /* of the checkpoint */
-    uint32_t trained;    /* the digest and this board's lessons, when it last went through a burst */
-    uint32_t reserved;   /* No counter of the cipher is beyond it. */
-    uint32_t unfinished; /* starts in a row that disturbed the fleet, and ended before it came to rest */
-    uint32_t unused;
+    gs_result_t result;   /* of the checkpoint */
+    uint32_t trained;     /* the digest and this board's lessons, when it last went through a burst */
+    uint32_t reserved;    /* No counter of the cipher is beyond it. */
+    uint32_t unfinished;  /* starts in a row that disturbed the fleet, and ended before it came to rest */
+    uint32_t withdrawals; /* of the census, when the result last had all lessons */
 } gs_bursts_record_t;
 
 /* The flash holds this struct as it lies in memory. */
 _Static_assert(sizeof(gs_bursts_record_t) == 48 && offsetof(gs_bursts_record_t, result) == 0 &&
                    offsetof(gs_bursts_record_t, trained) == 32 && offsetof(gs_bursts_record_t, reserved) == 36 &&
-                   offsetof(gs_bursts_record_t, unfinished) == 40 && offsetof(gs_bursts_record_t, unused) == 44,
+                   offsetof(gs_bursts_record_t, unfinished) == 40 && offsetof(gs_bursts_record_t, withdrawals) == 44,
                "the record of bursts has the layout that released firmware stores");
 
 typedef struct {

@@ -72,11 +72,8 @@ static bool classes_is_tainted(const gs_fleet_t *fleet, uint32_t label)
 
 static bool classes_has_withdrawals(const gs_fleet_t *fleet)
 {
-    bool has_any = false;
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        has_any |= gs_bursts_of(fleet)->tallies.notes[label].withdrawn > 0;
-    }
-    return has_any;
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->stored.withdrawals != bursts->tallies.census.withdrawals;
 }
 
 /* Give each outline of a class the samples that it stands for, and return their sum. */

@@ -219,13 +219,21 @@ void gs_outlines_work(gs_fleet_t *fleet)
 
 /* --- answering -------------------------------------------------------------------------------------------------- */
 
+/* A lesson that is not yet in the tally could be undone without a withdrawal, and would then stay in an outline. */
+static bool outlines_is_published(gs_tallies_t *tallies, uint32_t label)
+{
+    const gs_tally_t *published = gs_tallies_count(tallies, label);
+    return published->lessons == tallies->draft->lessons;
+}
+
 /* Write an outline for a message, and return whether this board has a newer one than the item. It makes its own afresh. */
 static bool outlines_write(const gs_fleet_t *fleet, const outlines_item_t *item, uint8_t *out)
 {
     const gs_keep_t *keep = &fleet->keep;
     const gs_tally_t *tally = outlines_tally(fleet, item->label, item->board);
     const gs_outline_t *held = gs_outlines_find(fleet, item->label, item->board);
-    if (tally->is_local && tally->version > item->version) {
+    if (tally->is_local && tally->version > item->version &&
+        outlines_is_published(&gs_bursts_of(fleet)->tallies, item->label)) {
         const gs_outline_source_t source = {keep->features,           keep->labels, keep->held_out, keep->count,
                                             fleet->config->row_bytes, item->label};
         const gs_outline_t head = {tally->key, tally->version, tally->board, tally->count, tally->withdrawals, 0, 0};

@@ -182,6 +182,7 @@ static void tallies_take_census(gs_tallies_t *tallies)
             const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
             tallies->digests[label] += tally->crc;
             census.basis += config->bursts.has_means ? tally->withdrawals : 0u;
+            census.withdrawals += config->bursts.has_means ? 0u : tally->withdrawals;
             if (tally_holder(tally)) {
                 census.shared |= holders[tally->board % 64] != tally->board ? census.boards & tally_holder(tally) : 0;
                 census.boards |= tally_holder(tally);

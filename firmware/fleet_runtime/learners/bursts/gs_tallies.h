@@ -27,8 +27,9 @@ typedef struct {
 
 /* What a table says as a whole. */
 typedef struct {
-    uint32_t digest; /* changes with every tally */
-    uint32_t basis;  /* changes when a class comes or goes, and with means when a lesson is withdrawn */
+    uint32_t digest;      /* changes with every tally */
+    uint32_t basis;       /* changes when a class comes or goes, and with means when a lesson is withdrawn */
+    uint32_t withdrawals; /* their sum, without means */
     uint32_t samples;
     uint32_t classes; /* that have samples */
     uint64_t boards;  /* that have samples, as a roster */

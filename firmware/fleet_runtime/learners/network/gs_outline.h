@@ -23,7 +23,7 @@ typedef struct {
     uint8_t rows[];  /* [GS_OUTLINE_ROWS][features] */
 } gs_outline_t;
 
-_Static_assert(sizeof(gs_outline_t) == 16, "an outline has no padding");
+_Static_assert(sizeof(gs_outline_t) == GS_OUTLINE_HEAD_BYTES, "an outline has no padding");
 
 static inline size_t gs_outline_bytes(const gs_config_t *config)
 {

@@ -5,7 +5,6 @@
 #include "gs_wire.h"
 
 #define REHEARSAL_PLACES_MAX 4u
-#define REHEARSAL_OUTLINES_BYTES 6144u /* at most, which the flash has to spare beside a full store */
 #define REHEARSAL_JUDGED_SHARE 0.5f
 #define REHEARSAL_CANDIDATES 3u /* for each stand-in, so that classes which few random rows have are rehearsed too */
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
@@ -33,7 +32,7 @@ uint32_t gs_rehearsal_places(const gs_config_t *config)
         return 0;
     }
     const uint32_t beside_weights = config->model.parameters / (config->model.classes * config->row_bytes);
-    const uint32_t in_flash = REHEARSAL_OUTLINES_BYTES / (config->model.classes * outline_bytes);
+    const uint32_t in_flash = GS_OUTLINES_BYTES_MAX / (config->model.classes * outline_bytes);
     return gs_min_u32(gs_min_u32(beside_weights, in_flash), REHEARSAL_PLACES_MAX);
 }
 
