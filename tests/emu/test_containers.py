@@ -12,10 +12,11 @@ import sys
 import tarfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -354,3 +355,15 @@ def test_no_package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     monkeypatch.setattr(builtins, "__import__", without_docker)
     assert run_on_docker(tmp_path / "run") == 2
     assert 'pip install "gossamer-twin[emu]"' in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("reason", "calls"), [("unable to freeze", 3), ("no such cgroup", 1)])
+def test_a_pause_is_repeated_only_if_the_freezer_gave_up(
+    reason: str, calls: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refusal = docker.errors.APIError("500", explanation=f"OCI runtime pause failed: {reason}: unknown")
+    container = Mock(attrs={"State": {"Status": "running"}}, pause=Mock(side_effect=[refusal, refusal, None]))
+    monkeypatch.setattr(containers, "_ENDING_S", 0)
+    with pytest.raises(RunError, match=reason) if calls == 1 else nullcontext():
+        containers.ContainerBody(container, Mock(), 64).pause()
+    assert container.pause.call_count == calls

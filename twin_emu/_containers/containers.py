@@ -48,6 +48,7 @@ _POLL_S: Final = 0.2
 _ENDING_S: Final = 2.0  # for a container whose line is closed
 _PROCESSES: Final = 64  # threads of an emulator, at most
 _STARTERS: Final = 8
+_PAUSE_TRIES: Final = 10
 _DAEMON_ELSEWHERE: Final = "check that Docker runs on this machine, and can read the folders /dev/shm and /tmp"
 
 
@@ -217,11 +218,22 @@ class ContainerBody:
 
     def pause(self) -> None:
         """Stop it where it stands. Raises RunError."""
-        self._do("pause", self._container.pause)
+        self._do("pause", self._freeze)
 
     def resume(self) -> None:
         """Let it go on. Raises RunError."""
         self._do("resume", self._container.unpause)
+
+    def _freeze(self) -> None:
+        """On a busy machine, runc may give up before every thread has stopped. It then thaws the container again."""
+        for tries_left in reversed(range(_PAUSE_TRIES)):
+            try:
+                self._container.pause()
+                return
+            except errors() as error:
+                if not tries_left or "unable to freeze" not in explanation(error):
+                    raise
+            time.sleep(_POLL_S)
 
     def _do(self, what: str, call: Callable[[], object]) -> None:
         try:
