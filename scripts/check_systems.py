@@ -215,7 +215,9 @@ def check_arm(reference: Future[None]) -> None:
         script.chmod(0o755)
     same_python = "not (autocrlf or console or test_system.py)"  # as on this machine, and slow in QEMU
     reference.result()
-    check("arm", [python], {"CC": shlex.quote(str(compiler)), "XDG_CACHE_HOME": str(home / "cache")}, same_python)
+    # QEMU can leave a child deadlocked if two threads start programs at once. On one processor, builds use one thread.
+    alone: list[object] = ["taskset", "--cpu-list", max(os.sched_getaffinity(0)), python]
+    check("arm", alone, {"CC": shlex.quote(str(compiler)), "XDG_CACHE_HOME": str(home / "cache")}, same_python)
 
 
 def check_macos() -> None:
