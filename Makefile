@@ -99,7 +99,7 @@ generated: setup-dev ## Check that generated files are up to date
 	python -m gossamer.codegen._tools.built_in_rules --check
 	python -m gossamer.codegen._tools.vector_unit --check
 	python -m gossamer.codegen._tools.operator_tables --check
-	python -m gossamer.codegen._tools.fleet_sources --check
+	python -m gossamer.codegen._tools.source_lists --check
 	python -m gossamer.cli._reference --check
 
 docs: ## Build the documentation site in build/docs/site; fail on a broken link
@@ -113,7 +113,7 @@ format: setup-dev ## Lay out Python and C, and write generated files
 	python -m gossamer.codegen._tools.built_in_rules
 	python -m gossamer.codegen._tools.vector_unit
 	python -m gossamer.codegen._tools.operator_tables
-	python -m gossamer.codegen._tools.fleet_sources
+	python -m gossamer.codegen._tools.source_lists
 	clang-format -i $(FIRMWARE_C)
 	python -m gossamer.cli._reference
 

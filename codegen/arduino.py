@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from gossamer._bundling import flatten_includes
 from gossamer.codegen._output import refuse_foreign
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
@@ -44,12 +45,10 @@ def _files(rules: str | None) -> dict[str, bytes]:
     """Return the library's files by their paths within it."""
     own = [_OWN / "library.properties", *sorted((_OWN / "examples").rglob("*.*"))]
     files = {path.relative_to(_OWN).as_posix(): path.read_bytes() for path in own}
-    core = [*core_sources(), FIRMWARE / "core" / "gs_gist.c"]  # or an update would leave an outdated copy of it
-    files |= {f"src/{path.name}": _FLAGS.encode() + path.read_bytes() for path in core}
-    headers = {path.name: path for folder in ("core", "q8") for path in (FIRMWARE / folder).glob("*.h")}
-    others = [*headers.values(), *_NODE.glob("*/*.[ch]"), *_BARE.glob("gs_flash.*"), _BARE / "gs_board.h"]
-    files |= {f"src/{path.name}": path.read_bytes() for path in others}
-    files |= {f"src/samplewise/{path.name}": path.read_bytes() for path in (FIRMWARE / "core/samplewise").glob("*.h")}
+    files |= {f"src/{path.name}": _FLAGS.encode() + flatten_includes(path.read_bytes()) for path in core_sources()}
+    headers = [path for folder in ("node", "q8") for path in (FIRMWARE / folder).rglob("*.h")]
+    others = [*headers, *_NODE.glob("*/*.[ch]"), *_BARE.glob("gs_flash.*"), _BARE / "gs_board.h"]
+    files |= {f"src/{path.name}": flatten_includes(path.read_bytes()) for path in others}
     if rules is not None:
         files[_RULES] = (_FLAGS + rules).encode()
         files["src/gs_has_rules.h"] = b"/* There are rules of an author: rules.c. */\n"

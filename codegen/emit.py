@@ -168,7 +168,7 @@ def _front_matter(program: Program, *, has_assembly: bool) -> Iterator[str]:
     yield f"   Command: gossamer codegen {file} -o DIR {' '.join(options)}"
     sources = " ".join(path.name for path in sources_of({call.kernel for call in program.calls}))
     rooms = [f"firmware/{room.prefix.removeprefix('gs_')}" for room in reversed(_rooms(program))]
-    folders = " ".join(f"-I{room}" for room in (*rooms, "firmware/core"))
+    folders = " ".join(f"-I{room}" for room in (*rooms, "firmware/node/base"))
     own = f"{settings.name}.c and {settings.name}_vector.S" if has_assembly else f"{settings.name}.c"
     text = (
         f"Compile {own} with these kernels: {sources or 'none'}. --with-core copies them next to this file. "

@@ -98,7 +98,7 @@ def _front_matter(job: Job, toml: str) -> Iterator[str]:
     yield f"   Specification {job.experiment.spec_version}, frames {WIRE_VERSION}"
     yield f"   Command: gossamer codegen {_NAME}.toml -o DIR"
     it = "it" if job.experiment.spec_version == SPEC_VERSION_PLAIN else f"it and {_RULES}"
-    yield f"   Compile {it} with firmware/core and the options in {_NAME}.cflags. */"
+    yield f"   Compile {it} with firmware/node (see its README) and the options in {_NAME}.cflags. */"
 
 
 def _header(job: Job) -> Iterator[str]:

@@ -9,10 +9,11 @@ from pathlib import Path
 
 from gossamer.native import FIRMWARE
 
-CORE = FIRMWARE / "core"
+CORE = FIRMWARE / "core"  # The forwarders, for programs that were written against earlier releases.
 Q8 = FIRMWARE / "q8"
 F32 = FIRMWARE / "f32"
 SIGNAL = FIRMWARE / "signal"
+_BASE = FIRMWARE / "node" / "base"
 _ROOMS = (Q8, F32, SIGNAL)
 
 
@@ -40,8 +41,8 @@ def files_of(headers: frozenset[Path]) -> tuple[Path, ...]:
             continue
         found.add(path)
         names = re.findall(r'^#include "([^"]+)"', path.read_text("utf-8"), re.MULTILINE)
-        waiting += (next((room for room in _ROOMS if (room / name).exists()), CORE) / name for name in names)
-        if path.parent in _ROOMS:  # of the core, kernels need what its headers have in place
+        waiting += (next((room for room in _ROOMS if (room / name).exists()), _BASE) / name for name in names)
+        if path.parent in _ROOMS:  # Kernels use only the inline functions of the node's base.
             waiting.append(path.with_suffix(".c"))
     return tuple(sorted(found))
 

@@ -11,6 +11,7 @@ files: # of this folder, what the component is built of
   exclude: ["**/*"]
   include:
     - CMakeLists.txt
+    - node/**/*
     - core/*
     - core/samplewise/*
     - f32/*

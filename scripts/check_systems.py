@@ -225,7 +225,6 @@ def check_macos() -> None:
     firmware, target = ROOT / "firmware", (*ZIG, "-target", "aarch64-macos", "-std=c11", "-O1", "-D_DEFAULT_SOURCE")
     identity = "port/esp_idf/components/gossamer_node/portable"
     rooms = (
-        "core",
         "q8",
         "port/xtensa_qemu",
         "fleet",
@@ -235,8 +234,7 @@ def check_macos() -> None:
         "port/pc/include",
         identity,
     )
-    core = [path for path in firmware.glob("core/*.c") if not path.name.startswith(("gs_q8", "gs_gist"))]
-    board = ("fleet/*.c", "port/pc/*.c", "port/bare/gs_flash.c", f"{identity}/gs_identity.c")
+    board = ("fleet_runtime/**/*.c", "port/pc/*.c", "port/bare/gs_flash.c", f"{identity}/gs_identity.c")
     programs = {
         "core.dylib": ("port/native/*.c", "port/trainer/*.c"),
         "node": ("port/host/*.c",),
@@ -244,9 +242,11 @@ def check_macos() -> None:
         "board": (*board, "../examples/door/main/*.c"),
     }
     from gossamer.fleet._building.board_files import pins_folder
+    from gossamer.native import NODE_FOLDERS, core_sources
 
+    core = core_sources()
     out = fresh("macos")
-    includes = [f"-I{folder}" for folder in (*(firmware / room for room in rooms), pins_folder())]
+    includes = [f"-I{folder}" for folder in (*NODE_FOLDERS, *(firmware / room for room in rooms), pins_folder())]
     objects = [out / f"{source.stem}.o" for source in core]
     for source, compiled in zip(core, objects, strict=True):
         call(*target, *includes, "-c", source, "-o", compiled)

@@ -15,9 +15,9 @@ from gossamer.codegen._arena.ends import Ends
 from gossamer.codegen._arena.storage import Region
 from gossamer.codegen.emit import emit, prototype, weights_file
 from gossamer.codegen.ir import Tensor
-from gossamer.codegen.kernels import CORE, sources_of
+from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program
-from gossamer.native import FAST, shared_library
+from gossamer.native import FAST, FIRMWARE, shared_library
 
 Array = NDArray[Any]
 _ALIGN = 16
@@ -177,7 +177,7 @@ def build(programs: Sequence[Program], flags: Sequence[str] = FAST, *, as_export
 def _kernels(programs: Sequence[Program]) -> Sequence[Path]:
     """List the C files that the programs call. Their objects are cached, so other models share them."""
     sources = sources_of(call.kernel for program in programs for call in program.calls)
-    return sources or [CORE / "gs_err.c"]  # a library needs one source
+    return sources or [FIRMWARE / "node/base/gs_err.c"]  # a library needs one source
 
 
 def _untyped(program: Program) -> str:

@@ -24,8 +24,7 @@ from gossamer.codegen.forests.read import Source, read_file, unwrapped
 from gossamer.codegen.forests.scaling import transformed
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.forests.trees import ForestError
-from gossamer.codegen.kernels import CORE
-from gossamer.native import shared_library
+from gossamer.native import FIRMWARE, shared_library
 
 Array = NDArray[Any]
 _SEED: Final = 20_240
@@ -102,7 +101,7 @@ def run_forest(program: ForestProgram, x: Array) -> Answers:
             (Path(folder) / file).write_text(text, "utf-8", newline="\n")
         source = Path(folder) / f"{name}.c"
         # `base` lets the rest be forgotten; a forest needs nothing of it. No flag changes a result.
-        ffi, library = shared_library(name, [source], cdef, ["-O1"], base=[CORE / "gs_err.c"])
+        ffi, library = shared_library(name, [source], cdef, ["-O1"], base=[FIRMWARE / "node/base/gs_err.c"])
     samples = [ffi.cast("void *", row.ctypes.data) for row in x]
     predict = getattr(library, f"{name}_predict")
     found = np.array([predict(sample) for sample in samples])

@@ -1,19 +1,16 @@
 #include "gs_config.h"
 
-#include "gs_bytes.h"
-#include "gs_crc.h"
-#include "gs_math.h"
-#include "gs_quant.h"
-#include "gs_task.h"
-#include "gs_tuned.h"
-#include "gs_words.h"
-
-#define GS_PARTS
-#include "gs_roles.c"
+#include "base/gs_bytes.h"
+#include "base/gs_crc.h"
+#include "base/gs_math.h"
+#include "base/gs_tuned.h"
+#include "base/gs_words.h"
+#include "gs_roles.h"
+#include "nn/tasks/gs_task.h"
+#include "wire/gs_quant.h"
 
 #define MEMORY_MAX \
     (1u << 30) /* of rules: four of them fit a size_t of 32 bits only if none is near, and no arena has so much */
-#define BLOCK_HEADER_BYTES 8u /* tag and length */
 
 typedef struct {
     uint32_t word;
@@ -229,18 +226,6 @@ static void read_policy(gs_words_t *reader, gs_config_t *config)
     read_robust(reader, config);
 }
 
-const uint8_t *gs_config_block(const gs_config_t *config, uint32_t tag, size_t *bytes)
-{
-    for (size_t at = 0; at < config->behind_bytes; at += gs_load_u32(config->behind + at + 4)) {
-        if (gs_load_u32(config->behind + at) == tag) {
-            *bytes = gs_load_u32(config->behind + at + 4) - BLOCK_HEADER_BYTES;
-            return config->behind + at + BLOCK_HEADER_BYTES;
-        }
-    }
-    *bytes = 0;
-    return NULL;
-}
-
 #define BLOCK_CASE(NAME, name) case GS_BLOCK_##NAME:
 
 static bool is_known(uint32_t tag)
@@ -348,8 +333,8 @@ static gs_err_t read_blocks(gs_config_t *config, const uint8_t *image, size_t le
     config->behind = image + at;
     for (size_t left = len - (size_t)at; left;) {
         const uint8_t *block = config->behind + config->behind_bytes;
-        const uint32_t bytes = left < BLOCK_HEADER_BYTES ? 0 : gs_load_u32(block + 4);
-        if (bytes < BLOCK_HEADER_BYTES || bytes > left || bytes % 4) {
+        const uint32_t bytes = left < GS_BLOCK_HEADER_BYTES ? 0 : gs_load_u32(block + 4);
+        if (bytes < GS_BLOCK_HEADER_BYTES || bytes > left || bytes % 4) {
             return GS_ERR_IMAGE_LENGTH;
         }
         size_t earlier_bytes;
@@ -361,7 +346,7 @@ static gs_err_t read_blocks(gs_config_t *config, const uint8_t *image, size_t le
     }
     size_t convex_bytes;
     config->convex = gs_config_block(config, GS_BLOCK_CONVEX, &convex_bytes) != NULL;
-    const bool is_sound = read_task(config) && read_starts(config) && has_sound_roles(config) &&
+    const bool is_sound = read_task(config) && read_starts(config) && gs_roles_are_valid(config) &&
                           has_sound_epochs(config) && read_bursts(config) && read_frames(config);
     return is_sound ? GS_OK : GS_ERR_IMAGE_BLOCK;
 }

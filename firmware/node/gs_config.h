@@ -2,10 +2,10 @@
 #ifndef GS_CONFIG_H
 #define GS_CONFIG_H
 
-#include "gs_err.h"
-#include "gs_model.h"
-#include "gs_optimizer.h"
-#include "gs_samples.h"
+#include "base/gs_err.h"
+#include "nn/gs_model.h"
+#include "nn/gs_optimizer.h"
+#include "nn/gs_samples.h"
 
 /* What the image says of an author's rules (SPEC.md 14); zeros without. Of memory, that for the policy and for the schedule. */
 typedef struct {
@@ -140,6 +140,8 @@ static inline bool gs_config_has_slices(const gs_config_t *config)
     return config->independent_frames;
 #endif
 }
+
+#define GS_BLOCK_HEADER_BYTES 8u /* tag and length */
 
 /* Find a block of a loaded image by its tag, GS_BLOCK_...: returns its contents, 4-byte aligned, and sets *bytes to their
    length. Returns NULL and sets 0 if the image has no such block. */

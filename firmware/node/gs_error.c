@@ -1,5 +1,5 @@
 /* How the coordinator hears of errors. */
-#include "gs_own_rules.h"
+#include "rules/gs_own_rules.h"
 
 /* Write a text, as far as there is room. */
 static size_t write_text(uint8_t *out, size_t len, const char *text)

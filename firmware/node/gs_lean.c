@@ -1,10 +1,10 @@
 #include "gs_lean.h"
 
-#include "gs_panel.h"
-#include "gs_perceptron.h"
-#include "gs_task.h"
+#include "nn/gs_panel.h"
+#include "nn/gs_perceptron.h"
+#include "nn/tasks/gs_task.h"
 
-#if defined(GS_PARTS) && GS_LANES == 1 /* a part of gs_memory.c */
+#if GS_LANES == 1
 
 /* A layer on the way back; up to GS_PANEL_WIDTH of its inputs are the columns of products. */
 typedef struct {

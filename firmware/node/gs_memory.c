@@ -1,16 +1,13 @@
 /* A node's arena, part by part, and its checkpoints (SPEC.md 12). */
-#include "gs_crc.h"
-#include "gs_fifo.h"
-#include "gs_frugal.h"
+#include "base/gs_crc.h"
+#include "exchange/gs_fifo.h"
+#include "exchange/gs_frugal.h"
 #include "gs_lean.h"
 #include "gs_memory_internal.h"
-#include "gs_own_rules.h"
-#include "gs_policy.h"
-#include "gs_robust.h"
-#include "samplewise/gs_samplewise.h"
-
-#define GS_PARTS
-#include "gs_lean.c"
+#include "methods/gs_policy.h"
+#include "methods/gs_robust.h"
+#include "methods/gs_samplewise.h"
+#include "rules/gs_own_rules.h"
 
 #define CHECKPOINT_MAGIC 0x4b435347u /* "GSCK" */
 
@@ -149,8 +146,36 @@ size_t gs_node_checkpoint_bytes(const gs_config_t *config)
     return sum;
 }
 
-#define GS_PARTS
-#include "gs_profile.c"
+size_t gs_memory_shard_room(const gs_config_t *config)
+{
+    return taken(PART_SHARD, gs_memory_shard_bytes(config, config->shard_max));
+}
+
+size_t gs_memory_place_fast(const gs_arena_part_t parts[PARTS], uint8_t *fast, size_t fast_bytes, uint8_t *at[PARTS])
+{
+    static const uint8_t hot[][2] = {{PART_ACTIVATIONS, PART_ACTIVATIONS},
+                                     {PART_GRADIENT, PART_GRADIENT},
+                                     {PART_STATE, PART_PEERS},
+                                     {PART_AVERAGE, PART_AVERAGE},
+                                     {PART_START, PART_START}};
+    size_t used = 0;
+    for (size_t h = 0; h < sizeof hot / sizeof *hot; ++h) {
+        size_t bytes = 0;
+        for (uint32_t i = hot[h][0]; i <= hot[h][1]; ++i) {
+            bytes += taken(i, parts[i].bytes);
+        }
+        if (bytes == 0 || bytes > fast_bytes - used) {
+            continue;
+        }
+        for (uint32_t i = hot[h][0]; i <= hot[h][1]; ++i) {
+            if (at) {
+                at[i] = fast + used;
+            }
+            used += taken(i, parts[i].bytes);
+        }
+    }
+    return used;
+}
 
 void gs_memory_lay_out(gs_node_t *node)
 {
@@ -165,7 +190,7 @@ void gs_memory_lay_out(gs_node_t *node)
     for (uint32_t i = 0; i < PARTS; ++i) {
         at[i + 1] = at[i] + taken(i, parts[i].bytes);
     }
-    (void)place_fast(parts, node->port.fast, node->port.fast_bytes, at);
+    (void)gs_memory_place_fast(parts, node->port.fast, node->port.fast_bytes, at);
     node->arena = at[PART_STATE];
 #define FLOATS(part) (parts[part].bytes ? (float *)(void *)at[part] : NULL)
     node->checkpoint_bytes = gs_node_checkpoint_bytes(config);

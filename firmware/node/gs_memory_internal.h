@@ -42,4 +42,9 @@ static inline size_t greater(size_t a, size_t b)
     return a > b ? a : b;
 }
 
+/* Give `fast` to the parts that every training step works on, the most used first; a part that does not fit is passed over.
+   What a checkpoint holds, with the weights and the optimizer, moves as one. Sets `at` unless it is NULL, and returns the
+   bytes that were given. */
+size_t gs_memory_place_fast(const gs_arena_part_t parts[PARTS], uint8_t *fast, size_t fast_bytes, uint8_t *at[PARTS]);
+
 #endif

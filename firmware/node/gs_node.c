@@ -1,13 +1,13 @@
 /* A node's start, and what it does about the frames that it gets. */
-#include "gs_fifo.h"
-#include "gs_frugal.h"
+#include "exchange/gs_fifo.h"
+#include "exchange/gs_frugal.h"
+#include "exchange/gs_pull.h"
 #include "gs_lean.h"
 #include "gs_lend.h"
-#include "gs_liar.h"
-#include "gs_own_rules.h"
-#include "gs_pull.h"
-#include "samplewise/gs_private.h"
-#include "samplewise/gs_scoring.h"
+#include "methods/gs_liar.h"
+#include "methods/gs_private.h"
+#include "methods/gs_scoring.h"
+#include "rules/gs_own_rules.h"
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
@@ -23,9 +23,9 @@ static void make_session(gs_node_t *node)
 static const gs_samplewise_t *choose_samplewise(const gs_config_t *config)
 {
     if (gs_is_private(config)) {
-        return private_is_possible(config) ? &private_training : NULL;
+        return gs_private_is_possible(config) ? &gs_private_training : NULL;
     }
-    return scoring_is_possible(config) ? &scoring : NULL;
+    return gs_scoring_is_possible(config) ? &gs_scoring : NULL;
 }
 
 /* `choose` is choose_samplewise, or NULL in a program that must not link that code. */

@@ -11,10 +11,10 @@
 #define GS_NODE_H
 
 #include "gs_config.h"
-#include "gs_lr.h"
-#include "gs_rules.h"
-#include "gs_task.h"
-#include "gs_wire.h"
+#include "methods/gs_lr.h"
+#include "nn/tasks/gs_task.h"
+#include "rules/gs_rules.h"
+#include "wire/gs_wire.h"
 
 /* What a node needs from where it runs. `ctx` is handed back with every call. */
 typedef struct {

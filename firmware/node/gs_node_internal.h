@@ -2,11 +2,11 @@
 #ifndef GS_NODE_INTERNAL_H
 #define GS_NODE_INTERNAL_H
 
-#include "gs_bytes.h"
-#include "gs_math.h"
-#include "gs_nn.h"
+#include "base/gs_bytes.h"
+#include "base/gs_math.h"
 #include "gs_node.h"
-#include "gs_units.h"
+#include "methods/gs_units.h"
+#include "nn/gs_nn.h"
 
 /* node->phase: what gs_node_step works at, GS_PHASE_TRAIN and so on, or one of these. */
 #define GS_PHASE_IDLE GS_PHASE_RECEIVE /* all there is to do is to receive */

@@ -1,8 +1,6 @@
-/* The block ROLES: how each node saves memory (SPEC.md 3.10). */
-#include "gs_bytes.h"
-#include "gs_config.h"
+#include "gs_roles.h"
 
-#ifdef GS_PARTS /* a part of gs_config.c */
+#include "base/gs_bytes.h"
 
 enum { ROLES_FIRST, ROLES_LAST, ROLES_CUTS, ROLES_FRUGAL, ROLES_LOWEST, ROLES_AMONG, ROLES_WORDS };
 #define ROLES_ENTRY_BYTES (4u * ROLES_WORDS)
@@ -48,7 +46,7 @@ static bool is_sound_entry(const gs_config_t *config, const uint8_t *entry)
            !config->model.batchwise && (lowest == 0 || can_follow_below(&config->model, lowest));
 }
 
-static bool has_sound_roles(const gs_config_t *config)
+bool gs_roles_are_valid(const gs_config_t *config)
 {
     size_t bytes;
     const uint8_t *block = gs_config_block(config, GS_BLOCK_ROLES, &bytes);
@@ -85,5 +83,3 @@ uint32_t gs_config_lowest_of(const gs_config_t *config, uint16_t id)
     const uint8_t *entry = find_roles(config, id);
     return entry ? roles_word(entry, ROLES_LOWEST) : 0;
 }
-
-#endif

@@ -1,9 +1,9 @@
 /* One round: train, validate, share, answer, merge, evaluate (SPEC.md 4.3). */
-#include "gs_crc.h"
-#include "gs_frugal.h"
-#include "gs_own_rules.h"
-#include "gs_policy.h"
-#include "samplewise/gs_samplewise.h"
+#include "base/gs_crc.h"
+#include "exchange/gs_frugal.h"
+#include "methods/gs_policy.h"
+#include "methods/gs_samplewise.h"
+#include "rules/gs_own_rules.h"
 
 /* Whether the node's round is committed. */
 bool gs_round_is_committed(const gs_node_t *node)

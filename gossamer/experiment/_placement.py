@@ -1,4 +1,4 @@
-"""Place a node's memory in the RAM, PSRAM and flash of its board, as firmware/core/gs_profile.c does (SPEC.md 12.1)."""
+"""Place a node's memory in the RAM, PSRAM and flash of its board, as firmware/node/gs_profile.c does (SPEC.md 12.1)."""
 
 from __future__ import annotations
 

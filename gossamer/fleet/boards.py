@@ -62,7 +62,7 @@ _THREAD_LOCAL: Final = re.compile(
     rb"\b(_Thread_local|thread_local|__thread|pthread_self|pthread_setspecific|tss_set)\b"
 )
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
-_FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
+_FOLDERS: Final = ("fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
 _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS), f"-I{_IDF}", "-pthread")
 
 

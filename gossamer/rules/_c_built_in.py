@@ -1,8 +1,9 @@
-"""Write the files of firmware/core that hold the built-in rules."""
+"""Write the files of firmware/node/methods that hold the built-in rules."""
 
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -14,21 +15,16 @@ from gossamer.rules._c_policy import policy_code
 from gossamer.rules._layout import option_places
 from gossamer.rules._read_class import ReadClass
 
-_POLICY_INCLUDES: Final = '#include "gs_pull.h"\n#include "gs_rank.h"\n#include "gs_rules_math.h"\n'
-_GIST_END: Final = """\
-#else
-
-/* Compiled by itself, this file only completes the file list of the first release. */
-#include "gs_weak_copies.h"
-
-#endif
-"""
+_MATH_INCLUDE: Final = '#include "../rules/gs_rules_math.h"\n'
+_POLICY_INCLUDES: Final = f'#include "../exchange/gs_pull.h"\n{_MATH_INCLUDE}#include "gs_rank.h"\n'
+_GIST_ENTRY: Final = re.compile(r"^static (\w+) (gist_(?:bytes|share|message_weight|own_weight)\()", re.MULTILINE)
 
 
 def gist_file(read: ReadClass) -> str:
-    """Return gs_gist.c, which is compiled as a part of gs_policy.c."""
-    start = f"#ifdef GS_PARTS /* a part of gs_policy.c */\n\n{_POLICY_INCLUDES}"
-    return "\n".join([_opening(read, "gist"), start, class_comment(read), *policy_code(read, "gist"), _GIST_END])
+    """Return gs_gist.c, which exports the functions that gs_gist.h declares."""
+    code = [_GIST_ENTRY.sub(r"\1 gs_\2", paragraph) for paragraph in policy_code(read, "gist")]
+    header = '#include "gs_gist.h" /* The entry points, whose names also have the prefix gs_. */\n'
+    return "\n".join([_opening(read, "gist"), header, _POLICY_INCLUDES, class_comment(read), *code])
 
 
 def policies_file(classes: Mapping[str, ReadClass]) -> str:
@@ -46,7 +42,7 @@ def schedule_file(read: ReadClass, name: str) -> str:
     constants = Constants(prefix, option_places(read))
     functions = [TrustedFunction(prefix, method, read.source, constants).text(entry=False) for method in read.methods]
     code = [class_comment(read), *constants.definitions(), *struct(read, "kept", prefix), *functions]
-    return _header(_opening(read, prefix), name, ['#include "gs_rules_math.h"\n', *code])
+    return _header(_opening(read, prefix), name, [_MATH_INCLUDE, *code])
 
 
 def _opening(read: ReadClass, prefix: str) -> str:

@@ -1,4 +1,4 @@
-"""Write classes of rules as one C file, for the firmware and for this machine (firmware/core/gs_rules.h)."""
+"""Write classes of rules as one C file, for the firmware and for this machine (firmware/node/rules/gs_rules.h)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The importance scores of Gist, in one table (SPEC.md 6.3).
 
-The numpy engine reads this table, and `make format` writes it into firmware/core/gs_spec.h for the nodes. To add a
+The numpy engine reads this table, and `make format` writes it into firmware/node/base/gs_spec.h for the nodes. To add a
 score, add a member to `Score`, a row here, and its name to the option `policy.score`.
 """
 

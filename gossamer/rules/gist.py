@@ -30,7 +30,7 @@ give the same weights as ours within 1e-6 (docs/results/real-boards.md). We diff
 - Gist does not imply a schedule here. The authors run it with AdaStair, which is `schedule.policy = "adastair"`.
 """
 
-# The numpy engine runs this class as Python, and `make format` translates it into firmware/core/gs_gist.c, together
+# The numpy engine runs this class as Python, and `make format` translates it into gs_gist.c, together
 # with its docstrings and comments. It is written in the language of docs/experiments/rules.md, which converts Python's
 # numbers to u32 and f32 in ways that mypy does not know.
 # mypy: disable-error-code="no-any-return,assignment,arg-type,return-value"

@@ -1,4 +1,4 @@
-"""The policies of SPEC.md 6, written once: they run as Python here, and as C in firmware/core/gs_policies.h.
+"""The policies of SPEC.md 6, written once: they run as Python here, and as C in firmware/node/methods/gs_policies.h.
 
 They are rules as an author writes them, but what they declare as options and as kept is the node's own: words of the
 image, and parts of its checkpoint. Two helpers have a meaning for the numpy engine, which quantizes all nodes at once:

@@ -1,7 +1,7 @@
 """Count the work of a model's layers, forward and backward, loop by loop as the core does it without vectors.
 
 Work is term -> how many times its loop body runs. A term is named by operator and loop; what one of it takes
-stands in the table (`gossamer.timing.Table`). The loops are those of firmware/core built with GS_LANES 1.
+stands in the table (`gossamer.timing.Table`). The loops are those of firmware/node/nn built with GS_LANES 1.
 """
 
 from __future__ import annotations

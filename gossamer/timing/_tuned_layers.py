@@ -1,4 +1,4 @@
-"""Count the work of a model's layers as the tuned code of boards does it (firmware/core/gs_sparse.c).
+"""Count the work of a model's layers as the tuned code of boards does it (firmware/node/nn/esp32s3/gs_sparse.c).
 
 That code chooses a way through each layer by the *density* of its factors, which is the share that is not zero. The
 density of the features is known. All others are estimated here, from ReLUs that let half of their numbers pass.

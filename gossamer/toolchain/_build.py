@@ -23,7 +23,7 @@ from typing import Final
 from gossamer._system import quoted
 from gossamer.cache import building, forget_unused, reuse
 from gossamer.files import whole_file
-from gossamer.native import FIRMWARE, Inputs, shared_object
+from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs, shared_object
 from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain
 from gossamer.toolchain._install import cache_folder
@@ -34,7 +34,7 @@ FLAGS: Final = (
     *("-ffunction-sections", "-fdata-sections", "-fno-common", "-fno-math-errno", "-fno-trapping-math"),
     *("-Wall", "-Wextra", "-Werror"),
 )
-# Lets training use ee.ldf.128 (firmware/core/gs_panel_xtensa.h). QEMU's processor traps there, and a handler steps in.
+# Lets training use ee.ldf.128 (gs_panel_xtensa.h). QEMU's processor traps there, and a handler steps in.
 WIDE_LOADS: Final = ("-DGS_WIDE_LOADS",)
 # A trap's code must have no hardware loop: the processor does not go back while PS.EXCM is set.
 _WITHOUT_LOOPS: Final = ("-fno-branch-count-reg",)
@@ -42,7 +42,8 @@ _WITHOUT_LOOPS: Final = ("-fno-branch-count-reg",)
 _LINK_FLAGS: Final = ("--gc-sections", "--no-relax")
 _TOOLCHAIN: Final = FIRMWARE / "toolchain"
 _KERNELS: Final = (FIRMWARE / "q8", FIRMWARE / "f32", FIRMWARE / "signal")
-_FOLDERS: Final = (_TOOLCHAIN / "include", *_KERNELS, FIRMWARE / "core")
+# The last folder serves callers that include a header by its path in an earlier release.
+_FOLDERS: Final = (_TOOLCHAIN / "include", *_KERNELS, *NODE_FOLDERS, FIRMWARE / "core")
 BARE: Final = FIRMWARE / "port" / "bare"  # what boards without an operating system share
 # Of it, all that a program needs but is the node itself.
 BARE_RUN_TIME: Final = tuple(BARE / name for name in ("start.S", "vectors.S", "gs_libc.c", "gs_processor.c"))

@@ -52,7 +52,7 @@ class Bench:
         source = f"{program.settings.name}.c"
         files[source] = f"#include <stdint.h>\nextern uint32_t gs_bench_marks[];\n{files[source]}"
         files["probes.S"] = "\n".join(probes.assembly()) + "\n"
-        self._sources = [_MAIN, FIRMWARE / "core" / "gs_crc.c", *write_job(program, files, inputs, folder)]
+        self._sources = [_MAIN, FIRMWARE / "node/base/gs_crc.c", *write_job(program, files, inputs, folder)]
         self._modelled = self._for_emulator(toolchain.Target.ESP32S3)
 
     def predicted(self) -> Measurement:

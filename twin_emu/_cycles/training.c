@@ -6,7 +6,7 @@
 #include "training_job.h" /* image[], PARAMETERS, ROUNDS, IN_PSRAM, PRIVATE_LISTS */
 
 #if PRIVATE_LISTS
-#include "samplewise/gs_private.h"
+#include "gs_private.h"
 #endif
 
 /* From the linker script. */
@@ -46,7 +46,7 @@ static bool begin_training(void)
 static void write_gradient(uint32_t step)
 {
     node.cursor = step;
-    private_training.gradient(&node, &config.test);
+    gs_private_training.gradient(&node, &config.test);
 }
 
 #else

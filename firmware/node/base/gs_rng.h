@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "gs_product.h"
+#include "gs_lane_count.h"
 
 /* One stream of one node in one round. Remembers the last block of four, so ascending indices are cheap. */
 typedef struct {

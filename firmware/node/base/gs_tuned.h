@@ -8,7 +8,7 @@
 #ifndef GS_TUNED_H
 #define GS_TUNED_H
 
-#include "gs_product.h"
+#include "gs_lane_count.h"
 
 #ifndef GS_TUNED
 #if defined(GS_WIDE_LOADS) && GS_LANES == 1

@@ -1,7 +1,7 @@
 #include "gs_fifo.h"
 
-#include "gs_lend.h"
-#include "gs_own_rules.h"
+#include "../gs_lend.h"
+#include "../rules/gs_own_rules.h"
 
 /* The place of a waiting message in the ring. */
 static uint32_t place_of(const gs_node_t *node, uint32_t number)

@@ -2,8 +2,6 @@
 
 #include "gs_reader.h"
 
-#ifdef GS_PARTS /* a part of gs_merge.c */
-
 /* The message that a peer is in the middle of. Each peer has its own, so the frames of several may interleave. */
 typedef struct {
     uint32_t first_seq;
@@ -290,5 +288,3 @@ bool gs_frugal_take(gs_node_t *node, uint32_t peer, const gs_frame_t *frame)
     }
     return true;
 }
-
-#endif

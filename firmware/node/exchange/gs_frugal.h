@@ -4,7 +4,7 @@
 #ifndef GS_FRUGAL_H
 #define GS_FRUGAL_H
 
-#include "gs_node_internal.h"
+#include "../gs_node_internal.h"
 
 /* Bytes of that state; zeros are its start. */
 size_t gs_frugal_bytes(const gs_config_t *config);

@@ -1,10 +1,10 @@
 /* Merging the messages that wait (SPEC.md 6.9 to 6.13). */
+#include "../base/gs_inline.h"
+#include "../methods/gs_policy.h"
+#include "../methods/gs_robust.h"
+#include "../nn/simd/gs_lanes.h"
+#include "../rules/gs_own_rules.h"
 #include "gs_fifo.h"
-#include "gs_inline.h"
-#include "gs_lanes.h"
-#include "gs_own_rules.h"
-#include "gs_policy.h"
-#include "gs_robust.h"
 
 /* Score a message by what it does to the node's own validation loss (SPEC.md 6.10). */
 static float verify(gs_node_t *node, uint32_t number)
@@ -349,7 +349,3 @@ void gs_merge_commit(gs_node_t *node)
         settle(node);
     }
 }
-
-#define GS_PARTS
-#include "gs_frugal.c"
-#include "gs_reader.c"

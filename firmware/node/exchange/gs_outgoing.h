@@ -2,9 +2,9 @@
 #ifndef GS_OUTGOING_H
 #define GS_OUTGOING_H
 
-#include "gs_inline.h"
-#include "gs_liar.h"
-#include "gs_node_internal.h"
+#include "../base/gs_inline.h"
+#include "../gs_node_internal.h"
+#include "../methods/gs_liar.h"
 
 /* What an honest node quantizes and sends of the coordinates of a run. */
 GS_INLINE void gs_outgoing_honest(const gs_node_t *node, const gs_run_t *run, const bool adjacent,

@@ -2,7 +2,7 @@
 #ifndef GS_PULL_H
 #define GS_PULL_H
 
-#include "gs_node_internal.h"
+#include "../gs_node_internal.h"
 
 /* Bytes that pulls take of node->policy, just ahead of facts.rules_at; zeros at the start of a round. */
 size_t gs_pull_bytes(const gs_config_t *config, uint32_t parts);

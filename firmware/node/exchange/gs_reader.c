@@ -1,7 +1,5 @@
 #include "gs_reader.h"
 
-#ifdef GS_PARTS /* a part of gs_merge.c */
-
 /* Move on to the next slice that has arrived; returns false if there is none. */
 static bool next_slice(const gs_node_t *node, gs_reader_t *reader)
 {
@@ -185,5 +183,3 @@ bool gs_reader_accepts(const gs_node_t *node, const uint8_t *message, size_t len
     }
     return gs_sqrtf(squares) <= config->max_norm; /* false for NaN; infinity is above any bound */
 }
-
-#endif

@@ -2,7 +2,7 @@
 #ifndef GS_READER_H
 #define GS_READER_H
 
-#include "gs_inline.h"
+#include "../base/gs_inline.h"
 #include "gs_slice.h"
 #include "gs_statistics.h"
 

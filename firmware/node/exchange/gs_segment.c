@@ -5,9 +5,6 @@
 
 /* --- writing ---------------------------------------------------------------------------------------------------- */
 
-#define GS_PARTS
-#include "gs_slice.c"
-
 size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordinates, const uint32_t *list,
                          uint32_t listed, float weight)
 {

@@ -2,8 +2,8 @@
 #ifndef GS_SEGMENT_H
 #define GS_SEGMENT_H
 
-#include "gs_node_internal.h"
-#include "gs_quant.h"
+#include "../gs_node_internal.h"
+#include "../wire/gs_quant.h"
 
 /* Write the coordinates of a walk to node->message, quantized; `list` names the units of an indexed part.
    Keeps what error feedback, topk or gist remember. Returns the bytes, 0 for an empty part. */

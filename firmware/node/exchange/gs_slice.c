@@ -3,8 +3,6 @@
 #include "gs_outgoing.h"
 #include "gs_statistics.h"
 
-#ifdef GS_PARTS /* a part of gs_segment.c */
-
 /* The header, behind the fields that it has in common with a whole SEGMENT. Each of these has 24 bits. */
 #define FIRST_AT 12u
 #define FIELDS_AT 15u
@@ -351,5 +349,3 @@ void gs_slice_walk(const gs_node_t *node, const gs_segment_t *slice, gs_walk_t *
         (void)gs_walk_within(walk, slice->first, UINT32_MAX);
     }
 }
-
-#endif

@@ -3,7 +3,7 @@
 #ifndef GS_STATISTICS_H
 #define GS_STATISTICS_H
 
-#include "gs_model.h"
+#include "../nn/gs_model.h"
 
 /* The layer of the coordinate that was asked about last, which saves searching for the next one. Start with zeros. */
 typedef struct {

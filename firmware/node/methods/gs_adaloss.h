@@ -18,7 +18,7 @@
 #ifndef GS_ADALOSS_H
 #define GS_ADALOSS_H
 
-#include "gs_rules_math.h"
+#include "../rules/gs_rules_math.h"
 
 /* --- AdaLoss ------------------------------------------------------------------------------------------------------ */
 /* Divide the learning rate by `loss_factor` whenever the patience runs out, but never go below the floor. */

@@ -23,7 +23,7 @@
 #ifndef GS_ADASTAIR_H
 #define GS_ADASTAIR_H
 
-#include "gs_rules_math.h"
+#include "../rules/gs_rules_math.h"
 
 /* --- AdaStair ----------------------------------------------------------------------------------------------------- */
 /* Divide the learning rate by `stair_factor` at each milestone, but never go below the floor. */

@@ -12,7 +12,7 @@
 #ifndef GS_COSINE_RATE_H
 #define GS_COSINE_RATE_H
 
-#include "gs_rules_math.h"
+#include "../rules/gs_rules_math.h"
 
 /* --- Cosine ------------------------------------------------------------------------------------------------------- */
 /* Lower the learning rate along half a cosine wave, which spans the whole experiment. */

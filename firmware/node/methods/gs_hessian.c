@@ -1,13 +1,7 @@
-/* Hutchinson's estimate of the Hessian's diagonal, for a perceptron that classifies (SPEC.md 6.3).
+#include "gs_hessian.h"
 
-   The product of the Hessian with a direction is the derivative of the gradient along that direction. So every value of
-   the forward and the backward pass gets a tangent, its own derivative (Pearlmutter, Neural Computation 6, 1994). */
-#ifndef GS_HESSIAN_H
-#define GS_HESSIAN_H
-
-#include "../gs_loss.h"
-#include "../gs_samples.h"
-#include "gs_samplewise.h"
+#include "../nn/gs_loss.h"
+#include "../nn/gs_samples.h"
 
 /* One layer's outputs for one sample. A slope is the loss's derivative by an output before its ReLU. */
 typedef struct {
@@ -94,9 +88,8 @@ static void hessian_backward(const gs_model_t *model, const float *w, const floa
     }
 }
 
-/* Add probe * (H probe) to sums[P], where H is the Hessian of one sample's loss. `room` has gs_hessian_floats. */
-static void hessian_add(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t row,
-                        const float *restrict probe, float *restrict sums, float *room)
+void gs_hessian_add(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t row,
+                    const float *restrict probe, float *restrict sums, float *room)
 {
     gs_samples_read(samples, (size_t)row * model->inputs, model->inputs, room);
     hessian_forward(model, w, probe, room);
@@ -120,5 +113,3 @@ static void hessian_add(const gs_model_t *model, const float *w, const gs_sample
         }
     }
 }
-
-#endif

@@ -2,7 +2,7 @@
 #ifndef GS_LIAR_H
 #define GS_LIAR_H
 
-#include "gs_node_internal.h"
+#include "../gs_node_internal.h"
 
 /* Whether a node is one of the liars. */
 bool gs_liar_is(const gs_config_t *config, uint16_t id);

@@ -3,7 +3,7 @@
 #ifndef GS_LR_H
 #define GS_LR_H
 
-#include "gs_config.h"
+#include "../gs_config.h"
 
 #define GS_LR_KEPT_WORDS 7u
 

@@ -5,9 +5,9 @@
 #ifndef GS_POLICIES_H
 #define GS_POLICIES_H
 
-#include "gs_pull.h"
+#include "../exchange/gs_pull.h"
+#include "../rules/gs_rules_math.h"
 #include "gs_rank.h"
-#include "gs_rules_math.h"
 
 /* --- DPSGD -------------------------------------------------------------------------------------------------------- */
 /* Send all coordinates to every peer, and mix by Metropolis weights (SPEC.md 6.7). */

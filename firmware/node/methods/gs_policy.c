@@ -1,12 +1,10 @@
 #include "gs_policy.h"
 
-#include "gs_own_rules.h"
+#include "../exchange/gs_slice.h"
+#include "../rules/gs_own_rules.h"
+#include "gs_gist.h"
 #include "gs_policies.h"
-#include "gs_slice.h"
-#include "samplewise/gs_samplewise.h"
-
-#define GS_PARTS
-#include "gs_gist.c"
+#include "gs_samplewise.h"
 
 static float one(const gs_node_t *node, float field)
 {
@@ -56,7 +54,7 @@ static void gist_facts(const gs_config_t *config, gs_facts_t *facts)
     facts->parts = config->segments;
     facts->values = gist_values_max(config, units);
     facts->index_bytes = gs_index_bytes_max(units);
-    facts->memory_bytes = gist_bytes(config);
+    facts->memory_bytes = gs_gist_bytes(config);
     facts->keeps_average = gs_score_of(config).source != GS_FROM_WEIGHTS;
     facts->keeps_reference = config->score == GS_SCORE_PENDING;
     facts->verifies = config->success == GS_SUCCESS_VERIFIED;
@@ -118,8 +116,8 @@ static void choco_facts(const gs_config_t *config, gs_facts_t *facts)
 #endif
 
 static const gs_policy_t policies[] = {
-    [GS_POLICY_GIST] = {FOR(GIST, gist_share), NULL, FOR(GIST, gist_message_weight), FOR(GIST, gist_own_weight),
-                        GS_CODING_BITMAP, FOR(GIST, gist_facts)},
+    [GS_POLICY_GIST] = {FOR(GIST, gs_gist_share), NULL, FOR(GIST, gs_gist_message_weight),
+                        FOR(GIST, gs_gist_own_weight), GS_CODING_BITMAP, FOR(GIST, gist_facts)},
     [GS_POLICY_SEGMENTED_GOSSIP] = {FOR(SEGMENTED_GOSSIP, segmented_ask), FOR(SEGMENTED_GOSSIP, segmented_reply),
                                     segmented_message_weight, segmented_own_weight, GS_CODING_RANGE,
                                     FOR(SEGMENTED_GOSSIP, segmented_facts)},

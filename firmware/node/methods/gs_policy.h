@@ -3,7 +3,7 @@
 #ifndef GS_POLICY_H
 #define GS_POLICY_H
 
-#include "gs_node_internal.h"
+#include "../gs_node_internal.h"
 
 /* What distinguishes the policies. Add a row in gs_policy.c to add one; see docs/contributing/extending.md. */
 typedef struct {

@@ -1,13 +1,7 @@
-/* The gradient of differentially private training, DP-SGD (SPEC.md 4.6). For gs_node.c only.
+#include "gs_private.h"
 
-   A step takes each training sample with the probability batch / n_train, clips each one's gradient, and adds Gaussian
-   noise to their sum. Both the choice and the noise come from the node's secret. */
-#ifndef GS_PRIVATE_H
-#define GS_PRIVATE_H
-
-#include "../gs_short_math.h"
-#include "gs_chacha.h"
-#include "gs_samplewise.h"
+#include "../base/gs_chacha.h"
+#include "../base/gs_short_math.h"
 
 #define FEATURES_AT_ONCE 32u
 
@@ -30,8 +24,7 @@ static private_step_t private_step(gs_node_t *node, const gs_samples_t *samples)
         node, samples, gs_load_f32(block), gs_load_f32(block + 4), sum, sum + node->config.model.parameters};
 }
 
-/* Whether the block PRIVACY is sound, and nothing in the image would look at the samples without noise. */
-static bool private_is_possible(const gs_config_t *config)
+bool gs_private_is_possible(const gs_config_t *config)
 {
     size_t bytes;
     const uint8_t *block = gs_config_block(config, GS_BLOCK_PRIVACY, &bytes);
@@ -239,6 +232,4 @@ static void private_gradient(gs_node_t *node, const gs_samples_t *samples)
     }
 }
 
-static const gs_samplewise_t private_training = {.gradient = private_gradient};
-
-#endif
+const gs_samplewise_t gs_private_training = {.gradient = private_gradient};

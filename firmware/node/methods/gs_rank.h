@@ -2,7 +2,7 @@
 #ifndef GS_RANK_H
 #define GS_RANK_H
 
-#include "gs_segment.h"
+#include "../exchange/gs_segment.h"
 
 /* Turn the scores of parameters in node->gradient, none negative, into the importance of units, and order the units: most
    important first, of equals the lower number. Writes over node->start and node->message. */

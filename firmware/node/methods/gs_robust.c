@@ -1,6 +1,6 @@
 #include "gs_robust.h"
 
-#include "gs_fifo.h"
+#include "../exchange/gs_fifo.h"
 
 /* A waiting message on its way through the coordinates, which it names in ascending order. */
 typedef struct {

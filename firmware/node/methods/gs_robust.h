@@ -2,7 +2,7 @@
 #ifndef GS_ROBUST_H
 #define GS_ROBUST_H
 
-#include "gs_node_internal.h"
+#include "../gs_node_internal.h"
 
 /* Bytes that a robust merge works with. */
 size_t gs_robust_bytes(const gs_config_t *config);

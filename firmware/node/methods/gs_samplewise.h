@@ -1,13 +1,13 @@
 /* Work that looks at a node's training samples one by one: some of Gist's scores, and private training.
 
    Only gs_node_init refers to this code, through a table, so the linker drops it from a fleet's boards. This header has
-   what the rest of the core needs to know of it. */
+   what the rest of the node needs to know of it. */
 #ifndef GS_SAMPLEWISE_H
 #define GS_SAMPLEWISE_H
 
 #include "../gs_node_internal.h"
 
-#define GS_HESSIAN_ARRAYS 4u /* For each output of a layer, gs_hessian.h keeps this many floats. */
+#define GS_HESSIAN_ARRAYS 4u /* For each output of a layer, gs_hessian.c keeps this many floats. */
 
 /* A row of the table of scores in gossamer/rules/_scores.py. */
 typedef struct {

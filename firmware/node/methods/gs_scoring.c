@@ -1,6 +1,4 @@
-/* The scores that Gist takes after training, from all training samples (SPEC.md 6.3). For gs_node.c only. */
-#ifndef GS_SCORING_H
-#define GS_SCORING_H
+#include "gs_scoring.h"
 
 #include "gs_hessian.h"
 
@@ -12,8 +10,7 @@ static uint32_t scoring_probes(const gs_config_t *config)
     return bytes == 4 && gs_load_u32(block) <= GS_PROBES_MAX ? gs_load_u32(block) : 0;
 }
 
-/* Whether a node can compute its image's score. */
-static bool scoring_is_possible(const gs_config_t *config)
+bool gs_scoring_is_possible(const gs_config_t *config)
 {
     const gs_model_t *model = &config->model;
     if (gs_score_of(config).source == GS_FROM_HESSIAN) {
@@ -49,8 +46,8 @@ static void scoring_add_probes(gs_node_t *node, uint32_t batch, const uint16_t *
             probe[p] = gs_rng_at(&rng, number * words + p / 32) >> p % 32 & 1 ? 1.0f : -1.0f;
         }
         for (uint32_t s = 0; s < count; ++s) {
-            hessian_add(model, node->w, &node->samples, rows[s], probe, node->average,
-                        node->average + model->parameters);
+            gs_hessian_add(model, node->w, &node->samples, rows[s], probe, node->average,
+                           node->average + model->parameters);
         }
     }
 }
@@ -87,6 +84,4 @@ static bool scoring_batch(gs_node_t *node, uint32_t batch)
     return true;
 }
 
-static const gs_samplewise_t scoring = {.score_batch = scoring_batch};
-
-#endif
+const gs_samplewise_t gs_scoring = {.score_batch = scoring_batch};

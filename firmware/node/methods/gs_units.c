@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "gs_inline.h"
-#include "gs_math.h"
+#include "../base/gs_inline.h"
+#include "../base/gs_math.h"
 
 enum { WALK_RANGE, WALK_MASK, WALK_LIST, WALK_INDEX };
 

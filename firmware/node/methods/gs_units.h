@@ -4,10 +4,10 @@
 
 #include <stdbool.h>
 
-#include "gs_index.h"
-#include "gs_model.h"
-#include "gs_product.h"
-#include "gs_rng.h"
+#include "../base/gs_rng.h"
+#include "../nn/gs_model.h"
+#include "../nn/gs_product.h"
+#include "../wire/gs_index.h"
 
 /* One unit: `count` parameters from `first`, `stride` apart, then `extra` unless it is UINT32_MAX. */
 typedef struct {

@@ -4,10 +4,10 @@
 
 #include <string.h>
 
+#include "../base/gs_short_math.h"
+#include "esp32s3/gs_channels.h"
 #include "gs_below.h"
-#include "gs_channels.h"
 #include "gs_model.h"
-#include "gs_short_math.h"
 
 enum { GS_NORMAL_ROWS = 3, GS_BATCH_NORM_ROWS = 4 }; /* of C floats: in a gs_normal_t, and in the scratch */
 

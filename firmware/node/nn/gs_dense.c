@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "gs_panel.h"
-#include "gs_turn.h"
+#include "simd/gs_turn.h"
 
 #define COLUMNS 32u /* inputs whose gradients are summed side by side */
 
@@ -78,8 +78,3 @@ void gs_dense_backward(const gs_layer_t *layer, const float *w, const float *dz,
         gs_below_take(below, from, sum, columns);
     }
 }
-
-#define GS_PARTS
-#include "gs_conv_blocks.c"
-#include "gs_conv_lists.c"
-#include "gs_sparse.c"

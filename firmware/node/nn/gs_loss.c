@@ -1,9 +1,9 @@
 #include "gs_loss.h"
 
-#include "gs_inline.h"
-#include "gs_lanes.h"
-#include "gs_math.h"
-#include "gs_short_math.h"
+#include "../base/gs_inline.h"
+#include "../base/gs_math.h"
+#include "../base/gs_short_math.h"
+#include "simd/gs_lanes.h"
 
 #if GS_LANES > 1
 /* Find the greatest logit of all lanes, and its class. From plain loops, gcc makes masked stores, which are slow. */
@@ -94,6 +94,3 @@ void gs_loss_gradient(float *z, size_t stride, uint32_t classes, uint32_t sample
         gradients(z, stride, classes, 1, share, losses);
     }
 }
-
-#define GS_PARTS
-#include "gs_task.c"

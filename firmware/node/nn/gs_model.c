@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "gs_tuned.h"
-#include "gs_words.h"
+#include "../base/gs_tuned.h"
+#include "../base/gs_words.h"
 
 #define ONE_BITS 0x3F800000u /* the greatest epsilon */
 #define WORD_MAX 65535u      /* of sizes of the input, of outputs, kernels and strides */

@@ -8,8 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "../base/gs_spec.h"
 #include "gs_plan.h"
-#include "gs_spec.h"
 
 /* The layers that a node of this build has room for. Every node pays for that room, so only the firmware of a deeper
    model raises it, by a flag or by a generated header. All files of a program must agree on it. */

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "../base/gs_math.h"
 #include "gs_loss.h"
-#include "gs_math.h"
 #include "gs_pass.h"
 #include "gs_sweep.h"
 

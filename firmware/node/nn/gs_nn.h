@@ -5,11 +5,11 @@
 #ifndef GS_NN_H
 #define GS_NN_H
 
+#include "../base/gs_rng.h"
 #include "gs_model.h"
 #include "gs_perceptron.h"
-#include "gs_rng.h"
 #include "gs_samples.h"
-#include "gs_task.h"
+#include "tasks/gs_task.h"
 
 /* Floats of scratch that the functions below need for batches of up to `batch` samples: the values of the layers, and what
    they work with. */

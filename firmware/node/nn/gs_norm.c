@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "gs_channels.h"
-#include "gs_lanes.h"
-#include "gs_short_math.h"
+#include "../base/gs_short_math.h"
+#include "esp32s3/gs_channels.h"
+#include "simd/gs_lanes.h"
 
 static uint32_t positions(const gs_layer_t *layer)
 {

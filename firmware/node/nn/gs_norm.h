@@ -2,9 +2,9 @@
 #ifndef GS_NORM_H
 #define GS_NORM_H
 
+#include "../base/gs_tuned.h"
 #include "gs_below.h"
 #include "gs_model.h"
-#include "gs_tuned.h"
 
 size_t gs_norm_scratch_floats(const gs_layer_t *layer);
 

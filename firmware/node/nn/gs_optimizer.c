@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "gs_loops.h"
-#include "gs_math.h"
+#include "../base/gs_math.h"
+#include "../base/gs_short_math.h"
+#include "esp32s3/gs_loops.h"
 #include "gs_product.h"
-#include "gs_short_math.h"
 
 #define POWERS 2u /* pow1 and pow2 stand ahead of ADAM's m and v */
 

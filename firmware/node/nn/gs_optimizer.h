@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "gs_spec.h"
+#include "../base/gs_spec.h"
 
 typedef struct {
     uint32_t kind;  /* GS_OPTIMIZER_... */

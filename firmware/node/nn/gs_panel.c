@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "gs_inline.h"
+#include "../base/gs_inline.h"
 
-#if defined(GS_PARTS) && GS_LANES == 1 /* a part of gs_product.c */
+#if GS_LANES == 1
 
 #if defined(__XTENSA__) && __XCHAL_HAVE_LOOPS && __XCHAL_HAVE_FP
-#include "gs_panel_xtensa.h"
+#include "esp32s3/gs_panel_xtensa.h"
 #else
 
 /* Distances are bytes here, as instructions take them. */

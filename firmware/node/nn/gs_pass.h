@@ -4,18 +4,18 @@
 
 #include <string.h>
 
+#include "esp32s3/gs_conv_blocks.h"
+#include "esp32s3/gs_loops.h"
+#include "esp32s3/gs_sparse.h"
 #include "gs_batch_norm.h"
 #include "gs_conv.h"
-#include "gs_conv_blocks.h"
 #include "gs_dense.h"
 #include "gs_depthwise.h"
-#include "gs_loops.h"
 #include "gs_nn.h"
 #include "gs_norm.h"
 #include "gs_pointwise.h"
 #include "gs_pool.h"
 #include "gs_product.h"
-#include "gs_sparse.h"
 #include "gs_squash.h"
 
 /* Whether gs_depthwise.h is for a CONV. Where there are vectors, gs_conv.h is for all of them. */

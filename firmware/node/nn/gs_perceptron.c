@@ -1,8 +1,8 @@
 #include "gs_perceptron.h"
 
-#include "gs_bytes.h"
+#include "../base/gs_bytes.h"
+#include "esp32s3/gs_terms.h"
 #include "gs_panel.h"
-#include "gs_terms.h"
 
 #if GS_LANES == 1 /* else gs_perceptron_lanes.c */
 
@@ -236,6 +236,3 @@ void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_ba
 }
 
 #endif
-
-#define GS_PARTS
-#include "gs_sparse_perceptron.c"

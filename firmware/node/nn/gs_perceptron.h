@@ -3,7 +3,7 @@
 #ifndef GS_PERCEPTRON_H
 #define GS_PERCEPTRON_H
 
-#include "gs_inline.h"
+#include "../base/gs_inline.h"
 #include "gs_model.h"
 #include "gs_panel.h"
 #include "gs_samples.h"

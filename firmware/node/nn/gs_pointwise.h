@@ -4,8 +4,8 @@
 
 #include <string.h>
 
+#include "esp32s3/gs_loops.h"
 #include "gs_below.h"
-#include "gs_loops.h"
 #include "gs_model.h"
 
 #define GS_SIXTH 0x1.555556p-3f

@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "gs_lanes.h"
-#include "gs_loops.h"
-#include "gs_short_math.h"
-#include "gs_sparse.h"
+#include "../base/gs_short_math.h"
+#include "esp32s3/gs_loops.h"
+#include "esp32s3/gs_sparse.h"
+#include "simd/gs_lanes.h"
 
 /* Whether every input position is in one window, and every window is whole. */
 static bool is_tiled(const gs_axis_t *axis)

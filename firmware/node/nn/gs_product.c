@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "gs_lanes.h"
+#include "simd/gs_lanes.h"
 
 #if GS_LANES > 1
 
@@ -90,9 +90,3 @@ void gs_product_add(const gs_product_t *product)
 }
 
 #endif
-
-#define GS_PARTS
-#include "gs_blocks.c"
-#include "gs_channels.c"
-#include "gs_panel.c"
-#include "gs_terms.c"

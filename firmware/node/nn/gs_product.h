@@ -8,18 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* As many as the machine's vectors hold. A build may set it to 1, 2, 4, ... */
-#ifndef GS_LANES
-#if defined(__GNUC__) && defined(__AVX512F__)
-#define GS_LANES 16u
-#elif defined(__GNUC__) && defined(__AVX__)
-#define GS_LANES 8u
-#elif defined(__GNUC__) && (defined(__SSE2__) || defined(__ARM_NEON))
-#define GS_LANES 4u
-#else
-#define GS_LANES 1u
-#endif
-#endif
+#include "../base/gs_lane_count.h"
 
 #define GS_PANEL_COLUMNS (2u * GS_LANES)
 

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "gs_spec.h"
+#include "../base/gs_spec.h"
 
 /* Bytes that mean byte * scale + offset, or little-endian binary32. */
 typedef struct {

@@ -2,8 +2,8 @@
 #ifndef GS_SQUASH_H
 #define GS_SQUASH_H
 
+#include "../base/gs_short_math.h"
 #include "gs_model.h"
-#include "gs_short_math.h"
 
 static inline float gs_sigmoid(float x)
 {

@@ -2,7 +2,7 @@
 #ifndef GS_OWN_RULES_H
 #define GS_OWN_RULES_H
 
-#include "gs_node_internal.h"
+#include "../gs_node_internal.h"
 
 /* Whether the port's rules are those of the image, and need the memory that it says. */
 bool gs_rules_fit(const gs_node_t *node);

@@ -1,5 +1,5 @@
-#include "gs_pull.h"
-#include "gs_reader.h"
+#include "../exchange/gs_pull.h"
+#include "../exchange/gs_reader.h"
 #include "gs_rules_internal.h"
 
 /* Whether there are any. In a build for one experiment without them, most of this file vanishes. */
@@ -48,11 +48,6 @@ static void note_sender(const gs_node_t *node, uint32_t place)
 }
 
 /* --- calls ------------------------------------------------------------------------------------------------------ */
-
-#define GS_PARTS
-#include "gs_rules_packing.c"
-#include "gs_rules_step.c"
-#include "gs_rules_waiting.c"
 
 /* What rules make of the rate: any NaN is the same one, as its bits are told. */
 static void take_rate(gs_node_t *node, const gs_rules_node_t *view)

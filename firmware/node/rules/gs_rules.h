@@ -5,8 +5,8 @@
 #ifndef GS_RULES_H
 #define GS_RULES_H
 
-#include "gs_math.h"
-#include "gs_rng.h"
+#include "../base/gs_math.h"
+#include "../base/gs_rng.h"
 
 #define GS_RULES_FAULT_MEMBER(name, number, text) GS_RULES_FAULT_##name = (number),
 enum { GS_RULES_FAULTS(GS_RULES_FAULT_MEMBER) };

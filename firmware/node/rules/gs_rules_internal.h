@@ -1,9 +1,9 @@
-/* What gs_rules.c shares with its parts: where the memory of an author's rules lies, and what surrounds a call of them. */
+/* What the files of this folder share: where the memory of an author's rules lies, and what surrounds a call of them. */
 #ifndef GS_RULES_INTERNAL_H
 #define GS_RULES_INTERNAL_H
 
+#include "../methods/gs_rank.h"
 #include "gs_own_rules.h"
-#include "gs_rank.h"
 #include "gs_rules_math.h"
 
 #define CLASSES 2u /* the policy's, the schedule's: the order of their options, and of their memory */

@@ -1,8 +1,6 @@
 /* How an author's rules pack the weights, or an array of their own (SPEC.md 14.5). */
-#include "gs_rank.h"
+#include "../methods/gs_rank.h"
 #include "gs_rules_internal.h"
-
-#ifdef GS_PARTS /* a part of gs_rules.c */
 
 /* Whether a part may be packed. */
 static bool may_pack(gs_rules_node_t *view, uint32_t number, uint32_t values, const char *where)
@@ -112,5 +110,3 @@ uint32_t gs_rules_pack_units_from(gs_rules_node_t *view, uint32_t number, uint32
 {
     return pack_values(view, ranked_part(view, number, first, end, weight, where), values, len, where);
 }
-
-#endif

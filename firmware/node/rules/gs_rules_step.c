@@ -1,8 +1,6 @@
 /* What an author's rules know of the model, and do in a local step (SPEC.md 14.1, 14.5). */
 #include "gs_rules_internal.h"
 
-#ifdef GS_PARTS /* a part of gs_rules.c */
-
 /* --- layers ----------------------------------------------------------------------------------------------------- */
 
 /* A layer by its number among those that are trained; NULL after a fault. */
@@ -108,5 +106,3 @@ float gs_rules_validate(gs_rules_node_t *view, const char *where)
     }
     return loss;
 }
-
-#endif

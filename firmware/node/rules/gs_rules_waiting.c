@@ -1,8 +1,6 @@
 /* An author's own merge, and the messages that it reads (SPEC.md 14.1, 14.5). */
-#include "gs_fifo.h"
+#include "../exchange/gs_fifo.h"
 #include "gs_rules_internal.h"
-
-#ifdef GS_PARTS /* a part of gs_rules.c */
 
 /* The place of a waiting message's sender among the peers and sources, or their number if it is not among them. */
 static uint32_t place_of_sender(const gs_node_t *node, uint32_t message)
@@ -119,5 +117,3 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
     }
     return reader.segment.weight;
 }
-
-#endif

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "gs_spec.h"
+#include "../base/gs_spec.h"
 
 static size_t put_leb128(uint32_t number, uint8_t *out)
 {

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "gs_product.h"
+#include "../base/gs_lane_count.h"
 
 /* Bytes of a bitmap over `units`: the most an index takes. */
 static inline size_t gs_index_bytes_max(uint32_t units)

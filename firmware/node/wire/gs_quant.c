@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "gs_math.h"
+#include "../base/gs_math.h"
 
 static float greatest(uint32_t bits)
 {

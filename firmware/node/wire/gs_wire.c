@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "gs_bytes.h"
+#include "../base/gs_bytes.h"
 
 #define TAGGED 1u
 

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "gs_sha256.h"
-#include "gs_spec.h"
+#include "../base/gs_sha256.h"
+#include "../base/gs_spec.h"
 
 typedef struct {
     uint8_t type;

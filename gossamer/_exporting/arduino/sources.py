@@ -6,7 +6,6 @@ subfolder, and each begins with the header that stands for its flags.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -30,8 +29,6 @@ _IDF_SOURCES: Final = (
 _SMALL: Final = b'#include "gs_sketch_build.h"\n'
 _FAST: Final = b"#define GS_FOR_SPEED\n" + _SMALL
 _LOGGING: Final = _SMALL + b'#include "gs_sketch_log.h"\n'
-_PART: Final = re.compile(rb"^#(ifdef GS_PARTS|if defined\(GS_PARTS\) &&)", re.MULTILINE)
-_INCLUDED_SOURCE: Final = re.compile(rb'(?<=#include ")\w+\.c(?=")')
 _BYTES_PER_LINE: Final = 24
 
 
@@ -54,7 +51,7 @@ def source_files(fleet: Fleet, image: bytes) -> dict[str, bytes]:
         files |= _backbone_files(backbone)
         parts.append("#define GS_HAS_BACKBONE")
     files["gs_sketch_parts.h"] = "\n".join(["/* What this fleet adds to gs_sketch_build.h. */", *parts, ""]).encode()
-    return _without_parts(with_includes(files, FIRMWARE, (PORT, *_IDF_FOLDERS)))
+    return with_includes(files, FIRMWARE, (PORT, *_IDF_FOLDERS))
 
 
 def key_header(key: bytes) -> str:
@@ -64,19 +61,6 @@ def key_header(key: bytes) -> str:
 
 def _read(paths: Iterable[Path], head: bytes) -> dict[str, bytes]:
     return {path.name: head + path.read_bytes() for path in paths}
-
-
-def _without_parts(files: dict[str, bytes]) -> dict[str, bytes]:
-    """Rename the sources that only compile as parts of others. Arduino would compile each of them in vain."""
-    parts = {name for name, text in files.items() if name.endswith(".c") and _PART.search(text)}
-
-    def renamed(name: str) -> str:
-        return f"{name.removesuffix('.c')}.inc" if name in parts else name
-
-    def include(found: re.Match[bytes]) -> bytes:
-        return renamed(found[0].decode()).encode()
-
-    return {renamed(name): _INCLUDED_SOURCE.sub(include, text) for name, text in files.items()}
 
 
 def _backbone_files(backbone: Backbone) -> dict[str, bytes]:

@@ -130,7 +130,7 @@ def backbone_sources(backbone: Backbone, *, for_chip: bool = False) -> tuple[Pat
 @cache
 def runnable(backbone: Backbone) -> Backbone:
     """Return the backbone with a `run` that calls its portable C. Raises ModelError, BuildError."""
-    flags = (*FAST, *(f"-I{FIRMWARE / folder}" for folder in ("fleet/include", "q8", "core")))
+    flags = (*FAST, *(f"-I{FIRMWARE / folder}" for folder in ("fleet/include", "q8")))
     ffi, library = shared_library("backbone", backbone_sources(backbone), _CDEF, flags)
 
     def run(inputs: I8) -> I8:

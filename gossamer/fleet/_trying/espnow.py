@@ -88,8 +88,10 @@ class RadioReport:
 @cache
 def _firmware() -> tuple[Any, Any]:
     model, portable = FIRMWARE / "port/pc/model", NODE_COMPONENT / "portable"
-    shared = [FIRMWARE / name for name in ("fleet_runtime/store/gs_log.c", "port/bare/gs_flash.c", "core/gs_crc.c")]
-    folders = [portable, *(FIRMWARE / name for name in ("core", "fleet", "fleet/include", "port/bare"))]
+    shared = [
+        FIRMWARE / name for name in ("fleet_runtime/store/gs_log.c", "port/bare/gs_flash.c", "node/base/gs_crc.c")
+    ]
+    folders = [portable, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/bare"))]
     sources = [model / "gs_receiver.c", portable / "gs_radio.c", *shared]
     flags = ("-O1", *(f"-I{folder}" for folder in folders))
     return shared_library("receiver", sources, declarations(model / "gs_receiver.h"), flags)

@@ -1,6 +1,6 @@
 """The built-in learning-rate schedules (SPEC.md 8): `adastair.py`, `adaloss.py` and `cosine.py`.
 
-The numpy engine runs each class as Python, and `make format` translates it into a header in firmware/core. Each file
+The numpy engine runs each class as Python, and `make format` translates it into a header in firmware/node. Each file
 imports only `gossamer.rules`, so a copy of it is a complete schedule of your own (docs/experiments/rules.md).
 
 The core passes a class its words of the image and its part of the checkpoint as they are stored. The order of the

@@ -1,6 +1,6 @@
 #include "gs_blocks.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_product.c */
+#if GS_TUNED
 
 #define SUMS GS_LOOP_SUMS
 #define NEXT ((int32_t)sizeof(float))

@@ -1,9 +1,9 @@
 #include "gs_channels.h"
 
-#include "gs_panel.h"
+#include "../gs_panel.h"
 #include "gs_sparse.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_product.c */
+#if GS_TUNED
 
 #define ABREAST 4u /* channels or positions that are computed together, so that no result is waited for */
 

@@ -3,7 +3,7 @@
 #ifndef GS_CHANNELS_H
 #define GS_CHANNELS_H
 
-#include "gs_below.h"
+#include "../gs_below.h"
 #include "gs_loops.h"
 
 /* h = (x - mean) * r is the normalized input. */

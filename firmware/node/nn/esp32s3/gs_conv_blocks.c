@@ -1,9 +1,9 @@
 #include "gs_conv_blocks.h"
 
+#include "../gs_panel.h"
 #include "gs_channels.h"
-#include "gs_panel.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_dense.c */
+#if GS_TUNED
 
 /* A picture is cut into rectangles of positions whose windows the padding clips alike: nine for a window of 3 x 3. Each is
    one product, so nothing is added for padding and no position pays for finding its taps. */

@@ -3,9 +3,9 @@
 #ifndef GS_CONV_BLOCKS_H
 #define GS_CONV_BLOCKS_H
 
-#include "gs_below.h"
+#include "../gs_below.h"
+#include "../gs_model.h"
 #include "gs_blocks.h"
-#include "gs_model.h"
 
 #define GS_CONV_CACHED_FLOATS 4096u /* half of the chip's data cache */
 #define GS_CONV_PANEL_ROWS 25u      /* a depthwise window of 5 x 5 */

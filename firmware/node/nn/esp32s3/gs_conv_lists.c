@@ -1,12 +1,12 @@
 #include "gs_conv_lists.h"
 
+#include "../gs_panel.h"
 #include "gs_channels.h"
 #include "gs_conv_blocks.h"
-#include "gs_panel.h"
 #include "gs_sparse.h"
 #include "gs_terms.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_dense.c */
+#if GS_TUNED
 
 #define LISTED_ROWS 16u /* the most rows whose first terms are remembered */
 

@@ -3,8 +3,8 @@
 #ifndef GS_CONV_LISTS_H
 #define GS_CONV_LISTS_H
 
-#include "gs_below.h"
-#include "gs_model.h"
+#include "../gs_below.h"
+#include "../gs_model.h"
 
 /* Leaves out the zeros of x, and includes the layer's ReLU. */
 void gs_conv_lists_forward(const gs_layer_t *layer, const float *w, const float *x, float *z);

@@ -4,10 +4,10 @@
 #ifndef GS_LOOPS_H
 #define GS_LOOPS_H
 
-#include "gs_inline.h"
-#include "gs_math.h"
-#include "gs_samples.h"
-#include "gs_tuned.h"
+#include "../../base/gs_inline.h"
+#include "../../base/gs_math.h"
+#include "../../base/gs_tuned.h"
+#include "../gs_samples.h"
 
 #define GS_LOOP_SUMS 8u /* that gs_loop_dot holds in registers */
 #define GS_LOOP_ROWS 4u /* that gs_loop_outer updates at a time */

@@ -3,8 +3,8 @@
 #ifndef GS_PANEL_XTENSA_H
 #define GS_PANEL_XTENSA_H
 
-#include "gs_inline.h"
-#include "gs_panel.h"
+#include "../../base/gs_inline.h"
+#include "../gs_panel.h"
 
 /* Load a row of the panel to f0 to f3, and a number of a to f4; go on to the next term. A build for the ESP32-S3 defines
    GS_WIDE_LOADS: other chips and most emulators lack ee.ldf.128, and no macro of the compiler tells. */

@@ -1,12 +1,12 @@
 #include "gs_sparse.h"
 
-#include "gs_conv.h"
+#include "../gs_conv.h"
+#include "../gs_panel.h"
 #include "gs_conv_blocks.h"
 #include "gs_conv_lists.h"
-#include "gs_panel.h"
 #include "gs_terms.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_dense.c */
+#if GS_TUNED
 
 /* Densities are sixteenths of the factors that are not zero. Lists win over the panels of gs_conv.c up to these, and
    always over gs_dense.c. */

@@ -4,12 +4,12 @@
 #ifndef GS_SPARSE_H
 #define GS_SPARSE_H
 
-#include "gs_below.h"
+#include "../../base/gs_tuned.h"
+#include "../gs_below.h"
+#include "../gs_model.h"
+#include "../gs_samples.h"
+#include "../tasks/gs_task.h"
 #include "gs_loops.h"
-#include "gs_model.h"
-#include "gs_samples.h"
-#include "gs_task.h"
-#include "gs_tuned.h"
 
 /* What the first sample of a batch showed about a layer. It starts as zeros and holds until the weights change. */
 typedef struct {

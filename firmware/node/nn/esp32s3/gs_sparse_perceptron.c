@@ -1,9 +1,9 @@
-#include "gs_perceptron.h"
+#include "../gs_perceptron.h"
+#include "../tasks/gs_task.h"
 #include "gs_sparse.h"
-#include "gs_task.h"
 #include "gs_terms.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_perceptron.c */
+#if GS_TUNED
 
 #define FEATURES 32u    /* that are converted at a time */
 #define DENSITY_MOST 12 /* sixteenths of the features; above that, whole batches are faster */

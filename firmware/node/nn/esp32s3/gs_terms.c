@@ -2,7 +2,7 @@
 
 #include "gs_blocks.h"
 
-#if defined(GS_PARTS) && GS_TUNED /* a part of gs_product.c */
+#if GS_TUNED
 
 /* Sum the next `columns`, a constant up to GS_LOOP_SUMS. Returns whether any are left, and then moves on to them. */
 GS_INLINE bool sum_next(gs_terms_sums_t *sums, gs_terms_t terms, const uint32_t columns)

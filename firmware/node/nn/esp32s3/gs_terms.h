@@ -7,8 +7,8 @@
 #ifndef GS_TERMS_H
 #define GS_TERMS_H
 
+#include "../gs_model.h"
 #include "gs_loops.h"
-#include "gs_model.h"
 
 #define GS_FLOAT_BYTES ((uint32_t)sizeof(float))
 

@@ -1,4 +1,4 @@
-#include "gs_conv.h"
+#include "../gs_conv.h"
 
 #include "gs_conv_product.h"
 #include "gs_lanes.h"

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#include "gs_inline.h"
-#include "gs_product.h"
+#include "../../base/gs_inline.h"
+#include "../gs_product.h"
 
 #if GS_LANES > 1
 

@@ -1,4 +1,4 @@
-#include "gs_perceptron.h"
+#include "../gs_perceptron.h"
 
 #include "gs_lanes.h"
 #include "gs_turn.h"

@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "gs_inline.h"
-#include "gs_product.h"
+#include "../../base/gs_inline.h"
+#include "../gs_product.h"
 
 #if GS_LANES >= 4 && defined(__has_builtin)
 #if __has_builtin(__builtin_shufflevector)

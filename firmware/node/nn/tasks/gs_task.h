@@ -2,8 +2,8 @@
 #ifndef GS_TASK_H
 #define GS_TASK_H
 
-#include "gs_model.h"
-#include "gs_samples.h"
+#include "../gs_model.h"
+#include "../gs_samples.h"
 
 #define GS_SUMS 4u /* the most numbers that a task adds up over samples for its score */
 
@@ -31,6 +31,11 @@ typedef struct {
     float (*score)(const float sums[GS_SUMS], float samples);
     bool is_fraction; /* whether the score goes from 0 to 1, the best */
 } gs_task_t;
+
+/* Each task is defined in its file gs_task_NAME.c. */
+#define GS_DECLARE_TASK(NAME, name) extern const gs_task_t gs_task_##name;
+GS_EACH_TASK(GS_DECLARE_TASK)
+#undef GS_DECLARE_TASK
 
 /* All tasks by their number, GS_TASK_... */
 extern const gs_task_t *const gs_tasks[];

@@ -1,8 +1,6 @@
 /* The target is the model's own input: mean squared error, scored by its root (SPEC.md 3.5). */
-#include "gs_math.h"
+#include "../../base/gs_math.h"
 #include "gs_task.h"
-
-#ifdef GS_PARTS /* a part of gs_task.c */
 
 static bool autoencoder_open(gs_model_t *model)
 {
@@ -49,11 +47,9 @@ static float autoencoder_score(const float sums[GS_SUMS], float samples)
     return gs_sqrtf(sums[0] / samples);
 }
 
-static const gs_task_t task_autoencoder = {
+const gs_task_t gs_task_autoencoder = {
     .open = autoencoder_open,
     .gradient = autoencoder_gradient,
     .evaluate = autoencoder_evaluate,
     .score = autoencoder_score,
 };
-
-#endif

@@ -1,8 +1,6 @@
 /* One class per sample: softmax and cross-entropy, scored by accuracy (SPEC.md 3.5). */
-#include "gs_loss.h"
+#include "../gs_loss.h"
 #include "gs_task.h"
-
-#ifdef GS_PARTS /* a part of gs_task.c */
 
 static bool classification_open(gs_model_t *model)
 {
@@ -88,7 +86,7 @@ static float classification_score(const float sums[GS_SUMS], float samples)
     return sums[0] / samples;
 }
 
-static const gs_task_t task_classification = {
+const gs_task_t gs_task_classification = {
     .open = classification_open,
     .is_target = classification_is_target,
     .gradient = classification_gradient,
@@ -96,5 +94,3 @@ static const gs_task_t task_classification = {
     .score = classification_score,
     .is_fraction = true,
 };
-
-#endif

@@ -1,9 +1,7 @@
 /* The centres of objects on a grid: a weighted cross-entropy for each cell, scored by F1 (SPEC.md 3.5).
    The constants are the options `object_weight` and `tolerance`. */
-#include "gs_loss.h"
+#include "../gs_loss.h"
 #include "gs_task.h"
-
-#ifdef GS_PARTS /* a part of gs_task.c */
 
 /* One sample's grid while it is scored. Its outputs serve as scratch memory: every cell has at least two, and all
    whole numbers that are kept in them are exact as floats. */
@@ -167,7 +165,7 @@ static void detection_evaluate(const gs_outputs_t *out, float *loss, float sums[
     }
 }
 
-static const gs_task_t task_detection = {
+const gs_task_t gs_task_detection = {
     .open = detection_open,
     .is_target = detection_is_target,
     .gradient = detection_gradient,
@@ -175,5 +173,3 @@ static const gs_task_t task_detection = {
     .score = gs_task_f1,
     .is_fraction = true,
 };
-
-#endif

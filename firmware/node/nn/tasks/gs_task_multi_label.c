@@ -1,9 +1,7 @@
 /* Any number of labels per sample: binary cross-entropy of logits, scored by the micro-averaged F1 (SPEC.md 3.5).
    The one constant is the option `positive_weight`. */
-#include "gs_squash.h"
+#include "../gs_squash.h"
 #include "gs_task.h"
-
-#ifdef GS_PARTS /* a part of gs_task.c */
 
 static bool multi_label_open(gs_model_t *model)
 {
@@ -61,7 +59,7 @@ static void multi_label_evaluate(const gs_outputs_t *out, float *loss, float sum
     }
 }
 
-static const gs_task_t task_multi_label = {
+const gs_task_t gs_task_multi_label = {
     .open = multi_label_open,
     .is_target = multi_label_is_target,
     .gradient = multi_label_gradient,
@@ -69,5 +67,3 @@ static const gs_task_t task_multi_label = {
     .score = gs_task_f1,
     .is_fraction = true,
 };
-
-#endif

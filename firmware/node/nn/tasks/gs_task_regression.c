@@ -1,9 +1,7 @@
 /* Real targets: the mean squared error of standardized targets, scored by the RMSE in their own units (SPEC.md 3.5).
    The constants are the option `standardize`, then each target's mean, then each one's deviation. */
-#include "gs_math.h"
+#include "../../base/gs_math.h"
 #include "gs_task.h"
-
-#ifdef GS_PARTS /* a part of gs_task.c */
 
 static bool regression_open(gs_model_t *model)
 {
@@ -64,12 +62,10 @@ static float regression_score(const float sums[GS_SUMS], float samples)
     return gs_sqrtf(sums[0] / samples);
 }
 
-static const gs_task_t task_regression = {
+const gs_task_t gs_task_regression = {
     .open = regression_open,
     .is_target = regression_is_target,
     .gradient = regression_gradient,
     .evaluate = regression_evaluate,
     .score = regression_score,
 };
-
-#endif

@@ -2,5 +2,5 @@
    place of those two, and not with a flag, so that it shares all its other objects with other programs. */
 #include "../../native/gs_native_digest.h"
 
-#include "../../../core/gs_crc.c"
-#include "../../../core/gs_sha256.c"
+#include "../../../node/base/gs_crc.c"
+#include "../../../node/base/gs_sha256.c"

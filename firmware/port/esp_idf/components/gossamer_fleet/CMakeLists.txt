@@ -1,6 +1,7 @@
 # Boards that learn from their own sensors: gossamer.h (docs/fleets/fleets.md). It needs gossamer_node.
 set(here "${CMAKE_CURRENT_LIST_DIR}")
 get_filename_component(firmware "${here}/../../../.." ABSOLUTE)
+include("${firmware}/node/sources.cmake")
 set(node "${here}/../gossamer_node")
 
 # An upgrade can add sources, so every build looks for them again. CMake refuses that while this file runs as a script.
@@ -31,7 +32,7 @@ idf_component_register(
     SRCS ${fleet} ${backbone} "${here}/src/gs_os_idf.c" "${here}/src/gs_topics.c"
     INCLUDE_DIRS "${firmware}/fleet/include"
     PRIV_INCLUDE_DIRS
-        "${here}/src" "${firmware}/fleet" "${firmware}/core" "${firmware}/port/bare" "${node}/src" "${node}/portable"
+        "${here}/src" "${firmware}/fleet" ${GOSSAMER_NODE_FOLDERS} "${firmware}/port/bare" "${node}/src" "${node}/portable"
         ${kernels}
     PRIV_REQUIRES gossamer_node bootloader_support esp_driver_gpio esp_event esp_psram esp_timer mbedtls mqtt
         $ENV{GOSSAMER_TEST_COMPONENT}) # fleet.cmake sets it, for test builds alone

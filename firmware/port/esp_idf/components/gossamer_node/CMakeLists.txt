@@ -4,16 +4,7 @@
 # (the configuration, targets) may stand behind idf_component_register alone.
 set(here "${CMAKE_CURRENT_LIST_DIR}")
 get_filename_component(firmware "${here}/../../../.." ABSOLUTE)
-
-# An upgrade can add sources, so every build looks for them again. CMake refuses that while this file runs as a script.
-set(recheck)
-if(NOT CMAKE_SCRIPT_MODE_FILE)
-    set(recheck CONFIGURE_DEPENDS)
-endif()
-
-# All of the core but what leads to the kernels of int8 inference in ../q8, which no node needs.
-file(GLOB core ${recheck} "${firmware}/core/*.c")
-list(FILTER core EXCLUDE REGEX "/gs_q8[^/]*\\.c$")
+include("${firmware}/node/sources.cmake")
 
 set(sources
     "${firmware}/port/bare/gs_flash.c"
@@ -43,9 +34,9 @@ if(GOSSAMER_RULES)
 endif()
 
 idf_component_register(
-    SRCS ${core} ${sources} ${rules}
+    SRCS ${GOSSAMER_NODE_SOURCES} ${sources} ${rules}
     INCLUDE_DIRS "${here}/include"
-    PRIV_INCLUDE_DIRS "${here}/src" "${here}/portable" "${firmware}/core" "${firmware}/port/bare"
+    PRIV_INCLUDE_DIRS "${here}/src" "${here}/portable" ${GOSSAMER_NODE_FOLDERS} "${firmware}/port/bare"
     PRIV_REQUIRES
         bootloader_support esp_driver_uart esp_driver_usb_serial_jtag esp_eth esp_event esp_netif esp_partition
         esp_psram esp_wifi mqtt nvs_flash
@@ -56,7 +47,7 @@ idf_component_register(
 target_compile_options(${COMPONENT_LIB} PRIVATE
     -O3 -ffp-contract=off -fno-fast-math -fno-math-errno -fno-trapping-math -Wall -Wextra)
 # The core is strict C11: names that GNU C has built in are its own there.
-set_source_files_properties(${core} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")
+set_source_files_properties(${GOSSAMER_NODE_SOURCES} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")
 if(CONFIG_IDF_TARGET_ESP32S3)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WIDE_LOADS) # training with ee.ldf.128 and ee.stf.128
 endif()

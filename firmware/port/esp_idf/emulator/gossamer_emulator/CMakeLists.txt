@@ -1,12 +1,13 @@
 # What `gossamer fleet try --on chip` links into a project: stand-ins for the devices that Espressif's QEMU lacks, and
 # the virtual time that the boards share. No source of the project or of the firmware changes for it.
 get_filename_component(firmware "${CMAKE_CURRENT_LIST_DIR}/../../../.." ABSOLUTE)
+include("${firmware}/node/sources.cmake")
 
 idf_component_register(
     SRCS gs_clock.c gs_host.c gs_margins.c gs_os_emulator.c gs_player.c gs_waits.c
         gs_watchdogs.c "${firmware}/port/pc/gs_console.c"
     PRIV_INCLUDE_DIRS
-        "${firmware}/core" "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
+        ${GOSSAMER_NODE_FOLDERS} "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
         "${firmware}/port/esp_idf/components/gossamer_node/src"
         "${firmware}/port/esp_idf/components/gossamer_node/portable"
     PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer nvs_flash

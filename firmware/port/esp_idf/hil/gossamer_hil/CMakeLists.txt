@@ -1,11 +1,12 @@
 # What `pytest --gossamer-fleet-on hil` links into a project: the hooks through which a test presses buttons, cuts the
 # radio and plays recordings over USB. No source of the project or of the firmware changes for it.
 get_filename_component(firmware "${CMAKE_CURRENT_LIST_DIR}/../../../.." ABSOLUTE)
+include("${firmware}/node/sources.cmake")
 
 idf_component_register(
     SRCS gs_hil.c gs_hil_gpio.c gs_hil_line.c gs_hil_player.c
     PRIV_INCLUDE_DIRS
-        "${firmware}/core" "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
+        ${GOSSAMER_NODE_FOLDERS} "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
     PRIV_REQUIRES gossamer_node esp_driver_gpio esp_driver_usb_serial_jtag esp_timer vfs
     WHOLE_ARCHIVE)
 target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra)

@@ -387,8 +387,7 @@ def _partitions(config: ConfigType) -> dict[str, int]:
 
 def _add_firmware(config: ConfigType) -> None:
     ports = FIRMWARE / "port" / "esp_idf" / "components"
-    files = [path for path in (FIRMWARE / "core").glob("*.c") if not path.name.startswith("gs_q8")]
-    files += [*fleet_sources(), *Path(__file__).with_name("board").glob("*.[ch]")]
+    files = [*fleet_sources(), *Path(__file__).with_name("board").glob("*.[ch]")]
     files += [FIRMWARE / "port/bare/gs_flash.c", ports / "gossamer_fleet/src/gs_psa.h"]
     if CORE.is_host:
         cg.add_build_flag("-lmbedcrypto")

@@ -50,9 +50,9 @@ def _bundling() -> ModuleType:
 
 
 def fleet_sources() -> list[Path]:
-    """List the C files that a fleet's board adds to the core. The component takes the place of gossamer.h."""
-    found: list[Path] = _bundling().runtime_sources(FIRMWARE, with_api=False)
-    return found
+    """List the C files of a fleet's board, with the node's. The component takes the place of gossamer.h."""
+    bundling = _bundling()
+    return [*bundling.node_sources(FIRMWARE), *bundling.runtime_sources(FIRMWARE, with_api=False)]
 
 
 def _with_includes(files: Mapping[str, bytes]) -> dict[str, bytes]:
