@@ -14,9 +14,9 @@ import pytest
 
 from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
 from tests.arduino.fleets import PLANTS, write_library, write_light_library
+from tests.docs.tutorials import BLOCK, follow
 from tests.link.test_mqtt import until
 from tests.pages import DOCS
-from tests.test_tutorials import BLOCK, follow
 
 pytestmark = [pytest.mark.long, needs_builder]
 

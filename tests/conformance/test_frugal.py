@@ -12,7 +12,7 @@ from gossamer import twin_sim
 from gossamer.cli import main
 from gossamer.record import read_run
 from tests.conformance.test_equal import assert_equal_everywhere, combination, prepare
-from tests.test_replay import BAD_LINKS, run_free
+from tests.sim.journals import BAD_LINKS, run_free
 
 CNN = {
     "input": [8, 8, 1],

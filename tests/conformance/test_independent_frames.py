@@ -13,7 +13,7 @@ from tests.conformance.random_experiments import BITS, POLICIES, random_cnn_expe
 from tests.conformance.test_branching_models import NORMALIZED
 from tests.conformance.test_equal import assert_equal_everywhere, combination, first_difference, prepare, run
 from tests.messages import mentions
-from tests.test_replay import BAD_LINKS, run_free
+from tests.sim.journals import BAD_LINKS, run_free
 
 BAD_LINK = {"loss": 0.3, "duplication": 0.1, "corruption": 0.05, "mtu_bytes": 131}
 IN_PROCESS = ("numpy", "native")

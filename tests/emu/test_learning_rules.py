@@ -15,7 +15,7 @@ from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_learning_rules import tables
 from tests.rules.test_local_steps import choosing_job
-from tests.test_cost import on_batteries
+from tests.timing.pairs import on_batteries
 
 pytestmark = [pytest.mark.usefixtures("chain"), pytest.mark.long]
 

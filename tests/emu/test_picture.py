@@ -18,7 +18,7 @@ from gossamer.native import CHECKED, FIRMWARE, executable
 from gossamer.toolchain import Toolchain
 from gossamer.twin_emu._cycles import DEFAULT, link, run
 from gossamer.twin_emu._cycles.frame import Source, time_frames
-from tests.test_released import archive_of
+from tests.compatibility.releases import archive_of
 from tests.tflite.operators import typed
 from tests.tflite.test_camera import model
 

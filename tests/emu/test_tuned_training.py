@@ -10,7 +10,7 @@ import pytest
 from gossamer import toolchain
 from gossamer.cli import main
 from gossamer.twin_emu._cycles.chip import link
-from tests.core.tuned import SOURCES, TUNED, Cases
+from tests.node.tuned import SOURCES, TUNED, Cases
 
 pytestmark = pytest.mark.long
 
@@ -32,7 +32,9 @@ def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...])
 
 
 @pytest.mark.usefixtures("chain")
-@pytest.mark.parametrize(("file", "least"), [("examples/digits_gist.toml", 1e6), ("tests/later_layers.toml", 2e5)])
+@pytest.mark.parametrize(
+    ("file", "least"), [("examples/digits_gist.toml", 1e6), ("tests/timing/later_layers.toml", 2e5)]
+)
 def test_the_clock_prices_training_as_the_cycle_model_counts_it(
     file: str, least: float, capsys: pytest.CaptureFixture[str]
 ) -> None:

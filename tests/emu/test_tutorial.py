@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
+from tests.docs.tutorials import BLOCK, ON_HARDWARE, TUTORIALS, check_output
 from tests.hil.idf.desk import Desk, desk  # noqa: F401
-from tests.test_tutorials import BLOCK, ON_HARDWARE, TUTORIALS, check_output
 
 
 @pytest.mark.long

@@ -14,9 +14,9 @@ from gossamer.fleet.image import build_fleet_image
 from gossamer.native import FIRMWARE, core_sources, shared_library
 from gossamer.spec.constants import CORE_ERRORS, FLEET_WORDS, Front
 from gossamer.spec.front import Tables, feature_count, features, to_bytes
-from tests.core.probe import reseal
 from tests.fleet.fronts import assert_forms_agree, read_in_c
 from tests.fleet.sensors import write_fleet
+from tests.node.probe import reseal
 
 CDEF = f"""
 typedef struct {{

@@ -28,13 +28,13 @@ from gossamer.spec._learners import anomaly
 from gossamer.spec.constants import Ask
 from gossamer.spec.front import to_bytes
 from tests.archives import unpack
+from tests.compatibility.releases import archive_of
 from tests.fleet.sensors import APP, open_air, write_files
 from tests.fleet.test_anomaly import windows
 from tests.fleet.test_commands import needs_emulator
 from tests.fleet.test_owner import built_in, carry
 from tests.messages import mentions
 from tests.outside import outside
-from tests.test_released import archive_of
 
 CHANNELS, LEARNED = 48, 30
 LEVELS = f"""

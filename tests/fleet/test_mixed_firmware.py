@@ -22,9 +22,9 @@ from gossamer.native import executable
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
 from gossamer.spec.messages import Metrics
 from tests.archives import unpack
+from tests.compatibility.releases import RELEASED, archive_of
 from tests.fleet.sensors import APP, notes_of, parts_of, write_fleet
 from tests.fleet.test_bursts_boards import MEANS
-from tests.test_released import RELEASED, archive_of
 
 pytestmark = pytest.mark.long
 

@@ -23,7 +23,7 @@ from tests.fleet.releasing import needs_mbedtls
 from tests.fleet.sensors import RATE_HZ, write_fleet
 from tests.fleet.usb_boards import BY_BROWNOUT, build_with_hooks, usb_boards
 from tests.messages import mentions
-from tests.test_pytest_plugin import EXAMPLES
+from tests.testing.projects import EXAMPLES
 
 pytestmark = [pytest.mark.long, needs_mbedtls]
 

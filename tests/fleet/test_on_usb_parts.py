@@ -23,7 +23,7 @@ from tests.fleet.sensors import write_files
 from tests.hil.idf.project import FLEET, PROJECT
 from tests.hil.idf.test_project import needs_cmake, registered
 from tests.messages import mentions
-from tests.test_pytest_plugin import run_pytest
+from tests.testing.projects import run_pytest
 
 PAGE = Path(__file__).parents[2] / "docs/start/ci.md"
 PACKET = b"\0\x03\x07*\x06\x01" + zlib.crc32(b"\x07*\0\x01").to_bytes(4, "little") + b"\0"

@@ -18,7 +18,7 @@ from gossamer.link.journal import Journal
 from gossamer.link.line_place import REVIVALS_MAX
 from gossamer.place import Row
 from gossamer.spec.constants import MessageType
-from tests.core.probe import KEY, Node, library
+from tests.node.probe import KEY, Node, library
 
 FRAME_S = 0.004  # An assumption: the time in which a node takes one frame.
 

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec import rng
-from tests.core.naive import add, exp, log
+from tests.node.naive import add, exp, log
 
 F = np.float32
 F32 = NDArray[np.float32]

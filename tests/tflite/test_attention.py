@@ -14,7 +14,7 @@ from gossamer.codegen._inspection.check import check
 from gossamer.codegen._quantization.quantize_model import quantize_graph
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Options, Tensor
 from gossamer.codegen.program import Settings, compile_graph
-from tests.core.test_parts_checked import run_checked
+from tests.node.test_parts_checked import run_checked
 from tests.tflite.agree import agree, drawn_scale, drawn_zero_point, ours
 from tests.tflite.conftest import Compared
 from tests.tflite.moves import reversals

@@ -17,7 +17,7 @@ from gossamer.codegen._inspection import oracle
 from gossamer.codegen._inspection.host import build
 from gossamer.codegen.ir import Activation, DType, Graph, ModelError, Operator, Options, Tensor
 from gossamer.codegen.program import Settings, compile_graph
-from tests.core.test_parts_checked import run_checked
+from tests.node.test_parts_checked import run_checked
 from tests.tflite.agree import agree
 from tests.tflite.conftest import Compared
 from tests.tflite.moves import Move, all_moves, beyond_tflite_micro, move, tensor

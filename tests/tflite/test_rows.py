@@ -19,7 +19,7 @@ from gossamer.codegen._rows.strips import Strip
 from gossamer.codegen.ir import AxisOptions, FusedOptions, Graph, ModelError, Padding
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.native import CHECKED
-from tests.core.test_parts_checked import run_checked
+from tests.node.test_parts_checked import run_checked
 from tests.tflite.cameras import Net, camera_net, inverted_residuals, limited
 from tests.tflite.single import int8, random_inputs
 

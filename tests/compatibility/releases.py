@@ -1,0 +1,45 @@
+"""The released commits, and their files."""
+
+from __future__ import annotations
+
+import io
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+RELEASED = (
+    "24c00dd",
+    "f7ac800",
+    "b407847",
+    "ed1a498",
+    "60d1fdc",
+    "62f2f2f",
+    "6d8980d",
+    "13c47dc",
+    "18049c45",
+    "d5b42ebf",
+    "3e352fd4",
+    "cc8d4d27",
+    "91e00c30",
+    "c33cc2d8",
+    "9aa2413c",
+    "596696f8",
+    "6d162679",
+    "bef7f86e",
+    "d16849e0",
+    "b40e1d6f",
+    "5272d93a",
+    "dfd4dec9",
+)
+ROOT = Path(__file__).parents[2]
+
+
+def archive_of(commit: str, *patterns: str) -> tarfile.TarFile:
+    if not (ROOT / ".git").exists():
+        pytest.skip("this is no clone")
+    done = subprocess.run(["git", "archive", commit, *patterns], cwd=ROOT, capture_output=True, check=False)
+    if done.returncode:
+        pytest.skip(f"this clone lacks {commit}")
+    return tarfile.open(fileobj=io.BytesIO(done.stdout))

@@ -1,0 +1,120 @@
+"""A run is what its name says, or it warns."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import numpy as np
+import pytest
+
+import gossamer as gs
+from gossamer import models
+from gossamer._results.learning import learning_warnings
+from gossamer.experiment import HEALS_NAMED, dump, load_experiment
+from gossamer.rules import Rules, RulesError, as_file, load
+from gossamer.runs import studying
+from gossamer.trials import load_study
+from tests.messages import mentions
+from tests.trials.small_study import Here
+
+TABLES: dict[str, Any] = {
+    "experiment": {"name": "named", "seed": 1, "nodes": 4, "rounds": 6},
+    "data": {"set": "breast_cancer"},
+    "model": {"layers": [30, 2]},
+    "train": {"batch": 8, "local_steps": 20, "lr": 0.1},
+    "policy": {"name": "gist", "merge_momentum": 0.4, "segments": 3, "threshold": 1, "bits": 8},
+    "topology": {"kind": "full"},
+}
+
+
+@pytest.fixture(autouse=True)
+def experiment_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(studying, "_workers", lambda *_: contextlib.nullcontext(Here()))
+    Path("e.toml").write_text(dump(TABLES))
+
+
+def inherited(warnings: list[str]) -> list[str]:
+    return [text for text in warnings if "inherits" in text]
+
+
+def test_another_policy_warns_of_the_options_that_change_its_method() -> None:
+    (warning,) = inherited(load_experiment("e.toml", ["policy.name=segmented_gossip"]).warnings())
+    assert mentions(warning, "merge_momentum = 0.4", "segments = 3") and "bits" not in warning
+    for chosen in (["policy.name=gist"], ["policy.name=local"], ["policy.name=dpsgd", "policy.merge_momentum=0.4"]):
+        assert not inherited(load_experiment("e.toml", chosen).warnings())
+
+
+def test_a_run_of_a_mapping_keeps_that_warning() -> None:
+    assert inherited(gs.run(TABLES, set={"policy.name": "dpsgd"}, show=False).warnings)
+
+
+def test_a_study_can_give_each_case_its_published_defaults() -> None:
+    cases = [f'[[case]]\nname = "{name}"\nset = {{ "policy.name" = "{name}" }}\n' for name in ("dpsgd", "steady")]
+    head = '[study]\nname = "s"\nexperiment = "e.toml"\nseeds = 1\npublished_defaults = true\n'
+    Path("s.toml").write_text(head + '[[case]]\nname = "ours"\n' + "".join(cases))
+    experiments = [trial.experiment for trial in load_study(Path("s.toml")).trials]
+    assert [(one.policy.merge_momentum, one.policy.bits) for one in experiments] == [(0.4, 8), (0, 8), (0, 8)]
+    assert not any(inherited(one.warnings()) for one in experiments)
+
+
+def with_events(*events: tuple[int, str, list[int]]) -> gs.Experiment:
+    faults = {"event": [{"at": f"round {at}", "do": do, "nodes": nodes} for at, do, nodes in events]}
+    return gs.check(TABLES | {"faults": faults})
+
+
+def test_heal_leaves_the_nodes_that_it_does_not_name() -> None:
+    experiment = with_events((1, "corrupt_link", [0, 1]), (2, "heal", [0]), (4, "heal", [1]))
+    assert [(one.nodes, one.first, one.end) for one in experiment.plan().noises] == [((0, 1), 1, 2), ((1,), 2, 4)]
+
+
+def test_an_earlier_run_still_heals_the_whole_fault() -> None:
+    experiment = with_events((1, "partition", [0, 1]), (2, "heal", [0]))
+    then, now = (models.prepare(experiment, reading=one).plan for one in (HEALS_NAMED - 1, HEALS_NAMED))
+    assert [one.end for one in then.partitions] == [2] and [one.end for one in now.partitions] == [2, 6]
+
+
+def test_a_class_runs_with_its_present_constants() -> None:
+    class Mine(Rules):
+        K = 1
+
+        def share(self):
+            self.pack(1.0)
+            for place in range(min(self.K, self.peers)):
+                self.send(place)
+
+    Mine.K = 3
+    run = gs.run(TABLES | {"policy": {"name": Mine}}, engine="numpy", show=False)
+    assert (run.columns["messages_merged"] == 3).all()
+    Mine.share = lambda self: None
+    with pytest.raises(RulesError):
+        as_file(Mine)
+
+
+def test_a_rule_file_follows_the_constants_of_a_module_that_it_imports(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "knobs", knobs := ModuleType("knobs"))
+    text = "from gossamer.rules import Rules\n{}\nclass Mine(Rules):\n    def share(self):\n        self.pack({})\n"
+    Path("imports.py").write_text(text.format("from knobs import WEIGHT", "WEIGHT"))
+    for knobs.WEIGHT in (1.0, 2.0):
+        Path("literal.py").write_text(text.format("", knobs.WEIGHT))
+        assert load("imports.py:Mine").hash == load("literal.py:Mine").hash
+
+
+@pytest.mark.parametrize(
+    ("scores", "is_warned"),
+    [
+        ([0.4, 0.73, 0.16, 0.5, 0.69], True),
+        ([0.4, 0.73, 0.16, 0.5, 0.78], True),
+        ([0.4, 0.73, 0.16, 0.8, 0.96], False),
+        ([0.9, 0.97, 0.16, 0.9, 0.97], False),
+        ([0.3, 0.11, 0.4, 0.5, 0.6], False),  # Nodes with different first weights lose their start when they merge.
+        ([0.4, 0.73, 0.6, 0.7, 0.69], False),
+    ],
+)
+def test_a_collapse_that_only_partly_recovered_gets_a_warning(scores: list[float], is_warned: bool) -> None:
+    warnings = learning_warnings(load_experiment("e.toml"), np.array(scores)[:, None], constant=0.1, samples=360)
+    assert [mentions(text, "collapsed", "round 1", "round 2") for text in warnings] == [True] * is_warned

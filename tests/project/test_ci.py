@@ -1,0 +1,324 @@
+"""CI fails on a skip that is not listed, records CPU times, and loses no test where it divides its work."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.messages import mentions
+
+ROOT = Path(__file__).parents[2]
+LIST = """
+[[skip]]
+tests = ["tests/test_a.py::test_camera*"]
+message = "no camera"
+reason = "CI has none."
+reports = ["quick"]
+
+[[skip]]
+tests = ["tests/*"]
+message = "no data"
+reason = "It cannot be downloaded."
+without = "test-data"
+
+[[skip]]
+tests = ["tests/*"]
+except_for = ["*::test_camera*"]
+reason = "Only the camera is needed there."
+reports = ["bare"]
+"""
+
+
+def report(folder: Path, *options: str, code: int = 0) -> subprocess.CompletedProcess[str]:
+    (folder / "skips.toml").write_text(LIST)
+    (folder / "steps.txt").write_text(f"step_quick {code} 61 100 11\n")
+    command = [sys.executable, ROOT / ".ci/report.py", folder, "--list", folder / "skips.toml", *options]
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+@pytest.mark.parametrize(
+    ("run", "test", "message", "options", "code"),
+    [
+        ("quick", "test_camera[1]", "no camera here", (), 0),
+        ("quick", "test_camera[1]", "no compiler", (), 1),
+        ("quick", "test_other", "no camera here", (), 1),
+        ("long", "test_camera[1]", "no camera here", (), 1),
+        ("long", "test_other", "no data", (), 1),
+        ("bare", "test_other", "no compiler", (), 0),
+        ("bare", "test_camera[1]", "no camera here", (), 1),
+        ("long", "test_other", "no data", ("--without", "test-data"), 0),
+    ],
+)
+def test_only_a_listed_skip_passes(
+    run: str, test: str, message: str, options: tuple[str, ...], code: int, tmp_path: Path
+) -> None:
+    case = f'<testcase classname="tests.test_a" name="{test}" time="1.5"><skipped message="{message}"/></testcase>'
+    (tmp_path / f"{run}.xml").write_text(f"<testsuite>{case}</testsuite>")
+    done = report(tmp_path, *options)
+    assert (done.returncode, done.stderr) == (code, "")
+    assert (f'message = "{message}"' in done.stdout) == bool(code)
+    assert (tmp_path / "durations.tsv").read_text().endswith(f"\t1.50\t{run}\ttests/test_a.py::{test}\n")
+
+
+def test_cpu_times_are_added_up_by_file_and_by_report(tmp_path: Path) -> None:
+    cases = [
+        f'<testcase classname="tests.test_{file}" name="{name}" time="{duration_s}">'
+        f'<properties><property name="cpu_s" value="{cpu_s}"/></properties></testcase>'
+        for file, name, duration_s, cpu_s in [("a", "one", 1, 3), ("a", "two", 2, 4), ("b", "three", 20, 5)]
+    ]
+    (tmp_path / "long.xml").write_text(f"<testsuite>{''.join(cases)}</testsuite>")
+    lines = [" ".join(line.split()) for line in report(tmp_path).stdout.splitlines()]
+    files = lines.index("=== the costliest files")
+    assert lines[files + 1 : files + 3] == [
+        "3.0 s, CPU 7.0 s long tests/test_a.py",
+        "20.0 s, CPU 5.0 s long tests/test_b.py",
+    ]
+    assert "23.0 s, CPU 12.0 s long" in lines
+
+
+def test_a_failed_step_fails_the_run(tmp_path: Path) -> None:
+    done = report(tmp_path, code=2)
+    assert done.returncode == 1 and mentions(done.stdout, "step quick", "61 s", "111 s", "FAILED")
+
+
+def pytest_in(folder: Path, files: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
+    """Run pytest on some files, under this project's conftest.py."""
+    (folder / "tests").mkdir(exist_ok=True)
+    shutil.copy(ROOT / "tests/conftest.py", folder / "tests")
+    (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n  long\n  slow\n")
+    for name, text in files.items():
+        (folder / "tests" / name).write_text(f"import pytest\n{text}\n")
+    command = [sys.executable, "-m", "pytest", "-q", "tests", "-p", "xdist", *options]
+    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
+
+
+@pytest.mark.long
+def test_skips_of_whole_files_and_missing_programs_are_found_under_xdist(tmp_path: Path) -> None:
+    files = {
+        "test_a.py": "def test_camera(): pytest.skip('no camera')\n"
+        "def test_b(): raise ModuleNotFoundError(name='paho')",
+        "test_whole.py": "pytest.importorskip('no_such_package')",
+    }
+    assert pytest_in(tmp_path, files, "-n", "2", "--junitxml=quick.xml").returncode == 0
+    done = report(tmp_path)
+    assert done.returncode == 1 and mentions(done.stdout, "1 skipped as listed", "not listed: 2")
+    assert mentions(
+        done.stdout, "tests/test_a.py::test_b", "paho", "tests/test_whole.py", "\"could not import 'no_such"
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("setting", "outcome"), [("", "1 failed, 3 passed"), ("error", "4 failed")])
+def test_only_ci_fails_on_a_deprecation(setting, outcome, tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("DEPRECATIONS", setting)
+    text = """
+import warnings
+WARNINGS = [FutureWarning("a"), DeprecationWarning("b"), UserWarning("c is deprecated"), UserWarning("d is wrong")]
+
+@pytest.mark.parametrize("warning", WARNINGS)
+def test(warning): warnings.warn(warning)
+"""
+    assert outcome in pytest_in(tmp_path, {"test_a.py": text}, "-o", "filterwarnings=error").stdout
+
+
+@pytest.mark.long
+def test_a_second_run_takes_all_tests_that_did_not_pass_in_the_first(tmp_path: Path) -> None:
+    sweep = "@pytest.mark.parametrize('n', {})\ndef test(n): assert n != 'fails'; n != 'skips' or pytest.skip()"
+    cases = ["passes", "a.b::c", "fails", "skips"]
+    pytest_in(tmp_path, {"test_a.py": sweep.format(cases)}, "--junitxml=first.xml")
+    files = {"test_a.py": sweep.format([*cases, "new"])}
+    listed = pytest_in(tmp_path, files, "--collect-only", "--except-passed=first.xml").stdout
+    assert re.findall(r"::test\[(.*)\]", listed) == ["fails", "skips", "new"]
+
+
+@pytest.mark.long
+def test_the_cases_of_a_group_have_one_share(tmp_path: Path) -> None:
+    sweep = "@pytest.mark.slow(group='clang')\n@pytest.mark.parametrize('n', range(3))\ndef test_sweep(n): pass"
+    files = {"test_a.py": sweep, "test_b.py": sweep}
+    runs = [pytest_in(tmp_path, files, "--collect-only", f"--share={k}/2").stdout for k in (1, 2)]
+    assert sorted(run.count("::test_sweep") for run in runs) == [0, 6]
+
+
+@pytest.mark.long
+def test_the_shares_hold_every_slow_case_once_and_every_other_test(tmp_path: Path) -> None:
+    sweep = (
+        "@pytest.mark.slow\n@pytest.mark.parametrize('n', range(6))\ndef test_sweep(n): pass\ndef test_plain(): pass"
+    )
+    runs = [pytest_in(tmp_path, {"test_a.py": sweep}, "--collect-only", f"--share={k}/2").stdout for k in (1, 2)]
+    first, second = ({line.partition("::")[2] for line in run.splitlines() if "::" in line} for run in runs)
+    assert len(first) == len(second) == 4 and first & second == {"test_plain"}
+    assert pytest_in(tmp_path, {}, "--share=3/2").returncode == pytest.ExitCode.USAGE_ERROR
+
+
+@pytest.mark.long
+def test_a_quick_run_takes_the_first_cases_and_imports_no_file_of_long_tests(tmp_path: Path) -> None:
+    files = {
+        "test_a.py": "@pytest.mark.long(after=2)\n@pytest.mark.parametrize('n', range(5))\ndef test(n): assert n < 2",
+        "test_b.py": "pytestmark = [\n    pytest.mark.long,\n]\nraise RuntimeError",
+    }
+    done = pytest_in(tmp_path, files, "--quick")
+    assert done.returncode == 0 and "2 passed" in done.stdout
+
+
+@pytest.mark.long
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows does not report the CPU time of child processes")
+def test_cpu_time_includes_fixtures_and_child_processes_but_not_waiting(tmp_path: Path) -> None:
+    text = """
+import subprocess, sys, time
+
+@pytest.fixture
+def busy_afterwards():
+    yield
+    subprocess.run([sys.executable, "-c", "import time\\nwhile time.process_time() < 0.5: pass"], check=True)
+
+def test_busy(busy_afterwards): pass
+def test_waiting(): time.sleep(0.5)
+"""
+    assert pytest_in(tmp_path, {"test_a.py": text}, "-n", "1", "--junitxml=long.xml").returncode == 0
+    report(tmp_path)
+    rows = [line.split("\t") for line in (tmp_path / "durations.tsv").read_text().splitlines()[1:]]
+    cpu_s = {name.partition("::")[2]: float(cpu) for cpu, _, _, name in rows}
+    assert cpu_s["test_busy"] > 0.45 and cpu_s["test_waiting"] < 0.25
+
+
+@pytest.mark.long
+def test_the_parts_hold_every_file_once(tmp_path: Path) -> None:
+    files = {f"test_{number}.py": "def test_a(): pass\ndef test_b(): pass" for number in range(8)}
+    runs = [pytest_in(tmp_path, files, "--collect-only", f"--part={k}/2").stdout for k in (1, 2)]
+    first, second = (Counter(line.partition("::")[0] for line in run.splitlines() if "::" in line) for run in runs)
+    assert first and second and not first.keys() & second.keys()
+    assert first + second == {f"tests/{name}": 2 for name in files}
+
+
+# These take the place of all that .ci/run and the Makefile start, and note how they were called.
+STAND_INS = {
+    ".venv/bin": "actionlint apt-get check-jsonschema clang-format docker-registry gossamer hf micromamba mypy python "
+    "ruff shellcheck",
+    ".venv-tf/bin": "python",
+    ".ci": "bare-debian",
+    "scripts": "check_core check_javascript check_parts setup",
+}
+GIT = 'case $2 in HEAD) echo "$COMMIT" ;; --is-shallow-repository) echo false ;; esac'
+needs_linux = pytest.mark.skipif(sys.platform != "linux" or not shutil.which("make"), reason="CI needs Linux and make")
+
+
+@pytest.fixture(scope="module")
+def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a folder with the real .ci/run and Makefile, in which nothing is installed, built or tested."""
+    folder = tmp_path_factory.mktemp("stand-ins")
+    shutil.copytree(ROOT / ".ci", folder / ".ci")
+    shutil.copy(ROOT / "Makefile", folder)
+    (folder / "firmware/port/esphome").mkdir(parents=True)
+    note = 'echo "${0##*/} $*" >>"$CALLS"'
+    scripts = {f"{place}/{name}": note for place, names in STAND_INS.items() for name in names.split()}
+    scripts[".venv/bin/git"] = GIT
+    scripts[".venv/bin/id"] = "echo 0"
+    for name, text in scripts.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    return folder
+
+
+def calls_of(arguments: str, stand_ins: Path, folder: Path, commit: str = "0000000") -> list[str]:
+    """Run .ci/run in a copy of the stand-ins, and return the commands that it started."""
+    shutil.copytree(stand_ins, folder)
+    environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "CALLS": str(folder / "calls"), "COMMIT": commit}
+    done = subprocess.run([folder / ".ci/run", *arguments.split()], env=environment, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return (folder / "calls").read_text().replace(str(folder), "").splitlines()
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("arguments", "commit", "systems"),
+    [
+        ("", "00000a0", "windows"),
+        ("", "00000a1", "arm"),
+        ("--system windows", "00000a1", "windows"),
+        ("--all", "00000a1", "windows arm"),
+        ("--system arm --all", "00000a0", "arm"),
+    ],
+)
+def test_the_systems_take_turns_and_only_their_packages_are_installed(
+    arguments: str, commit: str, systems: str, stand_ins: Path, tmp_path: Path
+) -> None:
+    calls = calls_of(f"{arguments} systems", stand_ins, tmp_path / "clone", commit)
+    assert f"python scripts/check_systems.py {systems} macos" in calls
+    packages = " ".join(call for call in calls if call.startswith("apt-get install")).split()
+    assert ("wine" in packages, "qemu-user" in packages) == ("windows" in systems, "arm" in systems)
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("arguments", "commit", "releases"),
+    [
+        ("", "0000009", ["12"]),
+        ("", "000000a", ["13"]),
+        ("--debian 12", "000000a", ["12"]),
+        ("--all", "0", ["12", "13"]),
+    ],
+)
+def test_the_releases_of_debian_take_turns(arguments, commit, releases, stand_ins, tmp_path) -> None:
+    calls = calls_of(f"{arguments} bare", stand_ins, tmp_path / "clone", commit)
+    assert re.findall(r"bare-debian --debian (\d+)", " ".join(calls)) == releases
+    assert not any(call.startswith(("setup", "micromamba")) for call in calls)
+
+
+@needs_linux
+@pytest.mark.long
+def test_a_failure_in_the_bare_system_fails_the_run(stand_ins, tmp_path) -> None:
+    broken = shutil.copytree(stand_ins, tmp_path / "broken")
+    (broken / ".ci/bare-debian").write_text("#!/bin/sh\n[ $2 = 13 ]\n")
+    with pytest.raises(AssertionError, match="(?s)step bare.*FAILED.*=== failed"):
+        calls_of("--all bare", broken, tmp_path / "clone")
+
+
+@needs_linux
+@pytest.mark.long
+def test_a_step_that_fails_after_the_tests_have_ended_fails_the_run(stand_ins, tmp_path) -> None:
+    broken = shutil.copytree(stand_ins, tmp_path / "broken")
+    late = "case $1 in *check_systems.py) sleep 2; echo a late finding; exit 1 ;; esac"
+    (broken / ".venv/bin/python").write_text(f"#!/bin/sh\n{late}\n")
+    with pytest.raises(AssertionError, match="(?s)a late finding.*=== failed"):
+        calls_of("systems long", broken, tmp_path / "clone")
+
+
+def work_in(calls: list[str]) -> set[str]:
+    """Return the commands that check something, with one command for each system and without the choice of a part."""
+    work = set()
+    for call in calls:
+        if "check_systems.py" in call:
+            work |= {f"check_systems.py {system}" for system in call.split()[2:]}
+        elif not call.startswith(("apt-get", "micromamba")):
+            work.add(re.sub(r" --part=\S+", "", call))
+    return work
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(("job", "options"), [("change", ""), ("nightly", "--all")])
+def test_the_hosted_jobs_together_do_what_one_run_does(job: str, options: str, stand_ins: Path, tmp_path: Path) -> None:
+    described = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text("utf-8"))["jobs"][job]
+    template = described["with"]["arguments"]
+    runs = [
+        options,
+        *(template.replace("${{ matrix.steps }}", one) for one in described["strategy"]["matrix"]["steps"]),
+    ]
+    with ThreadPoolExecutor(4) as pool:
+        whole, *jobs = pool.map(lambda k: calls_of(runs[k], stand_ins, tmp_path / str(k)), range(len(runs)))
+    together = [call for calls in jobs for call in calls]
+    assert work_in(together) == work_in(whole)
+    assert any("-m long or slow" in call for call in whole) and any("--quick" in call for call in whole)
+    parts = re.findall(r"--part=(\S+)", " ".join(together))
+    assert parts == [f"{k + 1}/{len(parts)}" for k in range(len(parts))]
