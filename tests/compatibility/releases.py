@@ -32,6 +32,7 @@ RELEASED = (
     "b40e1d6f",
     "5272d93a",
     "dfd4dec9",
+    "d831f449",
 )
 ROOT = Path(__file__).parents[2]
 

@@ -107,7 +107,7 @@ def test_the_examples_of_the_page_work(tmp_path: Path) -> None:
     compiler.write_text(f'#!/bin/sh\nexec {native.find_compiler()} "$@" -O0\n')
     compiler.chmod(0o755)
     environment = os.environ | {"PYTHONPATH": os.pathsep.join([str(tmp_path), str(ROOT)]), "CC": str(compiler)}
-    tools = (f"gossamer.codegen._tools.{name}" for name in ("spec_headers", "fleet_sources"))
+    tools = (f"gossamer.codegen._tools.{name}" for name in ("spec_headers", "source_lists"))
     for module in (*tools, "tests.docs.test_extending"):
         subprocess.run([sys.executable, "-m", module], cwd=tmp_path, env=environment, check=True)
 

@@ -81,7 +81,7 @@ def test_no_key_is_in_what_the_image_is_built_from(tmp_path: Path, client: Any, 
     assert {"requirements.txt", "code.tar.gz"} <= contents.keys()
     with tarfile.open(fileobj=io.BytesIO(contents["code.tar.gz"])) as archive:
         contents |= {entry.name: archive.extractfile(entry).read() for entry in archive if entry.isfile()}  # type: ignore[union-attr]
-    assert "gossamer/cli/__init__.py" in contents and "firmware/core/gs_node.c" in contents
+    assert "gossamer/cli/__init__.py" in contents and "firmware/node/gs_node.c" in contents
     assert [name for name, text in contents.items() if key.encode() in text or bytes.fromhex(key) in text] == []
 
 

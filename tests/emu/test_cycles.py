@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from gossamer import toolchain
-from gossamer.native import core_sources
+from gossamer.native import NODE_FOLDERS, core_sources
 from gossamer.selftest import judge
 from gossamer.toolchain import SELFTEST, Image, ToolchainError
 from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, Counts, link, run
@@ -138,5 +138,5 @@ def test_every_vector_instruction_has_its_stages() -> None:
 
 def test_the_model_compiles_without_warnings() -> None:
     warnings = "-Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror".split()
-    folders = [f"-I{folder}" for folder in (PORT, BARE, MODEL.parents[1] / "core")]
+    folders = [f"-I{folder}" for folder in (PORT, BARE, *NODE_FOLDERS)]
     subprocess.run(["cc", "-std=c11", "-fsyntax-only", *warnings, *folders, *MODEL.glob("*.c")], check=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import struct
 import zlib
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._bundling import flatten_includes
 from gossamer.native import FIRMWARE, core_sources
 from gossamer.selftest import GROUPS, expected, judge
 from gossamer.spec import rng
@@ -58,8 +58,8 @@ def test_what_is_broken_is_named(chain: Toolchain, tmp_path: Path, flags: list[s
 
 
 def test_a_wide_store_in_another_order_is_named(chain: Toolchain, tmp_path: Path) -> None:
-    for source in SELFTEST, *FIRMWARE.glob("core/gs_loops*.h"):
-        shutil.copy(source, tmp_path)
+    for source in SELFTEST, *FIRMWARE.glob("node/nn/esp32s3/gs_loops*.h"):
+        (tmp_path / source.name).write_bytes(flatten_includes(source.read_bytes()))
     loops = tmp_path / "gs_loops_xtensa.h"
     loops.write_text(loops.read_text().replace("stf.128.ip f13, f12, f11, f10", "stf.128.ip f10, f11, f12, f13"))
     sources = [tmp_path / SELFTEST.name, *RUN_TIME, *core_sources()]

@@ -22,7 +22,7 @@ from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._devices.setup import pack_setup
 from gossamer.fleet._traces.board import trace_of
 from gossamer.fleet._traces.rows import blank_rows
-from gossamer.native import FIRMWARE, executable, generated_file
+from gossamer.native import FIRMWARE, NODE_FOLDERS, executable, generated_file
 
 COMPONENTS = FIRMWARE / "port/esp_idf/board"
 STARTS = Path(__file__).parents[2] / "examples/start"
@@ -88,7 +88,8 @@ def _program(board: str, codec_dev: Path | None) -> Path:
         flags += ["-DGS_HAS_ESP_CODEC_DEV", "-include", "sdkconfig.h", "-w"]
         spied = [name for name in spied if not name.startswith("gs_codec")]
     folders += [
-        FIRMWARE / name for name in ("core", "fleet", "fleet/include", "port/bare", "port/devices", "port/pc/include")
+        FIRMWARE / name
+        for name in (*NODE_FOLDERS, "fleet", "fleet/include", "port/bare", "port/devices", "port/pc/include")
     ]
     flags += [*(f"-Wl,--wrap={name}" for name in spied), *(f"-I{folder}" for folder in folders)]
     return executable("device_bench", sources, flags)

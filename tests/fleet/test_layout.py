@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from gossamer.codegen._tools.fleet_sources import texts
+from gossamer.codegen._tools.source_lists import texts
 from gossamer.native import FIRMWARE, executable, find_compiler, fleet_sources
 
 RUNTIME = FIRMWARE / "fleet_runtime"
@@ -37,14 +37,14 @@ def test_the_lowest_layers_use_no_other(layer):
 
 def test_the_folder_of_forwarders_never_grows():
     found = {path for path in (FIRMWARE / "fleet").rglob("*.[ch]") if path.parent.name != "include"}
-    assert found == texts().keys() - {RUNTIME / "sources.txt"}
+    assert found == {path for path in texts() if path.is_relative_to(FIRMWARE / "fleet")}
     assert len(found) == 126  # Release 0.11.1 had so many.
 
 
 @pytest.mark.long
 def test_every_released_header_can_be_included_alone():
     folders = [f"-I{FIRMWARE / name}" for name in ("core", "fleet/include", "port/bare")]
-    headers = [path for path in texts() if path.suffix == ".h"]
+    headers = [path for path in texts() if path.suffix == ".h" and path.is_relative_to(FIRMWARE / "fleet")]
     subprocess.run([*find_compiler().command, "-std=c11", "-fsyntax-only", *folders, "-xc", *headers], check=True)
 
 

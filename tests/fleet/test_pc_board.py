@@ -7,7 +7,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from gossamer.fleet._messages import Line
 from gossamer.fleet.boards import Air, build_board
-from gossamer.native import FIRMWARE, shared_library
+from gossamer.native import FIRMWARE, NODE_FOLDERS, shared_library
 from tests.fleet.rtos_app import PULSE
 
 KEY = bytes(range(32))
@@ -27,7 +27,7 @@ def test_tasks_keep_their_errno_and_their_thread_local_data(tmp_path, storage, f
 
 
 def test_the_systems_cipher_agrees_with_the_owners_and_refuses_a_changed_bit():
-    folders = [f"-I{FIRMWARE / name}" for name in ("core", "fleet", "fleet/include", "port/bare", "port/pc")]
+    folders = [f"-I{FIRMWARE / name}" for name in (*NODE_FOLDERS, "fleet", "fleet/include", "port/bare", "port/pc")]
     ffi, library = shared_library("cipher", [Path(__file__).with_name("cipher_probe.c")], PROBE, folders)
 
     def run(opens, data):

@@ -12,7 +12,7 @@ from gossamer.experiment import RadioSection
 from gossamer.fleet._building import journal_sizes
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.fleet._trying.espnow import Work
-from gossamer.native import FIRMWARE
+from gossamer.native import FIRMWARE, NODE_FOLDERS
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.sensors import KEY
@@ -54,7 +54,7 @@ def test_a_frame_takes_as_long_in_a_fleet_as_in_an_experiment(frame_bytes: int) 
     ids=["flash", "notes", "samples"],
 )
 def test_the_firmware_has_the_numbers_of_the_models(file: str, expected: dict[str, int]) -> None:
-    folders = ("core", "fleet", "fleet/include", "port/bare", "port/esp_idf/components/gossamer_node/portable")
+    folders = (*NODE_FOLDERS, "fleet", "fleet/include", "port/bare", "port/esp_idf/components/gossamer_node/portable")
     lines = [f'#include "{file}"']
     lines += [f'_Static_assert({name} == {value}, "Python has {name} = {value}");' for name, value in expected.items()]
     words = ["cc", "-std=c11", "-fsyntax-only", "-xc", "-", *(f"-I{FIRMWARE / folder}" for folder in (".", *folders))]

@@ -5,14 +5,14 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from gossamer.native import FIRMWARE, find_compiler
+from gossamer.native import FIRMWARE, NODE_FOLDERS, find_compiler
 
 
 def build_measure(into: Path) -> Path:
     output = into / "measure"
-    core, bare, port = FIRMWARE / "core", FIRMWARE / "port/bare", FIRMWARE / "port/esp32s3"
-    sources = [Path(__file__).with_suffix(".c"), bare / "gs_flash.c", core / "gs_crc.c", core / "gs_rng.c"]
-    folders = [f"-I{folder}" for folder in (core, bare, port)]
+    base, bare, port = FIRMWARE / "node/base", FIRMWARE / "port/bare", FIRMWARE / "port/esp32s3"
+    sources = [Path(__file__).with_suffix(".c"), bare / "gs_flash.c", base / "gs_crc.c", base / "gs_rng.c"]
+    folders = [f"-I{folder}" for folder in (*NODE_FOLDERS, bare, port)]
     options = ["-O1", "-D_GNU_SOURCE", "-Wno-pointer-to-int-cast"]
     command = [*find_compiler().command, *options, *folders, *map(str, sources), "-o", str(output)]
     subprocess.run(command, check=True, timeout=120)

@@ -13,14 +13,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.native import CHECKED, DIGESTS, FAST, FIRMWARE, find_compiler, shared_library
+from gossamer.native import CHECKED, DIGESTS, FAST, FIRMWARE, core_sources, find_compiler, shared_library
 from gossamer.spec.constants import CONFIG_WORDS
 
-LAYERS = (
-    *("product", "perceptron", "perceptron_lanes", "dense", "conv", "conv_lanes", "conv_product"),
-    *("depthwise", "pool", "norm", "nn", "loss", "optimizer"),
-)
-MODULES = ("cobs", "crc", "index", "math", "model", "quant", "rng", "sha256")
+BASE = [path for path in core_sources() if path.parent.name in ("base", "wire") or path.name == "gs_model.c"]
+LAYERS = [path for path in core_sources() if path.is_relative_to(FIRMWARE / "node/nn") and path not in BASE]
 MAPS = {"exp": 0, "log": 1, "sqrt": 2, "rint": 3, "abs": 4, "is_finite": 5}
 
 F32 = NDArray[np.float32]
@@ -188,6 +185,5 @@ class Parts:
 def load(name: str, layers: bool = True) -> Parts:
     """Build the modules and load them. The layers take most of the compiler's time, and few tests call them."""
     build = BUILDS[name]
-    sources = [FIRMWARE / "core" / f"gs_{module}.c" for module in (*MODULES, *(LAYERS if layers else ()))]
-    sources.append(Path(__file__).with_name("parts.c"))
+    sources = [*BASE, *(LAYERS if layers else ()), Path(__file__).with_name("parts.c")]
     return Parts(*shared_library("parts", sources, CDEF, build.flags, compiler=find_compiler(build.compiler)))

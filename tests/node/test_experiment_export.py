@@ -15,7 +15,7 @@ from gossamer import native
 from gossamer.codegen.experiment import export_experiment
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
-from gossamer.native import FIRMWARE, core_sources, executable, find_compiler, shared_library
+from gossamer.native import FIRMWARE, NODE_FOLDERS, core_sources, executable, find_compiler, shared_library
 from gossamer.place import Row
 from gossamer.spec.constants import CONFIG_WORDS, CORE_ERRORS
 from gossamer.twin_sim import host
@@ -101,7 +101,7 @@ def build(folder: Path, compiler: str = "gcc") -> Any:
 
 def refusal(folder: Path, *extra: str) -> str:
     """Return what the compiler says when it refuses the exported source."""
-    options = ["-fsyntax-only", f"-I{FIRMWARE / 'core'}", *flags(folder), *extra]
+    options = ["-fsyntax-only", *(f"-I{folder}" for folder in NODE_FOLDERS), *flags(folder), *extra]
     done = subprocess.run([*find_compiler().command, *options, folder / "experiment.c"], capture_output=True, text=True)
     assert done.returncode != 0
     return done.stderr
@@ -228,7 +228,7 @@ def test_the_flags_leave_other_policies_and_layers_out(tmp_path: Path) -> None:
     symbols = {}
     for name, options in (("all", ()), ("one", flags(folder))):
         target = tmp_path / f"{name}.o"
-        source = FIRMWARE / "core" / "gs_policy.c"
+        source = FIRMWARE / "node/methods/gs_policy.c"
         subprocess.run([*compiler.command, "-Os", *options, "-c", source, "-o", target], check=True)
         symbols[name] = subprocess.run(["nm", target], capture_output=True, text=True, check=True).stdout
     others = ["segmented_ask"] + [f"{name}_share" for name in ("gist", "gossipfl", "epidemic", "topk", "fedavg")]

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.native import CHECKED, FIRMWARE, find_compiler
+from gossamer.native import CHECKED, FIRMWARE, NODE_FOLDERS, find_compiler
 from tests.builds import both_builds
 
 pytestmark = both_builds
 
 HERE = Path(__file__).parent
-SOURCES = (HERE / "flash_faults.c", FIRMWARE / "port/bare/gs_flash.c", FIRMWARE / "core/gs_crc.c")
+SOURCES = (HERE / "flash_faults.c", FIRMWARE / "port/bare/gs_flash.c", FIRMWARE / "node/base/gs_crc.c")
 WARNINGS = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedantic", "-Werror")
 
 
@@ -21,7 +21,7 @@ WARNINGS = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedan
 def program(sanitize: bool, tmp_path: Path) -> Path:
     output = tmp_path / "flash_faults"
     flags = CHECKED if sanitize else ("-O1",)
-    folders = [f"-I{folder}" for folder in (FIRMWARE / "core", FIRMWARE / "port/bare", HERE.parent)]
+    folders = [f"-I{folder}" for folder in (*NODE_FOLDERS, FIRMWARE / "port/bare", HERE.parent)]
     command = [*find_compiler().command, *WARNINGS, *flags, *folders, *map(str, SOURCES), "-o", str(output)]
     subprocess.run(command, check=True, timeout=120)
     return output

@@ -140,7 +140,7 @@ def test_parallel_builds_compile_once(tmp_path: Path, monkeypatch: pytest.Monkey
 def test_programs_and_libraries_share_the_objects_of_the_core_and_the_kernels(
     flags: tuple[str, ...], tmp_path: Path, cache: Path
 ) -> None:
-    shared = [FIRMWARE / "core/gs_err.c", FIRMWARE / "q8/gs_q8_map.c"]
+    shared = [FIRMWARE / "node/base/gs_err.c", FIRMWARE / "q8/gs_q8_map.c"]
     shared_path("library", shared, flags)
     (tmp_path / "main.c").write_text("int main(void) { return 0; }\n")
     executable("program", [*shared, tmp_path / "main.c"], (*flags, "-D_DEFAULT_SOURCE", "-pthread", "-Wl,-O1"))

@@ -25,6 +25,6 @@ def test_skipping_zeros_keeps_every_bit(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_division_and_square_root_are_correctly_rounded() -> None:
-    sources = [Path(__file__).with_name("short_math.c"), FIRMWARE / "core" / "gs_math.c"]
+    sources = [Path(__file__).with_name("short_math.c"), FIRMWARE / "node/base/gs_math.c"]
     program = executable("short-math", sources, ("-O2", "-fno-math-errno", *TUNED))
     assert subprocess.run([program], capture_output=True, check=True).stdout == b"0\n"

@@ -15,15 +15,15 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.native import FIRMWARE, executable
+from gossamer.native import executable
 from gossamer.spec.constants import CONFIG_WORDS
 from tests.node.naive_nn import Layer, Net, Shape, dense, model_words, perceptron
 from tests.node.nn_cases import AVERAGE, CASES, FLOAT, MAX, SAME, U8, Samples, conv, dropout, pool
-from tests.node.parts import LAYERS
+from tests.node.parts import BASE, LAYERS
 from tests.node.tuned_shapes import Drawn, drawn_model, listed_model, long_filter_model
 
 HERE = Path(__file__).parent
-SOURCES = [HERE / "tuned_cases.c", *(FIRMWARE / "core" / f"gs_{name}.c" for name in (*LAYERS, "math", "model", "rng"))]
+SOURCES = [HERE / "tuned_cases.c", *LAYERS, *(path for path in BASE if path.stem in ("gs_math", "gs_model", "gs_rng"))]
 TUNED = ("-DGS_LANES=1", "-DGS_TUNED=1")
 HALVES = pool(MAX, (2, 2), (2, 2))
 LOGITS = dense(3, relu=False)

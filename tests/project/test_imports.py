@@ -158,7 +158,7 @@ LACKING = {"os.memfd_create", "os.pidfd_open", "os.copy_file_range", "os.P_PIDFD
 CORE_INCLUDES = {"<stdint.h>", "<stddef.h>", "<stdbool.h>", "<string.h>"}
 
 CLI = ROOT / "gossamer" / "cli"
-CORE = sorted(path for path in (ROOT / "firmware" / "core").rglob("*.[ch]") if not path.name.startswith("gs_q8"))
+CORE = sorted((ROOT / "firmware" / "node").rglob("*.[ch]"))
 Q8 = sorted((ROOT / "firmware" / "q8").glob("*.[ch]"))
 F32 = sorted((ROOT / "firmware" / "f32").glob("*.[ch]"))
 SIGNAL = sorted((ROOT / "firmware" / "signal").glob("*.[ch]"))
@@ -345,8 +345,8 @@ def foreign_includes(room: list[Path], *others: str) -> list[str]:
 def includes_of(path: Path) -> set[str]:
     """List what a C file includes."""
     names = re.findall(r"^[ \t]*#[ \t]*include[ \t]*(\S+)", path.read_text("utf-8"), re.MULTILINE)
-    if path in CORE:  # Its files name those in its subfolder by their paths, and the other way round.
-        names = [re.sub(r'^"(samplewise|\.\.)/(?=gs_)', '"', name) for name in names]
+    if path in CORE:  # tests/node/test_layout.py checks the folders.
+        names = [re.sub(r'^".*/', '"', name) for name in names]
     return set(names)
 
 

@@ -22,9 +22,9 @@ class Native:
     """Programs in one library."""
 
     def __init__(self, programs: Sequence[Program], folder: Path, flags: Sequence[str], compiler: str | None = None):
-        core, files = FIRMWARE / "core", bench_sources(programs, folder)
+        rules, files = FIRMWARE / "node/rules", bench_sources(programs, folder)
         command = [*find_compiler(compiler).command, "-std=c11", "-ffp-contract=off", *WARNINGS, *flags]
-        command += ["-shared", "-fPIC", f"-I{core}", f"-I{HERE}", *map(str, files), "-o", str(folder / "programs.so")]
+        command += ["-shared", "-fPIC", f"-I{rules}", f"-I{HERE}", *map(str, files), "-o", str(folder / "programs.so")]
         done = subprocess.run(command, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr[:3000]
         self.ffi = cffi.FFI()
@@ -63,8 +63,8 @@ def bench_sources(programs: Sequence[Program], folder: Path) -> list[Path]:
     names = ", ".join(f"&rules{i}" for i in range(len(programs)))
     source = folder / "programs.c"
     source.write_text("\n".join([*texts, f"const gs_rules_t *const programs[] = {{{names}}};", ""]), "utf-8")
-    core = FIRMWARE / "core"
-    return [source, HERE / "bench.c", core / "gs_math.c", core / "gs_rng.c"]
+    base = FIRMWARE / "node/base"
+    return [source, HERE / "bench.c", base / "gs_math.c", base / "gs_rng.c"]
 
 
 def _renamed(text: str, number: int) -> str:

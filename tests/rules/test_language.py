@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.native import FIRMWARE, available
+from gossamer.native import NODE_FOLDERS, available
 from gossamer.rules import RulesError, RulesFaultError, c_source, load, rules_hash
 from gossamer.spec import rng
 from gossamer.spec.constants import Stream
@@ -333,7 +333,15 @@ def test_the_examples_compile_without_a_warning(compiler: str, tmp_path: Path) -
         program = load(name, "examples/rules", role)
         source = tmp_path / f"rules{number}.c"
         source.write_text(c_source(*((program, None) if role == "policy" else (None, program))), "utf-8")
-        command = [compiler, "-std=c11", "-O2", *WARNINGS, f"-I{FIRMWARE / 'core'}", "-c", str(source)]
+        command = [
+            compiler,
+            "-std=c11",
+            "-O2",
+            *WARNINGS,
+            *(f"-I{folder}" for folder in NODE_FOLDERS),
+            "-c",
+            str(source),
+        ]
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
 

@@ -121,10 +121,10 @@ def test_the_c_in_the_repository_is_up_to_date(monkeypatch: pytest.MonkeyPatch) 
 def test_check_tells_a_stale_file(
     monkeypatch: pytest.MonkeyPatch, tmp_path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(built_in_rules, "RATES", tmp_path / "gs_rates.c")
+    monkeypatch.setattr(built_in_rules, "GIST", tmp_path / "gs_gist.c")
     monkeypatch.setattr(sys, "argv", ["built_in_rules", "--check"])
     assert built_in_rules.main() == 1
     assert mentions(capsys.readouterr().err, "out of date", "codegen.built_in_rules")
     monkeypatch.setattr(sys, "argv", ["built_in_rules"])
     assert built_in_rules.main() == 0
-    assert (tmp_path / "gs_rates.c").is_file()
+    assert (tmp_path / "gs_gist.c").is_file()

@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.native import FIRMWARE
+from gossamer.native import NODE_FOLDERS
 from gossamer.rules import Program, c_source, load
 from gossamer.rules.gist import Gist
 from gossamer.rules.many_policies import read_policy
@@ -138,6 +138,13 @@ def test_no_text_gets_out_of_its_comment(compiler: str, tmp_path: Path) -> None:
     text = "from gossamer.rules import *\nclass Mine(Rules):\n    '*/ out'\n    def share(self):\n"
     source = tmp_path / "rules.c"
     source.write_text(c_source(program(tmp_path, "".join([text, *calls, *methods]), run=False), None), "utf-8")
-    command = [compiler, "-std=c11", "-fsyntax-only", *WARNINGS, f"-I{FIRMWARE / 'core'}", str(source)]
+    command = [
+        compiler,
+        "-std=c11",
+        "-fsyntax-only",
+        *WARNINGS,
+        *(f"-I{folder}" for folder in NODE_FOLDERS),
+        str(source),
+    ]
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr

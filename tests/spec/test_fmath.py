@@ -30,7 +30,7 @@ double scan_worst(int is_log, uint32_t first, uint32_t last);
 
 @cache
 def core() -> tuple[Any, Any]:
-    sources = [Path(__file__).with_name("fmath_scan.c"), FIRMWARE / "core" / "gs_math.c"]
+    sources = [Path(__file__).with_name("fmath_scan.c"), FIRMWARE / "node/base/gs_math.c"]
     return shared_library("fmath_scan", sources, _CDEF, ("-O2", "-ffp-contract=off", "-lm"))
 
 

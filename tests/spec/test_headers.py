@@ -13,7 +13,7 @@ from gossamer.codegen._tools import spec_headers
 from gossamer.native import FIRMWARE, find_compiler
 from gossamer.spec import constants
 
-CORE = FIRMWARE / "core"
+BASE = FIRMWARE / "node/base"
 
 # Name in C -> its value, from the tables of SPEC.md 2.3, 6, 9 and 10, not from constants.py.
 SPECIFIED = {
@@ -63,8 +63,8 @@ def read_by_c(folder: Path, integers: list[str], floats: list[str]) -> dict[str,
     lines += [f'    print_float("{name}", {name});' for name in floats]
     source, program = folder / "read.c", folder / "read"
     source.write_text(PROGRAM.replace("%s\n    return", "\n".join(lines) + "\n    return"), "utf-8")
-    flags = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedantic", "-Werror", f"-I{CORE}")
-    command = [*find_compiler().command, *flags, str(source), str(CORE / "gs_err.c"), "-o", str(program)]
+    flags = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedantic", "-Werror", f"-I{BASE}")
+    command = [*find_compiler().command, *flags, str(source), str(BASE / "gs_err.c"), "-o", str(program)]
     subprocess.run(command, check=True, timeout=60)
     out = subprocess.run([program], check=True, capture_output=True, text=True, timeout=10).stdout
     return dict(line.split(" ", 1) for line in out.splitlines())
@@ -79,7 +79,7 @@ def found(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 
 def test_it_is_up_to_date() -> None:
-    assert spec_headers.HEADER == CORE / "gs_spec.h"
+    assert spec_headers.HEADER == BASE / "gs_spec.h"
     assert spec_headers.HEADER.read_text("utf-8") == spec_headers.header(), "run: python -m codegen.spec_headers"
 
 

@@ -18,7 +18,7 @@ TABLE = [
 ]
 C = "\n".join(
     path.read_text("utf-8")
-    for room in ("core", "fleet_runtime")
+    for room in ("node", "fleet_runtime")
     for path in sorted((ROOT / "firmware" / room).rglob("*.[ch]"))
 )
 
@@ -53,10 +53,10 @@ def test_what_the_table_names_is_there(row):
         if name.startswith("gossamer."):
             resolve(name)
         elif name.endswith(".h"):
-            assert (ROOT / "firmware" / "core" / name).is_file()
+            assert any((ROOT / "firmware/node").rglob(name))
         else:
             assert re.search(rf"^[a-z][\w ]*[ *]{name}\(", C, re.MULTILINE), (
-                f"no function {name} in firmware/core or firmware/fleet_runtime"
+                f"no function {name} in firmware/node or firmware/fleet_runtime"
             )
 
 

@@ -92,7 +92,7 @@ def test_a_file_that_is_open_for_a_moment_is_replaced(tmp_path):
 @pytest.mark.long
 def test_two_loads_of_one_model_have_their_own_variables(tmp_path):
     (source := tmp_path / "count.c").write_text("int count(void) { static int calls; return ++calls; }")
-    base = [FIRMWARE / "core/gs_err.c"]
+    base = [FIRMWARE / "node/base/gs_err.c"]
     first, second = (shared_library("count", [source], "int count(void);", base=base)[1] for _ in range(2))
     assert [first.count(), first.count(), second.count()] == [1, 2, 1]
 

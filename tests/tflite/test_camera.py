@@ -79,7 +79,7 @@ class Library:
             texts.append(re.sub("|".join(words), lambda found, words=words: words[found[0]], _SHIM))
             declared += [f"{line};" for line in texts[-1].splitlines() if line.startswith(("int ", "size_t "))]
         self.source.write_text("\n".join(["#include <stddef.h>", *declared, *texts]))
-        base = [FIRMWARE / "core/gs_err.c"]
+        base = [FIRMWARE / "node/base/gs_err.c"]
         self.ffi, self.library = shared_library("camera", [self.source], "\n".join(declared), FAST, base=base)
 
     def call(self, function: str, *arguments: Any) -> int:

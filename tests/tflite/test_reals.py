@@ -84,7 +84,7 @@ _ULPS = {"exp": 1.0, "log": 1.0, "tanh": 3.0, "elu": 1.0}  # as gs_f32_math.h sa
 @cache
 def _functions() -> tuple[Any, Any]:
     declared = "".join(f"void gs_f32_{name}(const gs_f32_map_t *p, const float *in, float *out);" for name in _NAMES)
-    sources = [FIRMWARE / "f32" / "gs_f32_map.c", FIRMWARE / "f32" / "gs_f32_math.c", FIRMWARE / "core" / "gs_math.c"]
+    sources = [FIRMWARE / "f32" / "gs_f32_map.c", FIRMWARE / "f32" / "gs_f32_math.c", FIRMWARE / "node/base/gs_math.c"]
     return shared_library("f32_map", sources, "typedef struct {uint32_t count; float slope;} gs_f32_map_t;" + declared)
 
 

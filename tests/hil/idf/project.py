@@ -9,14 +9,14 @@ from pathlib import Path
 from typing import Final
 
 from gossamer import native
-from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_object
+from gossamer.native import CHECKED, FIRMWARE, NODE_FOLDERS, core_sources, executable, shared_object
 
 HERE: Final = Path(__file__).parent
 STUBS: Final = HERE / "stubs"
 # The PC port has the headers that applications use, and the stubs add those that only the port needs.
 HEADERS: Final = (STUBS / "include", FIRMWARE / "port/pc/include")
 PROJECT: Final = FIRMWARE / "port" / "esp_idf"
-CORE: Final = (*core_sources(), FIRMWARE / "core" / "gs_gist.c")  # packages take the whole folder
+CORE: Final = core_sources()
 NODE: Final = PROJECT / "components" / "gossamer_node"
 PORTABLE: Final = NODE / "portable"
 FLEET: Final = PROJECT / "components" / "gossamer_fleet"
@@ -33,7 +33,7 @@ WARNINGS: Final = ("-std=gnu11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow",
 FOLDERS: Final = tuple(
     f"-I{folder}"
     for folder in (
-        FIRMWARE / "core",
+        *NODE_FOLDERS,
         FIRMWARE / "port" / "bare",
         PORTABLE,
         NODE / "src",

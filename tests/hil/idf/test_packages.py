@@ -13,7 +13,7 @@ import pytest
 import gossamer
 from gossamer import cli
 from gossamer.codegen.arduino import main
-from gossamer.native import FIRMWARE
+from gossamer.native import FIRMWARE, NODE_FOLDERS
 from tests.conformance.random_experiments import RULES
 from tests.hil.idf.project import CORE, HEADERS, NODE, WARNINGS, kconfig, sources
 from tests.hil.idf.test_project import needs_cmake, registered
@@ -47,11 +47,10 @@ def test_what_esp_idf_copies_of_the_folder_is_whole(tmp_path: Path) -> None:
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(path, target)
     said = registered(copy, {})
-    own = [Path(path) for path in said["SRCS"] if "/core/" not in path]
     assert len(said["SRCS"]) == len(CORE) + len(OWN)
     assert all(Path(path).is_relative_to(copy) for path in (*said["SRCS"], *said["KCONFIG"]))
     folders = [f"-I{folder}" for folder in (*said["INCLUDE_DIRS"], *said["PRIV_INCLUDE_DIRS"])]
-    compile_all(own, tmp_path, *folders)
+    compile_all(said["SRCS"], tmp_path, *folders)
 
 
 def test_both_manifests_of_esp_idf_say_the_same() -> None:
@@ -83,7 +82,7 @@ def test_platformio_takes_an_authors_rules_by_the_flags_of_the_page(tmp_path: Pa
         r"build_flags = (.*RULES.*)", (FIRMWARE.parent / "docs" / "hardware" / "esp-idf.md").read_text("utf-8")
     )
     for flags, has_rules in ((given.split(), True), ([], False)):
-        words = ["gcc", *WARNINGS, f"-I{FIRMWARE / 'core'}", *flags, "-S", "-o", "-", PIO_RULES]
+        words = ["gcc", *WARNINGS, *(f"-I{folder}" for folder in NODE_FOLDERS), *flags, "-S", "-o", "-", PIO_RULES]
         made = subprocess.run(words, cwd=tmp_path, check=True, capture_output=True, text=True).stdout
         assert ("\ngs_rules:" in made) == has_rules
 
@@ -103,7 +102,7 @@ def test_the_arduino_library_is_whole(tmp_path: Path) -> None:
     assert main([str(folder)]) == 0  # over the one before
     made = sorted((folder / "src").glob("*.c"))
     assert {path.name for path in made} == {path.name for path in (*CORE, *OWN)}
-    compile_all([folder / "src" / path.name for path in OWN], tmp_path, f"-I{folder / 'src'}")
+    compile_all(made, tmp_path, f"-I{folder / 'src'}")
     words = ["gcc", "-std=gnu17", "-O2", "-march=haswell", "-S", f"-I{folder / 'src'}", folder / "src" / "gs_dense.c"]
     subprocess.run([*words, "-o", tmp_path / "dense.s"], check=True, timeout=60)
     text = (tmp_path / "dense.s").read_text()
@@ -142,7 +141,7 @@ def test_the_arduino_librarys_command_line(tmp_path: Path, capsys: pytest.Captur
 @pytest.mark.long
 @pytest.mark.parametrize("way", ["", "-DCONFIG_GOSSAMER_WAY_UART=1", "-DCONFIG_GOSSAMER_RADIO=1"])
 def test_options_without_kconfig(way: str, tmp_path: Path) -> None:
-    folders = [FIRMWARE / "core", FIRMWARE / "port" / "bare", NODE / "portable", NODE / "src", NODE / "include"]
+    folders = [*NODE_FOLDERS, FIRMWARE / "port" / "bare", NODE / "portable", NODE / "src", NODE / "include"]
     compile_all(
         OWN, tmp_path, "-DCONFIG_UART_ISR_IN_IRAM=1", *([way] if way else []), *(f"-I{each}" for each in folders)
     )

@@ -15,6 +15,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.keys import kept_key
+from gossamer.native import FIRMWARE
 from tests.hil.idf.nodes import EXPERIMENT_AT, FLASH_BYTES, IDENTITY_AT
 from tests.hil.idf.project import (
     CORE,
@@ -146,7 +147,7 @@ def test_what_is_required_does_not_hang_on_the_configuration() -> None:
 
 @needs_cmake
 @pytest.mark.parametrize(
-    ("name", "folder"), [("gossamer_node", "core"), ("gossamer_fleet", "fleet_runtime"), ("gossamer_fleet", "q8")]
+    ("name", "folder"), [("gossamer_node", "node"), ("gossamer_fleet", "fleet_runtime"), ("gossamer_fleet", "q8")]
 )
 def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder: str, tmp_path: Path) -> None:
     component = tmp_path / "firmware/port/esp_idf/components" / name
@@ -154,9 +155,10 @@ def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder
     shutil.copy(NODE.with_name(name) / "CMakeLists.txt", component)
     added = tmp_path / "firmware" / folder / "gs_added.c"
     added.parent.mkdir()
-    listed = tmp_path / "firmware/fleet_runtime/sources.txt"
-    listed.parent.mkdir(exist_ok=True)
-    listed.write_text("# The sources.\n")
+    for tree in (tmp_path / "firmware/node", tmp_path / "firmware/fleet_runtime"):
+        tree.mkdir(exist_ok=True)
+        (tree / "sources.txt").write_text("# The sources.\n")
+    shutil.copy(FIRMWARE / "node/sources.cmake", tmp_path / "firmware/node")
     (tmp_path / "CMakeLists.txt").write_text(
         f'cmake_minimum_required(VERSION 3.16)\nproject(owner NONE)\ninclude("{STUBS / "component.cmake"}")\n'
     )
@@ -164,7 +166,7 @@ def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder
     run(["cmake", f"-DCOMPONENT={component}", "-DGOSSAMER_BACKBONE=out/backbone.c", "-B", "build"])
     assert "SRCS=" not in run(["cmake", "--build", "build"])
     added.touch()
-    if added.parent == listed.parent:
+    if (listed := added.with_name("sources.txt")).exists():
         listed.write_text(f"{added.name}\n")
     assert str(added) in run(["cmake", "--build", "build"])
 
@@ -172,7 +174,9 @@ def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder
 def test_cmake_keeps_the_bits() -> None:
     [options] = re.findall(r"target_compile_options\(\$\{COMPONENT_LIB\} PRIVATE([^)]*)\)", CMAKE)
     assert {"-ffp-contract=off", "-fno-fast-math"} <= set(options.split())
-    assert 'set_source_files_properties(${core} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")' in CMAKE
+    assert (
+        'set_source_files_properties(${GOSSAMER_NODE_SOURCES} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")' in CMAKE
+    )
 
 
 def test_every_option_is_declared_once() -> None:

@@ -20,7 +20,7 @@ SYSTEM_BYTES = 640
 # The sources of the deepest calls: those that read an image.
 SOURCES = (
     *(path for path in fleet_sources() if path.parent.name in ("fleet_runtime", "learners", "network", "updates")),
-    *(FIRMWARE / "core" / name for name in ("gs_config.c", "gs_model.c")),
+    *(FIRMWARE / "node" / name for name in ("gs_config.c", "gs_roles.c", "nn/gs_model.c")),
     FLEET / "src" / "gs_os_idf.c",
 )
 
