@@ -49,7 +49,8 @@ def test_the_lowest_layers_use_only_the_base(layer):
     above = "\n".join(code_of(path) for path in set(FILES) - allowed)
     functions_above = set(re.findall(r"^\w[\w ]*[ *](gs_\w+)\(", above, re.MULTILINE))
     assert "gs_merge_commit" in functions_above
-    assert {name for path in files for name in re.findall(r"(\w+)\(", code_of(path))} & functions_above == set()
+    without_strings = re.sub(r'".*"', "", "\n".join(map(code_of, files)))
+    assert set(re.findall(r"\w+", without_strings)) & functions_above == set()
 
 
 def test_the_readme_names_only_what_exists():
