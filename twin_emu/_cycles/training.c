@@ -40,7 +40,7 @@ static bool begin_training(void)
     for (; node.n_train < config.shard_max; ++node.n_train) {
         lists[node.n_train] = (uint16_t)(node.n_train % config.test_count);
     }
-    return private_is_possible(&config);
+    return gs_private_is_possible(&config);
 }
 
 static void write_gradient(uint32_t step)
