@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 _INCLUDE: Final = re.compile(
-    rb'(?:#[ \t]*include|__has_include[ \t]*\(|\.incbin|\.include)[ \t]*(?:["<]([^">\n]+)|(\w))'
+    rb'(?:#[ \t]*include(?=[ \t]*("?))|__has_include[ \t]*\(|\.incbin|\.include)[ \t]*(?:["<]([^">\n]+)|(\w))'
 )
-_DIRECTIVES: Final[dict[bytes, list[tuple[bytes, bytes]]]] = {}  # The matches of _INCLUDE, by the hash of the text.
+_DIRECTIVES: Final[dict[bytes, list[tuple[bytes, ...]]]] = {}  # The matches of _INCLUDE, by the hash of the text.
 
 
 class _File(NamedTuple):
@@ -25,7 +25,7 @@ class _File(NamedTuple):
 class Inputs:
     """Follow the includes of sources that are compiled with `flags` and the further include `folders`.
 
-    Conditionals are not evaluated, and a name counts in every folder that has it, so the result covers at least what
+    Conditionals are not evaluated, and a name counts in every folder that may supply it, so the result covers all that
     the compiler reads outside the system's own folders. Hashes cover contents and not locations: two checkouts, or two
     builds with different include folders, share their objects. Each file is read once; make a new instance per build.
     """
@@ -76,18 +76,23 @@ class Inputs:
         return self._files[path]
 
     def _included(self, digest: bytes, folder: str) -> Iterator[str]:
-        for name, macro in _DIRECTIVES[digest]:
+        for quote, name, macro in _DIRECTIVES[digest]:
             if macro:  # `#include NAME` can mean any header
                 yield from (str(path) for each in (folder, *self._folders) for path in sorted(Path(each).glob("*.h")))
+            elif quote and (beside := self._find_beside(os.fsdecode(name), folder)):
+                yield from beside  # For `#include "name"`, the compiler looks no further.
             else:
                 yield from self._find(os.fsdecode(name), folder)
 
     def _find(self, name: str, beside: str) -> list[str]:
         if name not in self._found:
             self._found[name] = self._existing(name, self._folders)
-        if (name, beside) not in self._beside:
-            self._beside[name, beside] = list(dict.fromkeys([*self._existing(name, [beside]), *self._found[name]]))
-        return self._beside[name, beside]
+        return list(dict.fromkeys([*self._find_beside(name, beside), *self._found[name]]))
+
+    def _find_beside(self, name: str, folder: str) -> list[str]:
+        if (name, folder) not in self._beside:
+            self._beside[name, folder] = self._existing(name, [folder])
+        return self._beside[name, folder]
 
     def _existing(self, name: str, folders: Sequence[str]) -> list[str]:
         paths = (os.path.join(folder, name) for folder in folders)
