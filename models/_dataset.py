@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -11,6 +11,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.models._objects import Objects
+
+Mask = NDArray[np.bool_]
+# Returns the indices of the held-out samples, given the number of samples, `Dataset.test` and `Dataset.before_test`.
+HoldOut = Callable[[int, Mask | None, Mask | None], NDArray[np.int64]]
 
 
 @dataclass(frozen=True)
@@ -75,6 +79,7 @@ class Dataset:
     board_scaling: NDArray[np.float32] | None = None  # The mean and gain, [2, d], with which a fleet's boards made `x`.
     is_log: bool = False  # The rows seem to be in the order of time.
     before_test: NDArray[np.bool_] | None = None  # [n]: the stretch before the test set, if that is a log's last part
+    has_inferred_classes: bool = False  # The classes are the labels that occur, because nothing lists them.
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 
 import numpy as np
@@ -80,8 +80,8 @@ def task_misfits(experiment: Experiment, dataset: Dataset) -> Iterator[Problem]:
         yield Problem("", "data.partition", what, "choose 'iid', 'quantity' or 'groups'")
 
 
-def fitted_words(experiment: Experiment, dataset: Dataset, shards: Sequence[Indices]) -> dict[str, int | float]:
-    """Return the task's words of the image, with the constants that it takes from the samples of all nodes."""
+def fitted_words(experiment: Experiment, dataset: Dataset, samples: Indices) -> dict[str, int | float]:
+    """Return the task's words of the image, with the constants that it takes from these samples."""
     model = experiment.network
-    fitted = () if dataset.targets is None else model.objective.fit(dataset.targets[np.concatenate(shards)])
+    fitted = () if dataset.targets is None else model.objective.fit(dataset.targets[samples])
     return task_words(model.task, (*model.constants, *fitted))

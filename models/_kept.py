@@ -59,14 +59,17 @@ def kept_job(path: Path, experiment: Experiment, reading: int) -> Job:
 def _with_few_samples(job: Job) -> Job:
     least, most = _SAMPLES
     count = min(most, max(least, _SAMPLES_BYTES // sum(array[:1].nbytes for array in (job.test_x, job.test_y))))
+    tested = _evenly(len(job.test_y), count)
+    test_x, test_y = job.test_x[tested], job.test_y[tested]
+    if job.privacy is not None:  # The file is passed on with the weights, so it holds no private sample.
+        return replace(job, shards=[(test_x, test_y)], test_x=test_x, test_y=test_y)
     sizes = [len(y) for _, y in job.shards]
     chosen = _evenly(sum(sizes), count)
     firsts = np.cumsum([0, *sizes])
     rows = np.split(chosen, np.searchsorted(chosen, firsts[1:-1]))
     parts = [(x[own - first], y[own - first]) for (x, y), own, first in zip(job.shards, rows, firsts, strict=False)]
     shard = np.concatenate([x for x, _ in parts]), np.concatenate([y for _, y in parts])
-    tested = _evenly(len(job.test_y), count)
-    return replace(job, shards=[shard], test_x=job.test_x[tested], test_y=job.test_y[tested])
+    return replace(job, shards=[shard], test_x=test_x, test_y=test_y)
 
 
 def _evenly(total: int, most: int) -> NDArray[Any]:

@@ -17,6 +17,7 @@ from gossamer.experiment import (
     BOX_FORMATS,
     COSTS_CORRECTED,
     FREE_CORRECTED,
+    PRIVACY_CORRECTED,
     READING,
     STATISTICS_APART,
     TESTS_DRAWN,
@@ -34,7 +35,7 @@ from gossamer.experiment import (
 )
 from gossamer.job import Job
 from gossamer.models import partition
-from gossamer.models._dataset import Dataset, is_transposed
+from gossamer.models._dataset import Dataset, Mask, is_transposed
 from gossamer.models._describing import interface_of
 from gossamer.models._empty_nodes import check_empty_nodes, empty_node_warnings
 from gossamer.models._file_notes import file_notes
@@ -43,6 +44,7 @@ from gossamer.models._for_task import fitted_words, for_task, needs_detection, o
 from gossamer.models._local_tests import local_tests
 from gossamer.models._node_weights import node_weights
 from gossamer.models._overlapping import overlapping_shards
+from gossamer.models._private_data import check_classes, fleet_refusal, private_notes, restandardized, split_held_out
 from gossamer.models.data import load
 from gossamer.models.files import Room, read
 from gossamer.models.files._boxes import read_boxes
@@ -139,14 +141,15 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     )
     empty = [node for node, shard in enumerate(dealt.shards) if not len(shard)]
     check_empty_nodes(experiment, config, empty)
-    config |= fitted_words(experiment, dataset, dealt.shards)
+    fitted = _split(experiment, dataset)[0] if _protects_shards(experiment, reading) else np.concatenate(dealt.shards)
+    config |= fitted_words(experiment, dataset, fitted)
     if (experiment.experiment.pace, experiment.policy.name) == ("free", "dpsgd") and reading >= FREE_CORRECTED:
         config["convex"] = 1
     if reading < STATISTICS_APART and experiment.policy.frames != "independent":
         config = {name: word for name, word in config.items() if name not in ("frames", "statistics")}
-    privacy = privacy_of(experiment, config, [len(shard) for shard in dealt.shards])
+    privacy = privacy_of(experiment, config, [len(shard) for shard in dealt.shards], reading)
     if privacy is not None:
-        config |= privacy.words()
+        config = privacy.configure(config)
     test_x, test_y = dataset.samples(test)
     given, starts = _given(experiment), node_weights(experiment)
 
@@ -190,6 +193,11 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     )
 
 
+def _protects_shards(experiment: Experiment, reading: int) -> bool:
+    """Tell whether nothing may be fitted to the nodes' samples."""
+    return experiment.train.is_private and reading >= PRIVACY_CORRECTED
+
+
 def _axes_warnings(experiment: Experiment, dataset: Dataset) -> Iterator[str]:
     if is_transposed(dataset.axes, shape := list(experiment.network.input)):
         yield (
@@ -217,6 +225,7 @@ def _board_warnings(
 def _local_tests(experiment: Experiment, dealt: Dealt) -> list[tuple[NDArray[Any], NDArray[Any]]]:
     dataset = dealt.dataset
     held_back, _ = _split(experiment, dataset)  # all of them, whatever data.test_max is
+    held_back = held_back[~np.isin(held_back, dealt.common)]
     tests = local_tests(experiment.experiment.seed, dataset, held_back, dealt.shards)
     return [dataset.samples(own) for own in tests]
 
@@ -233,12 +242,18 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
         raise ExperimentError(problems)
     dataset = _noting_own_split(experiment.data, for_task(experiment, dataset))
     dataset = replace(dataset, notes=(*dataset.notes, *file_notes(experiment, dataset)))
-    problems += _misfits(experiment, dataset, known_damaged=bool(problems))
+    is_private = _protects_shards(experiment, reading)
+    problems += _misfits(experiment, dataset, known_damaged=bool(problems), is_private=is_private)
     if problems:
         raise ExperimentError(problems)
     data = experiment.data
     test, rest = _split(experiment, dataset)
-    common, rest = partition.split_common(experiment.experiment.seed, dataset.y, rest, data.common_validation or 0)
+    if is_private:
+        check_classes(experiment, dataset, test)
+        dataset = replace(dataset, notes=(*dataset.notes, *private_notes(experiment, dataset, test)))
+        common, test = split_held_out(experiment, dataset, test)
+    else:
+        common, rest = partition.split_common(experiment.experiment.seed, dataset.y, rest, data.common_validation or 0)
     shards = [rest[own] for own in _shares(experiment, dataset, rest)]
     short = [] if data.partition == "nodes" else partition.short(shards)
     if short and (not data.fill or data.owners is not None or data.is_by_file):
@@ -282,8 +297,9 @@ def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Pr
     if experiment.network.objective.has_grid and (data.format, data.kind) == ("auto", "leaf"):
         what = f"is not given, and the name {data.called} suggests LEAF's format"
         return None, [Problem("", "data.format", what, 'set it to "coco" for boxes')]
+    is_private = _protects_shards(experiment, reading)
     if data.kind == "fleet":
-        return read_fleet_data(experiment)
+        return (None, [fleet_refusal()]) if is_private else read_fleet_data(experiment)
     if data.kind in BOX_FORMATS:
         if not experiment.network.objective.has_grid:
             return None, [needs_detection(experiment)]
@@ -291,22 +307,34 @@ def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Pr
     held_back = data.test_fraction if data.split is None else 0.5
     room = None if data.samples_per_node else Room(int(nodes * _SHARD_MAX / (1 - held_back)), nodes)
     if data.set is not None:
-        return load(data.set), []
-    return read(data, reading, room, experiment.network.objective, experiment.network.input.numbers)
+        dataset = load(data.set)
+        return restandardized(dataset, _split(experiment, dataset)[0]) if is_private else dataset, []
+
+    def held_out(count: int, is_test: Mask | None, before_test: Mask | None) -> partition.Indices:
+        return _split_rows(experiment, count, is_test, before_test)[0]
+
+    network = experiment.network
+    return read(data, reading, room, network.objective, network.input.numbers, held_out if is_private else None)
 
 
 def _split(experiment: Experiment, dataset: Dataset) -> tuple[partition.Indices, partition.Indices]:
     """Return the indices of the samples that are held back, and of the rest."""
+    return _split_rows(experiment, len(dataset.y), dataset.test, dataset.before_test)
+
+
+def _split_rows(
+    experiment: Experiment, count: int, is_test: Mask | None, before_test: Mask | None
+) -> tuple[partition.Indices, partition.Indices]:
     seed, data = experiment.experiment.seed, experiment.data
-    if dataset.test is not None and dataset.before_test is not None:
-        scored = dataset.test if data.score_on == "test" else dataset.before_test
+    if is_test is not None and before_test is not None:
+        scored = is_test if data.score_on == "test" else before_test
         # They are shuffled, so that `test_max` takes samples from all files.
-        return partition.in_random_order(seed, np.flatnonzero(scored)), np.flatnonzero(~dataset.test & ~scored)
-    if dataset.test is not None:
-        test, rest = np.flatnonzero(dataset.test), np.flatnonzero(~dataset.test)
+        return partition.in_random_order(seed, np.flatnonzero(scored)), np.flatnonzero(~is_test & ~scored)
+    if is_test is not None:
+        test, rest = np.flatnonzero(is_test), np.flatnonzero(~is_test)
     else:
         test_seed = seed if data.test_seed is None else data.test_seed
-        test, rest = partition.split(test_seed, len(dataset.y), data.test_fraction)
+        test, rest = partition.split(test_seed, count, data.test_fraction)
     return (test, rest) if data.score_on == "test" else partition.split_validation(seed, rest, len(test))
 
 
@@ -389,7 +417,7 @@ def _shares(experiment: Experiment, dataset: Dataset, rest: partition.Indices) -
             return [np.flatnonzero(dataset.groups[rest] == node) for node in range(nodes)]
 
 
-def _misfits(experiment: Experiment, dataset: Dataset, known_damaged: bool) -> Iterator[Problem]:
+def _misfits(experiment: Experiment, dataset: Dataset, known_damaged: bool, is_private: bool) -> Iterator[Problem]:
     """Yield every way in which data and experiment do not fit."""
     data, nodes, network = experiment.data, experiment.experiment.nodes, experiment.network
     called = f"{dataset.name} has"
@@ -437,7 +465,7 @@ def _misfits(experiment: Experiment, dataset: Dataset, known_damaged: bool) -> I
     if data.score_on == "validation":
         left -= partition.validation_count(left, samples - left)
     needed = data.samples_per_node or partition.SHARD_MIN * (1 if data.partition == "nodes" else nodes)
-    if data.common_validation is not None and data.common_validation > left - needed:
+    if not is_private and data.common_validation is not None and data.common_validation > left - needed:
         what = f"is {data.common_validation:,}, and the nodes need {needed:,} more, but only {left:,} are left"
         yield problem("data.common_validation", what, "lower it, or give the nodes fewer samples")
     elif left < needed and data.samples_per_node is None:

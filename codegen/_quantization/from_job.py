@@ -22,7 +22,12 @@ _CERTAIN: Final = 64.0  # a logit
 
 
 def calibration_samples(job: Job, node: int | None) -> tuple[Array, Array]:
-    """Return the shard of a node. Without a node, or if it has learned only from the others, return all shards."""
+    """Return the shard of a node. Without a node, or if it has learned only from the others, return all shards.
+
+    A private run gives its test samples instead, because the ranges of an exported model would reveal the others.
+    """
+    if job.privacy is not None:
+        return job.test_x, job.test_y
     if node is not None and len(job.shards[node][0]) >= 2:
         return job.shards[node]
     return np.concatenate([x for x, _ in job.shards]), np.concatenate([y for _, y in job.shards])

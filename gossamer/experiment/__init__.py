@@ -14,6 +14,7 @@ from gossamer.experiment._data import (
     HEALS_NAMED,
     LOGS_CORRECTED,
     METHODS_CORRECTED,
+    PRIVACY_CORRECTED,
     READING,
     TESTS_DRAWN,
     VIRTUAL_CHECKED,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Final, NamedTuple
@@ -11,10 +12,11 @@ from gossamer.errors import ExperimentError, Problem
 
 NOISE_MAX: Final = 4096
 _NOISE_STEPS: Final = 1024  # A calibrated noise is a multiple of 1/1024, so that all machines find the same.
+_SECANT_TRIES: Final = 8
 
 
 class Spending(NamedTuple):
-    """How one node uses its samples."""
+    """How a node uses its samples: each step takes each with the probability `batch` / `samples`."""
 
     samples: int
     batch: int
@@ -42,25 +44,32 @@ def epsilon_of(spending: Spending, noise: float, delta: float) -> float:
         log.setLevel(level)
 
 
-def least_noise(spendings: set[Spending], epsilon: float, delta: float) -> float | None:
-    """Return the least noise that keeps all nodes within a budget, or None if NOISE_MAX is not enough."""
-    noise = 1 / _NOISE_STEPS
-    # The first node in this order nearly always needs the most, so the others are only checked.
-    for spending in sorted(spendings, key=lambda it: (-it.steps * (it.batch / it.samples) ** 2, it)):
+def least_noise(spending: Spending, epsilon: float, delta: float) -> float:
+    """Return the least noise that meets a budget, or infinity if NOISE_MAX is not enough.
 
-        def is_enough(steps: int, spending: Spending = spending) -> bool:
-            return epsilon_of(spending, steps / _NOISE_STEPS, delta) <= epsilon
+    Each call of the accountant takes a tenth of a second. Epsilon is nearly a power of the noise, so the secant method
+    on their logarithms needs about five calls. Bisection finishes the search where that fails.
+    """
 
-        low = round(noise * _NOISE_STEPS)
-        if low > 1 and is_enough(low):
-            continue
-        high = max(low, _NOISE_STEPS)
-        while not is_enough(high):
-            low, high = high, 2 * high
-            if high > NOISE_MAX * _NOISE_STEPS:
-                return None
-        noise = first_true(is_enough, low, high) / _NOISE_STEPS
-    return noise
+    def spent(units: int) -> float:
+        return epsilon_of(spending, units / _NOISE_STEPS, delta)
+
+    most = NOISE_MAX * _NOISE_STEPS
+    low, high = 1, most + 1  # The answer is above `low`, and at most `high`.
+    units = 2 * _NOISE_STEPS
+    previous = None
+    for _ in range(_SECANT_TRIES):
+        low, high = (low, units) if spent(units) <= epsilon else (units, high)
+        if high - low == 1 or not 0 < spent(units) < math.inf:
+            break
+        slope = math.log(spent(units) / spent(previous)) / math.log(units / previous) if previous else -1.0
+        if slope >= 0:
+            break
+        log_estimate = math.log(units) + (math.log(epsilon) - math.log(spent(units))) / slope
+        previous = units
+        units = min(max(math.ceil(math.exp(min(log_estimate, math.log(most)))), low + 1), high - 1)
+    least = first_true(lambda units: spent(units) <= epsilon, low, high)
+    return least / _NOISE_STEPS if least <= most else math.inf
 
 
 def first_true(holds: Callable[[int], bool], low: int, high: int) -> int:

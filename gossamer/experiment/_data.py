@@ -40,7 +40,7 @@ _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
 _NAMED_LETTERS: Final = 60
 _TESTS_MAX: Final = 20_000_000  # More tests of all nodes in a round would take longer than their training.
-READING: Final = 7  # how an experiment and its files are read; a run notes it, and goes on as it began
+READING: Final = 8  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
@@ -52,6 +52,7 @@ CYCLES_OF_LISTS: Final = 6  # from this reading on, it uses the third
 TESTS_DRAWN: Final = 7  # from this reading on, a limited test set is a random sample, and not the first samples
 LOGS_CORRECTED: Final = 7  # from this reading on, a monitor's timestamp hides no feature, and R's header is read
 HEALS_NAMED: Final = 7  # from this reading on, `heal` ends a fault only for the nodes that it names
+PRIVACY_CORRECTED: Final = 8  # from this reading on, a private run fits nothing to its shards, and samples at one rate
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 FORMAT_OPTIONS: Final = {name: one.options for name, one in FORMATS.items()}
@@ -164,7 +165,8 @@ class DataSection(Section):
     validation: Annotated[float, Field(ge=0, lt=1)] = 0.2
     """Fraction of each node's samples that is held out for validation, in steps of 0.001."""
     common_validation: Annotated[int, Field(ge=1, le=65533)] | None = None
-    """Number of samples of all classes on which every node validates, and none trains. It replaces `validation`."""
+    """Number of samples of all classes on which every node validates, and none trains. It replaces `validation`.
+    A private run takes them from the test samples."""
     test_seed: Annotated[int, Field(ge=0, lt=2**63)] | None = None
     """Seed that draws the test samples, so that runs with different seeds share them. The default is
     `experiment.seed`."""

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._accounting import NOISE_MAX, Spending, epsilon_of, first_true, least_noise
+from gossamer.experiment._data import PRIVACY_CORRECTED
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._sections import ScheduleSection
@@ -29,7 +30,7 @@ _CLIP: Final = 1.0
 _MTU_MIN: Final = HEADER_BYTES + Welcome.LAYOUT.size + SECRET_BYTES + TAG_BYTES
 # Through these names, rules would see the training samples without noise.
 _RAW_NAMES: Final = frozenset({"compute", "outputs", "targets", "see_loss"})
-_COMMON: Final = "set data.common_validation, whose samples are public"
+_COMMON: Final = "set data.common_validation, which takes public samples from the test set"
 
 
 @dataclass(frozen=True)
@@ -42,10 +43,16 @@ class Privacy:
     epsilons: tuple[float, ...]  # by node, after all rounds
     is_repeatable: bool
     secret: bytes = field(repr=False)  # The nodes' secrets are derived from it. It must never be stored.
+    common: Spending | None = None  # The spending of all nodes, unless each node's shard size gives it.
 
-    def words(self) -> dict[str, float]:
-        """Return what the image says of it."""
-        return {"privacy_noise": self.noise, "privacy_clip": self.clip}
+    def configure(self, config: Mapping[str, int | float]) -> dict[str, int | float]:
+        """Return the words of an image with those of private training."""
+        words = {**config, "privacy_noise": self.noise, "privacy_clip": self.clip}
+        if self.common is not None:
+            words["privacy_samples"] = self.common.samples
+            words["local_steps"] = self.common.steps // int(config["rounds"])
+            words.pop("epochs", None)  # At one sampling rate, an epoch has equally many steps on all nodes.
+        return words
 
     def stored(self) -> dict[str, Any]:
         """Return what a run's record says of it."""
@@ -54,7 +61,8 @@ class Privacy:
 
     def describe(self) -> str:
         """Say in one line what the nodes spend."""
-        least, most = (f"{value:.3g}" for value in (min(self.epsilons), max(self.epsilons)))
+        spenders = [epsilon for epsilon in self.epsilons if epsilon] or [0.0]
+        least, most = (f"{value:.3g}" for value in (min(spenders), max(spenders)))
         spent = f"{most} for each node" if least == most else f"from {least} to {most}, depending on the node,"
         return f"privacy: epsilon {spent} at delta {self.delta:g}, with noise {self.noise:.4g} and clip {self.clip:.4g}"
 
@@ -118,7 +126,7 @@ def _check_rules(e: Setup) -> Iterator[Finding]:
             yield key, f"{program.name} validates, but cannot use a private node's own samples", _COMMON
 
 
-def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int]) -> Privacy | None:
+def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int], reading: int) -> Privacy | None:
     """Plan the private training of nodes with so many samples of their own. Raises ExperimentError."""
     train = e.train
     if problems := [Problem("", ".".join(map(str, key)), what, mend) for key, what, mend in _conflicts(e)]:
@@ -126,18 +134,25 @@ def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int]
     if not train.is_private:
         return None
     delta = train.dp_delta or _DELTA
-    _check_sizes(train.batch, delta, sizes)
-    by_node = [Spending(size, train.batch, e.experiment.rounds * _steps(config, size)) for size in sizes]
+    _check_delta(delta, sizes)
+
+    def spending_of(samples: int) -> Spending:
+        return Spending(samples, train.batch, e.experiment.rounds * _steps(config, samples))
+
+    held = [size for size in sizes if size]
+    mean = max(train.batch, round(sum(held) / len(held)))  # A rate cannot exceed 1.
+    # Equal shards need no rate in their image, and the nodes of earlier runs each had their own.
+    common = spending_of(mean) if reading >= PRIVACY_CORRECTED and set(held) != {mean} else None
+    by_node = [common if common and size else spending_of(max(size, train.batch) if size else 0) for size in sizes]
     spendings = {spending for spending in by_node if spending.samples}
     if train.dp_noise is not None:
         noise = float(np.float32(train.dp_noise))
         _check_budget(e, spendings, noise, delta)
     else:
         assert train.dp_epsilon is not None
-        least = least_noise(spendings, train.dp_epsilon, delta)
-        if least is None:
+        noise = max(least_noise(spending, train.dp_epsilon, delta) for spending in spendings)
+        if noise > NOISE_MAX:
             _refuse("dp_epsilon", f"is too small even for a noise of {NOISE_MAX}", "raise it, or take fewer steps")
-        noise = least
     clip = float(np.float32(train.dp_clip or _CLIP))
     if not 1e-30 < noise * clip < 1e30:
         _refuse("dp_clip", f"times the noise is {noise * clip:g}, which float32 cannot work with", "choose one near 1")
@@ -146,7 +161,7 @@ def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int]
     else:
         secret = secrets.token_bytes(SECRET_BYTES)
     epsilons = tuple(epsilon_of(spending, noise, delta) for spending in by_node)
-    return Privacy(noise, clip, delta, epsilons, bool(train.dp_repeatable), secret)
+    return Privacy(noise, clip, delta, epsilons, bool(train.dp_repeatable), secret, common)
 
 
 def _steps(config: Mapping[str, int | float], samples: int) -> int:
@@ -157,11 +172,8 @@ def _steps(config: Mapping[str, int | float], samples: int) -> int:
     return min(most, epoch_steps(int(config["epochs"]), samples, 0, int(config["batch"])))
 
 
-def _check_sizes(batch: int, delta: float, sizes: Sequence[int]) -> None:
-    least, most = min(filter(None, sizes), default=batch), max(sizes)
-    if batch > least:
-        what = f"is {batch}, but node {sizes.index(least)} has only {least:,} samples to draw a private batch from"
-        _refuse("batch", what, f"lower it to {least} or less")
+def _check_delta(delta: float, sizes: Sequence[int]) -> None:
+    most = max(sizes)
     if delta * most >= 1:
         what = f"is {delta:g}, which would allow publishing one of the {most:,} samples of node {sizes.index(most)}"
         _refuse("dp_delta", what, f"set it well below {1 / most:.2g}")

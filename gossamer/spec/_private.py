@@ -29,7 +29,7 @@ def private_gradient(
 ) -> F32:
     """Return the noisy gradient [P] at w [P], given all the node's training samples, [d, S] and [..., S]."""
     samples, clip = x.shape[1], settings.privacy_clip
-    chosen = draws.chosen(samples, settings.batch)
+    chosen = draws.chosen(samples, settings.batch, settings.privacy_samples)
     total = draws.noise(len(w), settings.privacy_noise * clip)
     if network.model.is_perceptron:
         for first in range(0, len(chosen), settings.batch):

@@ -56,10 +56,10 @@ class SecretDraws:
     round: int
     step: int
 
-    def chosen(self, samples: int, batch: int) -> NDArray[np.int64]:
-        """Return the positions of the samples that the step takes, each with the probability batch / samples."""
+    def chosen(self, samples: int, batch: int, among: int = 0) -> NDArray[np.int64]:
+        """Return the positions of the samples that are taken, each with the probability batch / (among or samples)."""
         draws = key_stream(self.secret, (self.round, self.step, SecretUse.SAMPLING), samples).astype(np.int64)
-        return np.flatnonzero((draws + 1) * samples <= batch << 32)
+        return np.flatnonzero((draws + 1) * (among or samples) <= batch << 32)
 
     def noise(self, count: int, deviation: np.float32) -> NDArray[np.float32]:
         """Return Gaussian numbers. Each point that falls inside the unit circle gives two."""

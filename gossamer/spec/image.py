@@ -161,8 +161,8 @@ def build_image(
 
     `test_x` is [n, d0] as stored, `test_y` the stored targets, `given` the given parameters, `behind` any number of
     blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, and each of
-    `convex`, `frames`, `statistics`, `epochs` and `probes` the block of that name. `privacy_noise` and
-    `privacy_clip` become the block PRIVACY.
+    `convex`, `frames`, `statistics`, `epochs` and `probes` the block of that name. `privacy_noise`,
+    `privacy_clip` and the optional `privacy_samples` become the block PRIVACY.
     """
     version = image_version(config)
     names, further = _NAMES[version], further_words(config.get("layers", 0))
@@ -180,7 +180,8 @@ def build_image(
         if name in config:
             behind += pack_block(tag, struct.pack("<I", config[name]))
     if "privacy_noise" in config:
-        behind += pack_block(Block.PRIVACY, _PRIVACY.pack(*(config[name] for name in _PRIVACY_WORDS)))
+        samples = struct.pack("<I", config["privacy_samples"]) if "privacy_samples" in config else b""
+        behind += pack_block(Block.PRIVACY, _PRIVACY.pack(*(config[name] for name in _PRIVACY_WORDS)) + samples)
     if model.task is not Task.CLASSIFICATION:
         behind += _task_blocks(model, test_y)
         test_y = np.zeros(len(test_y), np.uint8)  # the blocks can be found without knowing the task
@@ -240,9 +241,7 @@ def parse_image(image: bytes) -> Image:
             if len(blocks[tag]) != 4 or not 1 <= config[name] <= most:
                 raise MalformedError(f"the image's block {tag.name} does not hold a number from 1 to {most}")
     if Block.PRIVACY in blocks:
-        if len(blocks[Block.PRIVACY]) != _PRIVACY.size:
-            raise MalformedError("the image's block PRIVACY does not hold a noise and a bound")
-        config.update(zip(_PRIVACY_WORDS, _PRIVACY.unpack(blocks[Block.PRIVACY]), strict=True))
+        config |= _parse_privacy(blocks[Block.PRIVACY], int(config["batch"]))
     model = Model.from_words(config)
     for what, _ in model.objective.misfits():
         raise MalformedError(f"the image's layers: {what}")
@@ -261,6 +260,17 @@ def parse_image(image: bytes) -> Image:
         labels if model.task is Task.CLASSIFICATION else _parse_targets(model, blocks.get(Block.TARGETS), count),
         blocks,
     )
+
+
+def _parse_privacy(block: bytes, batch: int) -> dict[str, int | float]:
+    if len(block) not in (_PRIVACY.size, _PRIVACY.size + 4):
+        raise MalformedError("the image's block PRIVACY does not hold a noise and a bound")
+    words = dict(zip(_PRIVACY_WORDS, _PRIVACY.unpack_from(block), strict=True))
+    if samples := block[_PRIVACY.size :]:
+        words["privacy_samples"] = int.from_bytes(samples, "little")
+        if not batch <= words["privacy_samples"] <= 65535:
+            raise MalformedError(f"the image's block PRIVACY does not hold a number of samples from {batch} to 65535")
+    return words
 
 
 def _parse_task(contents: bytes) -> dict[str, int | float]:

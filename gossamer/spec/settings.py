@@ -120,6 +120,7 @@ class Settings:
     probes: int = 0  # How many probes a score from the Hessian takes per batch (SPEC.md 6.3).
     privacy_noise: np.float32 = _ZERO  # Both are 0 unless training is private (SPEC.md 4.6).
     privacy_clip: np.float32 = _ZERO
+    privacy_samples: int = 0  # The sampling rate is `batch` over this, or with 0 over the node's training samples.
 
     @property
     def in_norm(self) -> NDArray[np.bool_]:
@@ -158,6 +159,7 @@ class Settings:
             "convex": "convex" in words,
             "independent_frames": "frames" in words,
             "statistics_apart": "frames" in words or "statistics" in words,
+            "privacy_samples": int(words.get("privacy_samples", 0)),
             "probes": int(words.get("probes", 0)),
             **{name: np.float32(words.get(name, 0)) for name in ("privacy_noise", "privacy_clip")},
         }

@@ -15,7 +15,7 @@ from gossamer.experiment import ACTIVATIONS, GRADIENT, SHARD, Placement
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
 from gossamer.spec.settings import Settings
-from gossamer.timing._phases import held_out
+from gossamer.timing._phases import expected_batch, held_out
 
 _CACHE_BYTES, _LINE_BYTES = 32 << 10, 64  # as in firmware/port/esp_idf/sdkconfig.defaults
 # To fill a line from a memory at 80 MHz; the cycle model's figures at 240 MHz (docs/models/cycles.md).
@@ -48,7 +48,9 @@ def _passes(
     batch = settings.batch
     is_batchwise = settings.model.is_perceptron or settings.model.statistics.size > 0
     together = batch if is_batchwise else 1  # samples that go through the layers at a time
-    sweeps, validated = steps * batch / together, held_out(settings, samples)
+    validated = held_out(settings, samples)
+    taken = steps * expected_batch(settings, samples - validated)
+    sweeps = taken / together
 
     def forward(count: int) -> dict[str, float]:
         return {"weights": count / together, ACTIVATIONS: 3 * count / together}
@@ -59,7 +61,7 @@ def _passes(
         ACTIVATIONS: 6 * sweeps,  # written and read on the way forward, and again on the way back
         "optimizer": 2 * steps,
         "score average": 2 * steps,
-        SHARD: steps * batch / max(samples, 1),
+        SHARD: taken / max(samples, 1),
     }
     return {
         "receive": {"weights": 1, "round start": 2, "fifo": 2},

@@ -206,15 +206,32 @@ class Costs:
         return int(self.job.config["shard_max"]) - self._held_out_max
 
     def _private_gradient(self) -> Work:
-        """Estimate the gradient of a private step, whose batch has its expected size."""
+        """Estimate the gradient of a private step on the largest shard, whose batch has its expected size."""
+        work = self._private_samples(self._training_max)
+        work["adam"] += _GAUSSIAN_IN_ADAM_STEPS * self._trained.parameters
+        return work
+
+    def _private_samples(self, training: int) -> Work:
+        """Estimate the part of a private step that depends on the number of training samples."""
         model, batch, work = self._trained, self.settings.batch, Work()
+        taken = expected_batch(self.settings, training)
         if model.is_perceptron:  # It never skips zeros, and goes over each sample's features again for their norm.
-            work.add(gradient(model, batch, self._features))
-            work["score.average"] += batch * model.input.numbers + 2 * model.parameters
+            work.add(gradient(model, batch, self._features), taken / batch)
+            work["score.average"] += taken * model.input.numbers + (1 + taken / batch) * model.parameters
         else:
-            work.add(self._gradient(model, self.method.cuts, samples=1), batch)
-            work["score.average"] += batch * model.parameters
-        work["adam"] += _GAUSSIAN_IN_ADAM_STEPS * model.parameters + _SECRET_DRAW_IN_ADAM_STEPS * self._training_max
+            work.add(self._gradient(model, self.method.cuts, samples=1), taken)
+            work["score.average"] += taken * model.parameters
+        work["adam"] += _SECRET_DRAW_IN_ADAM_STEPS * training
+        return work
+
+    def train_on(self, samples: int) -> Work:
+        """Count `train` for a shard of this size. At a common sampling rate, smaller shards have smaller batches."""
+        settings = self.settings
+        if not (settings.privacy_samples and samples):
+            return self.train
+        work = Work(self.train)
+        work.add(self._private_samples(self._training_max), -settings.local_steps)
+        work.add(self._private_samples(samples - held_out(settings, samples)), settings.local_steps)
         return work
 
     def _scoring(self) -> Work:
@@ -227,12 +244,12 @@ class Costs:
             work["score.average"] += 2 * self.settings.probes * self._training_max * self._parameters
         return work
 
-    def _train_of(self, steps: int) -> Work:
-        """Count the training of a node with so many steps."""
+    def _train_of(self, steps: int, samples: int) -> Work:
+        """Count the training of a node with so many steps and samples."""
         if steps == self.settings.local_steps:
-            return self.train
+            return self.train_on(samples)
         work = Work()
-        work.add(self.train, steps / self.settings.local_steps)
+        work.add(self.train_on(samples), steps / self.settings.local_steps)
         work["check"] = self.train["check"]  # once a round
         return work
 
@@ -461,7 +478,7 @@ class Costs:
         n_val = held_out(self.settings, samples)
         return (
             self.receive(traffic),
-            self._train_of(int(self.job.local_steps[node])),
+            self._train_of(int(self.job.local_steps[node]), samples),
             self.evaluation(n_val),
             self.share(traffic),
             self.answer(traffic),
@@ -489,6 +506,11 @@ def _evaluated(model: Model, samples: int, features: FeatureType, density: float
 def held_out(settings: Settings, samples: int) -> int:
     """Return how many samples of a shard are for validation (SPEC.md 4.1)."""
     return validation_count(samples, settings.val_permille)
+
+
+def expected_batch(settings: Settings, training: int) -> float:
+    """Return the mean number of samples in a step of a node with so many training samples (SPEC.md 4.6)."""
+    return settings.batch * training / settings.privacy_samples if settings.privacy_samples else settings.batch
 
 
 def traffic_of(job: Job, round_: int) -> list[Traffic]:

@@ -93,6 +93,9 @@ def _board_columns(job: Job) -> dict[str, F64]:
     prices = {method: _prices(own, table, traffic, round(sum(validated) / nodes)) for method, own in by_method.items()}
     columns = {name: np.array([prices[method][name] for method in methods]) for name in prices[methods[0]]}
     columns["before"] += columns.pop("sample_validated") * validated
+    if costs.settings.privacy_samples:
+        trained = (by_method[method].train_on(len(y)) for method, (_, y) in zip(methods, job.shards, strict=True))
+        columns["step"] = np.array([table.of(work) for work in trained]) / costs.settings.local_steps
     waits_s, steps = memory_wait_s(job, tested=False), job.local_steps.astype(np.float64)
     return columns | {
         "steps": steps,

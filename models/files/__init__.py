@@ -8,7 +8,7 @@ from pathlib import Path
 
 from gossamer.errors import Problem
 from gossamer.experiment import READING, DataSection
-from gossamer.models._dataset import Dataset
+from gossamer.models._dataset import Dataset, HoldOut
 from gossamer.models.files._blocks import (
     BLOCK_ROWS,
     Block,
@@ -74,6 +74,7 @@ def read(
     room: Room | None = None,
     task: TaskDefinition | None = None,
     inputs: int | None = None,
+    public: HoldOut | None = None,
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read the files of [data] and check every sample.
 
@@ -82,11 +83,12 @@ def read(
     `room` is what the nodes hold: a table with many more lines is not read.
     `task` says what the labels are; without one, they are classes.
     `inputs` is the number of features that the model takes, which decides whether an ID is one of them.
+    `public` finds the only samples to which a private run may fit anything.
 
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
     """
-    return read_noting(Findings(str(Path(data.files[0]))), data, reading, room, task, inputs)
+    return read_noting(Findings(str(Path(data.files[0]))), data, reading, room, task, inputs, public)
 
 
 def read_noting(
@@ -96,6 +98,7 @@ def read_noting(
     room: Room | None = None,
     task: TaskDefinition | None = None,
     inputs: int | None = None,
+    public: HoldOut | None = None,
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read as `read` does, for a caller that has its own remedies or examines the findings."""
     labels = _labels(data, task)
@@ -111,7 +114,7 @@ def read_noting(
             raw = with_file_groups(raw, data)
         if data.hold_out == "last":
             raw = with_newest_held_out(raw, data, findings)
-        dataset = check(raw, data, findings, reading, None if len(raw.y) or labels is Labels.CLASSES else task)
+        dataset = check(raw, data, findings, reading, None if len(raw.y) or labels is Labels.CLASSES else task, public)
     except UnreadableError:
         is_for_partition = task is not None and not task.has_targets and labels is Labels.CLASSES
         if is_for_partition and any("data.label" in f"{one.what} {one.mend}" for one in findings.problems()):

@@ -52,6 +52,7 @@ def read_boxes(data: DataSection, shape: tuple[int, int, int], reading: int) -> 
         test=test if test.any() else None,
         notes=tuple(listing.notes),
         objects=Objects(table[:, 0].astype(np.int64), table[:, 1].astype(np.int64), table[:, 2:], names, shape),
+        has_inferred_classes=not (data.classes or listing.classes),
     )
     return frozen(dataset), []
 

@@ -10,28 +10,35 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import READING, DataSection
-from gossamer.models._dataset import Column, Dataset, Scaling, frozen, global_moments
+from gossamer.models._dataset import Column, Dataset, HoldOut, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
 from gossamer.models.files._logs import has_alike_neighbours
 from gossamer.models.files._raw import Raw
-from gossamer.models.files._suspects import is_clock, warn_of_answers, without_counts
+from gossamer.models.files._suspects import is_clock, refuse_guessed_columns, warn_of_answers, without_counts
 from gossamer.models.files._targets import read_targets
 from gossamer.spec import TaskDefinition
+from gossamer.words import counted
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
 _BYTE: Final = 1 / 255
 _CLASSES_SHOWN: Final = 10
 _BYTES_FEW: Final = 32  # images that end below are no images of 256 greys
 _PARTS: Final = {"train": False, "test": True, 0: False, 1: True, "0": False, "1": True}
+_Rows = NDArray[Any] | slice
 
 
 def check(
-    raw: Raw, data: DataSection, findings: Findings, reading: int = READING, task: TaskDefinition | None = None
+    raw: Raw,
+    data: DataSection,
+    findings: Findings,
+    reading: int = READING,
+    task: TaskDefinition | None = None,
+    public: HoldOut | None = None,
 ) -> Dataset:
     """Return the data set; where anything is wrong, one of the same shape with what is wrong left out.
 
-    `reading` is as of `models.files.read`. With a `task`, the samples have its targets and no classes.
+    `reading` and `public` are as in `models.files.read`. With a `task`, the samples have its targets and no classes.
     Raises: UnreadableError where nothing can be made of it.
     """
     count = len(raw.x)
@@ -46,6 +53,9 @@ def check(
     is_table = (raw.guessed or data.has_columns) and not raw.nested
     if is_table and reading > 1:
         raw = without_counts(raw, findings)
+    if public is not None:
+        refuse_guessed_columns(raw, findings)
+        _refuse_dropped_rows(raw, findings)
     x = finite_features(raw, findings)
     y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
     targets, target_names = read_targets(raw, task, findings) if task and raw.targets else (None, ())
@@ -53,12 +63,22 @@ def check(
         warn_of_answers(raw, x, None if task else y, findings)
     test = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
     groups = _groups(raw.groups, data, findings) if raw.groups is not None and len(raw.groups) == count else None
-    features, scale, scaling = _scaled(x, raw, _scaling_of(x, data, task), test, findings)
+    # The kind of scaling is chosen on the rows `inspected`, and its constants are computed from the rows `fitted`.
+    inspected: _Rows = slice(None)
+    fitted: _Rows = _seen(test, count)
+    if public is not None and not findings:
+        inspected = fitted = public(count, test, raw.before_test)
+        if not len(fitted):
+            findings.say("has too few samples to hold any out", "add rows")
+            raise UnreadableError
+    features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), fitted, findings)
+    if public is not None and scaling is not None:  # A private value may lie far outside those that were fitted.
+        features = features.clip(-_FLOAT32_MAX, _FLOAT32_MAX)
     if features.dtype == np.uint8 and scale == _BYTE and reading > 1:
-        scale = _of_few_values(features, data, findings)
+        scale = _of_few_values(features[inspected], data, findings)
     offset = 0.0
     if data.scaling == "global" and features.dtype == np.uint8:
-        mean, deviation = global_moments(features[_seen(test, count)])
+        mean, deviation = global_moments(features[fitted])
         scale = 1 / deviation
         offset = -mean / deviation
     return frozen(
@@ -82,8 +102,17 @@ def check(
             axes=raw.axes,
             is_log=is_table and test is None and not findings and _is_log(raw, x, y, groups),
             before_test=raw.before_test,
+            has_inferred_classes=not (data.classes or raw.class_names or raw.classes),
         )
     )
+
+
+def _refuse_dropped_rows(raw: Raw, findings: Findings) -> None:
+    """Refuse to leave out a private row, which would change the split, the shards and the sampling rate."""
+    if raw.dropped:
+        rows = f"{counted(raw.dropped, 'row')} with a missing value or a label that occurs once"
+        what = f"has {rows}, which a private run cannot leave out unnoticed; the first is {raw.first_dropped}"
+        findings.say(what, "fill in a constant, correct the label, or remove such rows from the file")
 
 
 def _is_log(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], groups: NDArray[np.int64] | None) -> bool:
@@ -113,9 +142,14 @@ def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
 # --- parts, groups, scaling -------------------------------------------------------------------------------------------
 
 
+def is_test_part(value: Any) -> bool | None:
+    """Tell whether a cell of `data.split` marks a test sample. Return None if it is no valid mark."""
+    return _PARTS.get(as_word(value).lower() if isinstance(value, str | bytes) else value)
+
+
 def _parts(parts: Sequence[Any], data: DataSection, findings: Findings) -> NDArray[np.bool_]:
     """Return which samples are held back."""
-    found = [_PARTS.get(as_word(value).lower() if isinstance(value, str | bytes) else value) for value in parts]
+    found = [is_test_part(value) for value in parts]
     wrong = [row for row, part in enumerate(found) if part is None]
     findings.at(f"split {data.split!r}", wrong, "neither 'train' nor 'test'", "write one of the two, or 0 and 1")
     test = np.array([bool(part) for part in found])
@@ -150,11 +184,11 @@ def _scaling_of(x: NDArray[Any], data: DataSection, task: TaskDefinition | None)
 
 
 def _scaled(
-    x: NDArray[Any], raw: Raw, scaling: str, test: NDArray[np.bool_] | None, findings: Findings
+    x: NDArray[Any], raw: Raw, scaling: str, fitted: _Rows, findings: Findings
 ) -> tuple[NDArray[Any], float, Scaling | None]:
     """Return the features as nodes store them, what a model multiplies them by, and how they were scaled.
 
-    Means and ranges are those of the samples that are not held back, where the file says which these are.
+    Means and ranges are those of the rows `fitted`.
     """
     match scaling:
         case "bytes":
@@ -166,12 +200,13 @@ def _scaled(
         case "sample" if x.shape[1] == 1:
             findings.say("has one feature, which data.scaling = 'sample' would turn into 0", "choose 'standard'")
     values = x.astype(np.float64)
-    how = _fitted(scaling, values[_seen(test, len(x))])
-    return how.apply(values), 1.0, how
+    how = _fitted(scaling, values[fitted])
+    with np.errstate(over="ignore"):  # Infinite features are clipped or refused later.
+        return how.apply(values), 1.0, how
 
 
 def _seen(test: NDArray[np.bool_] | None, count: int) -> NDArray[np.bool_]:
-    """Return which samples a scaling may be computed from."""
+    """Return which samples a scaling is computed from without privacy."""
     return ~test if test is not None and not test.all() else np.ones(count, np.bool_)
 
 

@@ -76,6 +76,8 @@ class Raw:
     lines: Sequence[int] = ()  # [n]: where each row is in its file, if the format has lines
     directions: tuple[int, ...] = ()  # by file: 1 if its dates run forwards, -1 if backwards, and otherwise 0
     before_test: NDArray[np.bool_] | None = None  # as in `Dataset`
+    dropped: int = 0  # The number of rows that were left out for their values, apart from test rows.
+    first_dropped: str = ""  # Where the first of them is.
 
     @property
     def file_numbers(self) -> NDArray[np.int64]:

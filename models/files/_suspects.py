@@ -13,6 +13,8 @@ from gossamer.models.files._findings import Findings
 from gossamer.models.files._raw import Raw, bare
 
 _ROWS_MIN: Final = 10  # fewer may count by chance
+_COUNTER: Final = "is a row counter"
+_ID: Final = "looks like an ID or a time"
 _TIME: Final = re.compile(
     r"(?:unix|epoch|up)?[ _]?time(?:stamp)?(?:[ _(\[].*)?|date|ms|millis|seconds|epoch|ts", re.IGNORECASE
 )
@@ -34,7 +36,7 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
             findings.note(f"{raw.columns[place]} is a row counter, so a model may learn the file's order from it")
     if not raw.guessed:
         return raw
-    return _without(raw, counts, "is a row counter")
+    return _without(raw, counts, _COUNTER)
 
 
 def without_ids(raw: Raw, inputs: int, findings: Findings) -> Raw:
@@ -51,7 +53,15 @@ def without_ids(raw: Raw, inputs: int, findings: Findings) -> Raw:
         return raw
     for place in ids:
         findings.note(f"{raw.columns[place]} looks like an ID or a time, and the model has no input for it: left out")
-    return _without(raw, ids, "looks like an ID or a time")
+    return _without(raw, ids, _ID)
+
+
+def refuse_guessed_columns(raw: Raw, findings: Findings) -> None:
+    """Refuse the columns that were left out for their values, because one private row can change that choice."""
+    for name, why in raw.left:
+        if why in (_COUNTER, _ID):
+            what = f"column {name!r} {why}, but a private run must not choose its features by their values"
+            findings.say(what, "name the features in data.features, or remove the column")
 
 
 def is_clock(raw: Raw, place: int) -> bool:

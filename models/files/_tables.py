@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
+from gossamer.models.files._check import is_test_part
 from gossamer.models.files._class_files import FILENAME, class_names, may_have_labels
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
@@ -114,6 +115,9 @@ def _read(
         is_complete[strays] = False
     if is_complete.all():
         return raw
+    dropped = [row for row in np.flatnonzero(~is_complete).tolist() if not (raw.parts and is_test_part(raw.parts[row]))]
+    if dropped:
+        raw = replace(raw, dropped=len(dropped), first_dropped=_place(raw, dropped[0], data, findings))
     findings.rows = list(compress(findings.rows, is_complete))
     return _only(raw if raw.nested else without_counts(raw, findings), is_complete)
 

@@ -38,6 +38,14 @@ def is_given(experiment: Setup, key: str) -> bool:
     return bool(experiment.own_values(name)[option] != defaults[option])
 
 
+def is_spelled_out(experiment: Setup, key: str) -> bool:
+    """Tell whether a file states this option, even as its default, and does not list all defaults as a record does."""
+    name, _, option = key.partition(".")
+    section = getattr(experiment, name)
+    unstated = type(section).model_fields.keys() - section.model_fields_set - set(section.unused())
+    return option in section.model_fields_set and any(getattr(section, other) is not None for other in unstated)
+
+
 def if_given(experiment: Setup, section: str, options: str, why: str, fix: str | None = None) -> Iterator[Idle]:
     """Yield those of the options, separated by spaces, that are given. `why` completes "has no effect"."""
     for option in options.split():

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from gossamer.experiment._checks import exact
-from gossamer.experiment._idle.findings import Idle, if_given, is_given
+from gossamer.experiment._idle.findings import Idle, if_given, is_given, is_spelled_out
 from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._rules_needs import chooses_steps
 from gossamer.experiment._sections import ScheduleSection
@@ -28,6 +28,8 @@ def in_sections(e: Setup) -> Iterator[Idle]:
         yield from _in_gist(e, e.policy)
     if isinstance(e.schedule, ScheduleSection):
         yield from _in_schedule(e, e.schedule)
+    if e.train.is_private and not e.data.common_validation:
+        yield from _without_validation(e)
     if e.experiment.pace == "free":
         yield from if_given(e, "churn", "span", 'with pace = "free"', "set churn.up_s and churn.down_s instead")
     elif not e.churn.away:
@@ -43,6 +45,17 @@ def in_sections(e: Setup) -> Iterator[Idle]:
 def takes_one_step(e: Setup) -> bool:
     """Tell whether every round has exactly one local step."""
     return e.train.local_steps == 1 and not chooses_steps(e)
+
+
+def _without_validation(e: Setup) -> Iterator[Idle]:
+    why = "in a private run, whose nodes do not validate on their samples"
+    fix = "set data.common_validation"
+    if e.data.validation and (is_given(e, "data.validation") or is_spelled_out(e, "data.validation")):
+        yield Idle("data.validation", f"has no effect {why}", f"{fix} instead, or remove it")
+    if isinstance(e.policy, GistPolicy) and e.policy.success == "sender":
+        if is_spelled_out(e, "policy.success"):
+            yield Idle("policy.success", f"has no effect {why}", f"{fix}, or remove it")
+        yield from if_given(e, "policy", "success_base", why, fix)
 
 
 def _in_gist(e: Setup, gist: GistPolicy) -> Iterator[Idle]:
