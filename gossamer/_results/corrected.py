@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from numpy.typing import NDArray
@@ -11,6 +11,7 @@ from gossamer.experiment import (
     FREE_CORRECTED,
     HEALS_NAMED,
     METHODS_CORRECTED,
+    PRIVACY_CORRECTED,
     STATISTICS_APART,
     TESTS_DRAWN,
     Experiment,
@@ -55,7 +56,18 @@ def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any], 
     is_in_file_order = bool(data.test_file or data.split) and data.score_on == "test"
     if 1 < reading < TESTS_DRAWN and is_in_file_order and tested == data.most_tests(experiment.experiment.nodes):
         faults.append("a limited test set held the first test samples instead of random ones")
+    if reading < PRIVACY_CORRECTED and experiment.train.is_private:
+        faults += _privacy_faults(experiment)
     return faults
+
+
+def _privacy_faults(experiment: Experiment) -> Iterator[str]:
+    data = experiment.data
+    fits_features = data.scaling not in ("none", "bytes", "sample") if data.file else data.set == "breast_cancer"
+    if fits_features or experiment.train.task == "regression":
+        yield "epsilon did not cover any scaling that was fitted to the private samples"
+    if data.common_validation:
+        yield "epsilon did not cover the training samples that were taken for common validation"
 
 
 def _kept_suspects(options: Mapping[str, Any], merged: NDArray[Any]) -> bool:

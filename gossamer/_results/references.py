@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, TypeVar
+
+from gossamer._results.guarantee import NOT_PRIVATE
+
+_T = TypeVar("_T")
 
 # The keys of `Run.references`, in the order in which they are shown, and what people read in their place.
 REFERENCES: Final = {"pooled": "pooled samples", "alone": "nodes alone", "constant": "constant answer"}
+_MARK: Final = f", {NOT_PRIVATE}"
 
 
 def stored_references(values: object) -> dict[str, float]:
@@ -16,6 +21,23 @@ def stored_references(values: object) -> dict[str, float]:
     return {name: float(values[name]) for name in REFERENCES if isinstance(values.get(name), int | float)}
 
 
-def labelled(references: Mapping[str, float]) -> dict[str, float]:
+def as_shown(references: Mapping[str, _T], beside_private: bool) -> dict[str, _T]:
+    """Prepare references for a table or a chart. Beside private results, the keys of the trained ones get a mark."""
+    mark = _MARK if beside_private else ""
+    return {name if name == "constant" else name + mark: references[name] for name in REFERENCES if name in references}
+
+
+def reference_kind(key: str) -> str:
+    """Return the key of `REFERENCES` for a key from `as_shown`."""
+    return key.removesuffix(_MARK)
+
+
+def reference_label(key: str) -> str:
+    """Return what people read for a key from `as_shown`."""
+    kind = reference_kind(key)
+    return REFERENCES[kind] + key.removeprefix(kind)
+
+
+def labelled(references: Mapping[str, _T], beside_private: bool) -> dict[str, _T]:
     """Return references by the names that people read."""
-    return {label: references[name] for name, label in REFERENCES.items() if name in references}
+    return {reference_label(key): value for key, value in as_shown(references, beside_private).items()}

@@ -12,6 +12,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded
 from gossamer.comparison import Comparison, mean
 from gossamer.timing import Cost
@@ -24,6 +25,7 @@ def describe_run(run: Recorded) -> dict[str, Any]:
     name, final = run.metric.name, run.final_score
     worst, best = run.metric.worst_and_best(final)
     figures = {name: mean(final), f"{name}_worst": float(worst), f"{name}_best": float(best)}
+    guarantee = recorded_guarantee(run.info)
     return {
         "run": str(run.folder),
         "name": run.experiment.experiment.name,
@@ -33,6 +35,7 @@ def describe_run(run: Recorded) -> dict[str, Any]:
         "rounds": run.rounds,
         "nodes": run.nodes,
         **{key: None if math.isnan(value) else value for key, value in figures.items()},
+        **({**guarantee._asdict(), "references_private": False} if guarantee else {}),
         "references": run.references,
         "bytes_sent": run.bytes_sent,
         "seconds": run.info["seconds"],

@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from gossamer._quantities import significant
-from gossamer._results.references import REFERENCES
+from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
+from gossamer._results.references import as_shown, reference_label
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
@@ -18,6 +19,7 @@ from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 from gossamer.trials import (
     FleetEnding,
     grouped,
+    has_privacy,
     in_line,
     is_fleet_study,
     load_fleet_study,
@@ -28,6 +30,7 @@ from gossamer.trials import (
     reference_means,
     setting_lines,
     warnings_of,
+    weakest_guarantee,
     write_p,
     write_score,
 )
@@ -96,9 +99,12 @@ class _StudyPrinter(Printer):
 
     def sum_up(self, ending: StudyEnding) -> None:
         metric, target = ending.study.metric, ending.study.target
+        is_private = has_privacy(ending.found)
         for where, cases in grouped(ending.found).items():
             rows = [[in_line(where) or "case", metric.heading, "gap to the best", "p", "MB sent per node"]]
             rows[0] += ["modelled s", "modelled J per node"]
+            if is_private:
+                rows[0].append(GUARANTEE_HEADING)
             for place in ranking(cases):
                 behind = write_score(place.behind, metric) if place.p == place.p else "-"
                 value = write_score(place.value, metric)
@@ -110,10 +116,12 @@ class _StudyPrinter(Printer):
                 met = sum(not math.isnan(own.figures(target).get("rounds_to_target", 0)) for _, own in found)
                 if 0 < met < len(found):
                     rows[-1][-1] += f" ({met} of {len(found)} seeds)"
-            for name, score in reference_intervals(ending.references, where).items():
-                rows.append([f"({REFERENCES[name]})", write_score(score, metric), *[""] * 5])
+                if is_private:
+                    rows[-1].append(guarantee_cell(weakest_guarantee(found)))
+            for name, score in as_shown(reference_intervals(ending.references, where), is_private).items():
+                rows.append([f"({reference_label(name)})", write_score(score, metric), *[""] * (len(rows[0]) - 2)])
             print()
-            print_table(rows, left=range(7), least=[0, 15, 16, 8])
+            print_table(rows, left=range(len(rows[0])), least=[0, 15, 16, 8])
             for line in setting_lines(cases):
                 print(in_line(line))
         if ending.references:
@@ -134,6 +142,7 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
             metric: place.value.mean,
             f"{metric}_half": place.value.half,  # of its 95 % interval
             **({"setting": dict(setting)} if (setting := cases[place.name][0][0].setting) else {}),
+            **(guarantee._asdict() if (guarantee := weakest_guarantee(cases[place.name])) else {}),
             "p": place.p,
             "level_with_best": place.level,
             "bytes_node": _node_bytes(cases[place.name]),
@@ -141,7 +150,8 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
         }
         for place in ranking(cases)
     ]
-    return {"situation": where, "cases": ranked, "references": reference_means(ending.references, where)}
+    situation = {"situation": where, "cases": ranked, "references": reference_means(ending.references, where)}
+    return {**situation, "references_private": False} if has_privacy(ending.found) else situation
 
 
 def _costs(own: Found, target: float | None) -> dict[str, float]:

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from gossamer._results.references import REFERENCES
+from gossamer._results.references import reference_kind, reference_label
 from gossamer.report._markup import for_script, points, tenths
 from gossamer.report._numbers import amount, compact, percent, score_writer, size
 from gossamer.spec import Metric
@@ -270,9 +270,9 @@ def _reference_lines(references: Mapping[str, float], y: Axis, show: Callable[[f
         if not y.first <= score <= y.last:
             continue
         at = float(y(score))
-        label_x, anchor = places[name]
+        label_x, anchor = places[reference_kind(name)]
         label_y = at - 4 if at > _LABEL_ROOM else at + _LABEL_ROOM - 2
-        label = escape(f"{REFERENCES[name]} {show(score)}")
+        label = escape(f"{reference_label(name)} {show(score)}")
         shapes.append(
             f'<g class="reference"><line x1="{_LEFT}" x2="{right}" y1="{at:.1f}" y2="{at:.1f}"/>'
             f'<text x="{label_x}" y="{label_y:.1f}" text-anchor="{anchor}">{label}</text></g>'

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from html import escape
 
+from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell, recorded_guarantee
 from gossamer._results.recorded import Recorded, read_events
-from gossamer._results.references import labelled
+from gossamer._results.references import as_shown, labelled
 from gossamer.comparison import Comparison
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._boards import boards_section, mend_ended, read_boards
@@ -174,10 +175,12 @@ def _facts(run: Recorded) -> list[str]:
 def _tiles(tally: Tally) -> str:
     run, show = tally.run, score_writer(tally.run.metric)
     score = f"{'final' if run.info.get('finished') else 'latest'} {run.metric.label}"
+    guarantee = recorded_guarantee(run.info)
     figures = {
         f"{'held-out accuracy' if run.of_fleet else score}, mean": show(tally.mean),
         f"worst {noun(run)}": show(tally.ranked[0]),
-        **{label: show(score) for label, score in labelled(run.references).items()},
+        **({GUARANTEE_HEADING: guarantee_cell(guarantee)} if guarantee else {}),
+        **{label: show(score) for label, score in labelled(run.references, guarantee is not None).items()},
         f"sent per {noun(run)}": size(tally.total("bytes_sent") / run.nodes),
         "frames lost": _lost(tally),
         "duration": f"{run.info['seconds']:,.1f} s",
@@ -234,7 +237,8 @@ def _shared_references(runs: Sequence[Recorded]) -> dict[str, float]:
     first = runs[0].references
     if any(run.references.get("constant") != first.get("constant") for run in runs):  # Their test samples differ.
         return {}
-    return {name: score for name, score in first.items() if all(r.references.get(name, score) == score for r in runs)}
+    same = {name: score for name, score in first.items() if all(r.references.get(name, score) == score for r in runs)}
+    return as_shown(same, any("privacy" in run.info for run in runs))
 
 
 def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str:
@@ -245,6 +249,8 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
     same = [comparison.free is None and not comparison.keys for comparison in comparisons]
     if not any(same):
         names.remove("identical<br>rounds")
+    if any("privacy" in tally.run.info for tally in tallies):
+        names.insert(names.index(best) + 1, GUARANTEE_HEADING)
     head = "".join(f'<th class="n">{name}</th>' for name in names)
     rows = []
     for number, tally in enumerate(tallies):
@@ -256,6 +262,7 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
             score: show(tally.mean),
             worst: show(tally.ranked[0]),
             best: show(tally.ranked[-1]),
+            GUARANTEE_HEADING: guarantee_cell(recorded_guarantee(run.info)),
             "sent": size(tally.total("bytes_sent")),
             "messages<br>merged": f"{tally.total('messages_merged'):,}",
             "messages<br>rejected": f"{tally.total('messages_rejected'):,}",

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.last_scores import with_last_scores
 from gossamer._results.recorded import Recorded, last_scores_of
-from gossamer._results.references import REFERENCES
+from gossamer._results.references import as_shown, reference_kind, reference_label
 from gossamer._results.standing import standing_scores
 from gossamer.errors import GossamerError, RunError
 from gossamer.spec import Metric
@@ -89,7 +89,7 @@ def run_figure(run: Recorded, axis: Axis) -> Figure:
     x = positions(axis, run.columns["bytes_sent"].cumsum(axis=0).mean(axis=1), run.cost)[tested]
     known = standing_scores(scores)[tested]
     curve = Curve("nodes", x, np.nanmean(known, axis=1), np.nanmin(known, axis=1), np.nanmax(known, axis=1))
-    return draw_curves([curve], axis, run.metric, run.references)
+    return draw_curves([curve], axis, run.metric, as_shown(run.references, "privacy" in run.info))
 
 
 def write_run_figures(run: Recorded) -> Path:
@@ -124,10 +124,10 @@ def draw_curves(curves: Sequence[Curve], axis: Axis, metric: Metric, references:
     plot = figure.add_subplot()
     prefix, unit = _byte_unit(curves) if axis == "bytes" else ("", 1.0)
     lines = _draw_lines(plot, curves, unit, metric)
-    for name, dashes in _REFERENCE_DASHES.items():
-        if name in references:
-            level = metric.factor * references[name]
-            lines.append(plot.axhline(level, color="0.35", linewidth=0.7, dashes=dashes, label=REFERENCES[name]))
+    for name, score in references.items():
+        if dashes := _REFERENCE_DASHES.get(reference_kind(name)):
+            level = metric.factor * score
+            lines.append(plot.axhline(level, color="0.35", linewidth=0.7, dashes=dashes, label=reference_label(name)))
     plot.set_xlim(left=0)
     plot.xaxis.set_major_locator(MaxNLocator(6, steps=[1, 2, 5, 10], integer=axis == "rounds"))
     plot.set_xlabel(_LABELS[axis].format(prefix), fontsize=_FONT_PT)

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded
 from gossamer.comparison import Comparison, FreeDifference, mean
 from gossamer.report._numbers import with_interval
@@ -19,12 +20,15 @@ _DIFFERENCES_SHOWN = 4
 
 
 def accuracy_text(run: Recorded) -> str:
-    """Return mean and range of the final score over the nodes."""
+    """Return mean and range of the final score over the nodes, with the epsilon of a private run."""
     final, show = run.final_score, run.metric.show
     average = mean(final)
     if math.isnan(average):
         return "not measured"
-    return f"{show(average)} ({show(np.nanmin(final))} .. {show(np.nanmax(final))})"
+    text = f"{show(average)} ({show(np.nanmin(final))} .. {show(np.nanmax(final))})"
+    if guarantee := recorded_guarantee(run.info):
+        text += f" at epsilon {guarantee.epsilon:.3g} and delta {guarantee.delta:g}"
+    return text
 
 
 def score_heading(runs: Sequence[Recorded]) -> str:

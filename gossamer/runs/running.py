@@ -358,8 +358,9 @@ def _conclude(run: Run, watcher: Watcher) -> None:
         if event.get("event") in _TOLD_AGAIN:
             watcher.conclude(in_words(event["round"], event["event"], event))
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
-    if references := labelled(run.references):
-        scores = ", ".join(f"{label} {run.metric.show(score)}" for label, score in references.items())
+    if references := labelled(run.references, run.privacy is not None):
+        separator = ", " if run.privacy is None else "; "
+        scores = separator.join(f"{label} {run.metric.show(score)}" for label, score in references.items())
         watcher.conclude(f"for comparison: {scores}")
     if run.extra:
         watcher.conclude(", ".join(f"{name} {node_means(own[-1:])[0]:.4g}" for name, own in run.extra.items()))

@@ -12,6 +12,7 @@ from pathlib import Path
 from gossamer._measuring.last_scores import with_absent_nodes_scored
 from gossamer._measuring.place import callbacks_of, measured
 from gossamer._results.constant import constant_score
+from gossamer._results.guarantee import Guarantee
 from gossamer.air import Channel
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
 from gossamer.experiment import (
@@ -337,7 +338,8 @@ def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
         outcome = TimedOutcome.of(rounds, lying, job.task.metric)
         usage = None if workload is None else Usage.of(workload, rounds)
         constant = constant_score(job, job.test_x, job.test_y)
-        outcome = replace(outcome, noted=job.warnings, usage=usage, constant=constant)
+        guarantee = None if job.privacy is None else Guarantee(max(job.privacy.epsilons), job.privacy.delta)
+        outcome = replace(outcome, noted=job.warnings, usage=usage, constant=constant, guarantee=guarantee)
         return with_absent_nodes_scored(outcome, job, lying, weights)
     except GossamerError as error:
         return str(error)

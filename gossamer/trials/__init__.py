@@ -8,6 +8,7 @@ from gossamer.trials._fleet_report import FleetEnding
 from gossamer.trials._fleets import FleetOutcome, FleetStudy, FleetTrial, load_fleet_study
 from gossamer.trials._latex import latex_table
 from gossamer.trials._paper import study_figure, write_study_figures
+from gossamer.trials._privacy import has_privacy, weakest_guarantee
 from gossamer.trials._references import (
     ReferenceCache,
     References,

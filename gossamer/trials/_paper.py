@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from gossamer._results.references import as_shown
 from gossamer.errors import GossamerError
 from gossamer.report import Axis, Curve, draw_curves, positions, write_figures
 from gossamer.statistics import interval
 from gossamer.trials._file import Study
+from gossamer.trials._privacy import has_privacy
 from gossamer.trials._references import References, reference_means
 from gossamer.trials._report import Found, grouped
 from gossamer.trials._text import in_line
@@ -32,7 +34,7 @@ def study_figure(study: Study, found: Found, references: References, where: str 
         fix = f"name one of {', '.join(map(repr, groups))}" if groups else "correct the trials that failed"
         raise GossamerError("a figure shows one situation that has results", study.name, fix)
     curves = [_curve(name, own, axis) for name, own in groups[where].items()]
-    return draw_curves(curves, axis, study.metric, reference_means(references, where))
+    return draw_curves(curves, axis, study.metric, as_shown(reference_means(references, where), has_privacy(found)))
 
 
 def write_study_figures(study: Study, found: Found, references: References, folder: Path) -> None:

@@ -10,8 +10,9 @@ from html import escape
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
 from gossamer._results.learning import pooled_warnings
-from gossamer._results.references import REFERENCES
+from gossamer._results.references import as_shown, reference_label
 from gossamer.experiment import shared_idle_options
 from gossamer.report import (
     COLORS,
@@ -36,6 +37,7 @@ from gossamer.spec import ACCURACY, Metric
 from gossamer.statistics import Interval, Rank, interval, one_interval, rank
 from gossamer.trials._extra import extra_cell, extra_heading, side_by_side
 from gossamer.trials._file import Study, Trial, options_line
+from gossamer.trials._privacy import has_privacy, weakest_guarantee
 from gossamer.trials._references import REFERENCES_NOTE, References, reference_intervals, reference_means
 from gossamer.trials._results import Outcome, extra_names
 from gossamer.trials._text import in_line
@@ -72,14 +74,15 @@ def body(study: Study, found: Found, *, ended: bool, references: References = ()
         note = "The ranking uses the seeds that every case has completed."
         parts.append(f'<p class="card verdict other"><b>{done}</b><span>{note}</span></p>')
     parts += map(warning_card, warnings_of(found, references) if ended else ())
+    is_private = has_privacy(found)
     for where, cases in grouped(found).items():
         if where:
             parts.append(f"<h2>{escape(where)}</h2>")
         parts += [
             _legend(list(cases)),
-            _charts(cases, study.metric, reference_means(references, where)),
-            _references(reference_intervals(references, where), study.metric),
-            _ranking(cases, study.target, study.metric),
+            _charts(cases, study.metric, as_shown(reference_means(references, where), is_private)),
+            _references(as_shown(reference_intervals(references, where), is_private), study.metric),
+            _ranking(cases, study.target, study.metric, is_private),
             *(f'<p class="card note">{escape(line)}.</p>' for line in (setting_lines(cases) if ended else ())),
             _extra(cases),
         ]
@@ -190,7 +193,7 @@ def _legend(names: Sequence[str]) -> str:
 
 
 def _references(values: Mapping[str, Interval], metric: Metric) -> str:
-    rows = [html_row(REFERENCES[name], [write_score(value, metric)], False) for name, value in values.items()]
+    rows = [html_row(reference_label(name), [write_score(value, metric)], False) for name, value in values.items()]
     return html_table(escape(REFERENCES_NOTE), ["reference", metric.heading], rows) if rows else ""
 
 
@@ -246,9 +249,13 @@ def _series(
     return Series(name, number % COLORS, places, mean, *(bands if math.isinf(top) else bands.clip(0, top)))
 
 
-def _ranking(cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None, metric: Metric) -> str:
+def _ranking(
+    cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None, metric: Metric, is_private: bool
+) -> str:
     """Write two tables, which each fit a small screen: how good the cases are, and what they cost."""
     good = ["case", metric.heading, "gap to the best", "p", worst_heading(metric), "SD over nodes", "fairness"]
+    if is_private:
+        good.insert(2, GUARANTEE_HEADING)
     cost = ["case", "MB sent per node"]
     if target is not None:
         cost += [f"rounds to {score_writer(metric)(target)}", "MB per node until then", "seeds that reached it"]
@@ -269,6 +276,8 @@ def _ranking(cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None
             write_score(over(f"{metric.name}_std"), metric),
             write_interval(over("fairness"), 1, 4),
         ]
+        if is_private:
+            cells.insert(1, guarantee_cell(weakest_guarantee(cases[place.name])))
         costs = [write_interval(over("bytes_node"), 1e-6, 3)]
         if target is not None:
             met = sum(figures["rounds_to_target"] == figures["rounds_to_target"] for figures in own)

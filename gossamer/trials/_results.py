@@ -19,11 +19,20 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._results.extra_columns import ExtraColumns, Values, extra_of, node_means
+from gossamer._results.guarantee import Guarantee
 from gossamer._results.last_scores import untested_nodes, with_last_scores
 from gossamer._results.learning import learning_warnings
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import RunError
-from gossamer.experiment import HEALS_NAMED, READING, STATISTICS_APART, Experiment, has_partial_heal, statistics_fault
+from gossamer.experiment import (
+    HEALS_NAMED,
+    PRIVACY_CORRECTED,
+    READING,
+    STATISTICS_APART,
+    Experiment,
+    has_partial_heal,
+    statistics_fault,
+)
 from gossamer.files import whole_file
 from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
@@ -66,6 +75,7 @@ class Outcome:
     constant: float | None = field(default=None, kw_only=True)  # The score of the best constant answer.
     # The common and the local scores that the PC measured for nodes that missed the last round, [2, N].
     last_scores: Values | None = field(default=None, kw_only=True)
+    guarantee: Guarantee | None = field(default=None, kw_only=True)  # Only a private trial has one.
 
     @classmethod
     def of(
@@ -117,7 +127,9 @@ class Outcome:
         return found + traffic_warnings(experiment, sums)
 
     def is_outdated(self, experiment: Experiment) -> bool:
-        """Tell whether an earlier version healed too many nodes, mistreated statistics, or left weights untested."""
+        """Tell whether an earlier version was wrong about privacy, healing or statistics, or left weights untested."""
+        if self.reading < PRIVACY_CORRECTED and experiment.train.is_private:
+            return True
         if self.reading < HEALS_NAMED and has_partial_heal(experiment.faults, experiment.experiment.rounds):
             return True
         if self.reading < STATISTICS_APART and experiment.network.statistics.size:
@@ -285,6 +297,7 @@ class Cache:
                 later = {name: arrays.get(name) for name in _OPTIONAL}
                 later |= {"noted": tuple(map(str, arrays.get("noted", ()))), "reading": int(arrays.get("reading", 1))}
                 later["constant"] = float(arrays["constant"].item()) if "constant" in arrays else None
+                later["guarantee"] = Guarantee(*map(float, arrays["guarantee"])) if "guarantee" in arrays else None
                 later["usage"] = Usage.read(arrays, arrays["tested"].shape)
                 metric = trial.experiment.network.objective.metric
                 outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
@@ -302,6 +315,7 @@ class Cache:
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
                 arrays |= {} if outcome.constant is None else {"constant": np.array(outcome.constant)}
+                arrays |= {} if outcome.guarantee is None else {"guarantee": np.array(outcome.guarantee)}
                 arrays |= outcome.usage.arrays() if outcome.usage else {}
                 np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(outcome.reading), **arrays)
         except OSError as error:
@@ -325,8 +339,10 @@ def table(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> str:
 def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> list[dict[str, Any]]:
     """Return the rows of that table."""
     names, is_tuned = extra_names(found), any(trial.setting for trial, _ in found)
+    is_private = any(outcome.guarantee for _, outcome in found)
     return [
         {"case": trial.case, **trial.situation, "seed": trial.seed, **outcome.figures(target)}
+        | ((outcome.guarantee or Guarantee(math.nan, math.nan))._asdict() if is_private else {})
         | {name: float(outcome.extra_means(name)[-1]) for name in names}
         | ({"setting": options_line(trial.setting)} if is_tuned else {})
         | {"digest": trial.digest}

@@ -7,12 +7,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from html import escape
 
-from gossamer._results.references import REFERENCES
+from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
+from gossamer._results.references import REFERENCES, as_shown, reference_label
 from gossamer.report import asset, score_writer, ticks
 from gossamer.spec import ACCURACY, Metric
 from gossamer.statistics import Interval, Rank, one_interval
 from gossamer.trials._extra import extra_cell, extra_heading
 from gossamer.trials._file import Study, Trial
+from gossamer.trials._privacy import has_privacy, weakest_guarantee
 from gossamer.trials._references import REFERENCES_NOTE, References, reference_intervals, reference_means
 from gossamer.trials._report import (
     Found,
@@ -44,6 +46,8 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
     for text in warnings_of(found, references):
         lines += ["", f"**Warning:** {in_markdown(text)}"]
     names = ["case", study.metric.heading, "p", worst_heading(study.metric), "kB per node and round"]
+    if is_private := has_privacy(found):
+        names.insert(2, GUARANTEE_HEADING)
     if study.target is not None:
         names += [f"rounds to {score_writer(study.metric)(study.target)}", "kB per node until then", "met by"]
     until = "" if study.target is None else " until then"
@@ -58,16 +62,18 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
         lines += [f"| {' | '.join(own_names)} |", f"|{'---|' * len(own_names)}"]
         for rank in ranking(cases):
             cells = [*_cells(rank, cases[rank.name], study.target)]
+            if is_private:
+                cells.insert(2, guarantee_cell(weakest_guarantee(cases[rank.name])))
             cells += [extra_cell(name, cases[rank.name]) for name in extra]
             cells += [_same_bits(cases[first], cases[rank.name])] if across else []
             lines.append(f"| {' | '.join(cells)} |")
         for text in setting_lines(cases):
             lines += ["", f"{in_markdown(text)}."]
-    lines += _reference_table(list(grouped(found)), references, study.metric)
+    lines += _reference_table(list(grouped(found)), references, study.metric, is_private)
     return "\n".join(lines) + "\n"
 
 
-def _reference_table(situations: Sequence[str], references: References, metric: Metric) -> list[str]:
+def _reference_table(situations: Sequence[str], references: References, metric: Metric, is_private: bool) -> list[str]:
     """Return the lines of a section with one row for each situation that has references."""
     rows = []
     for where in situations:
@@ -76,7 +82,7 @@ def _reference_table(situations: Sequence[str], references: References, metric: 
             rows.append(f"| {' | '.join([in_markdown(where) or 'all', *cells])} |")
     if not rows:
         return []
-    names = [metric.heading, *REFERENCES.values()]
+    names = [metric.heading, *map(reference_label, as_shown(REFERENCES, is_private))]
     return ["", "## References", "", REFERENCES_NOTE, "", f"| {' | '.join(names)} |", f"|{'---|' * len(names)}", *rows]
 
 
@@ -110,7 +116,7 @@ def _cells(rank: Rank, own: Sequence[tuple[Trial, Outcome]], target: float | Non
 def figure(study: Study, found: Found, references: References = ()) -> str:
     """Return the final scores with their intervals as SVG, a panel for each situation."""
     groups = grouped(found)
-    levels = {where: reference_means(references, where) for where in groups}
+    levels = {where: as_shown(reference_means(references, where), has_privacy(found)) for where in groups}
     rows = max(len(cases) + len(levels[where]) for where, cases in groups.items())
     width, height = _LABELS + _PLOT + _PANEL_GAP, _HEAD + rows * _ROW + _FOOT
     panels = []
@@ -162,7 +168,7 @@ def _panel(title: str, cases: list[Rank], metric: Metric, references: Mapping[st
         yield f'<circle class="d" cx="{place(case.value.mean)}" cy="{y}" r="3.5"/></g>'
     for row, (name, level) in enumerate(levels.items(), len(cases)):
         y = _HEAD + row * _ROW + _ROW // 2
-        yield f'<g class="f"><text class="n" x="{_LABELS - 8}" y="{y + 4}">({REFERENCES[name]})</text>'
+        yield f'<g class="f"><text class="n" x="{_LABELS - 8}" y="{y + 4}">({reference_label(name)})</text>'
         if level < marks[0]:
             yield beyond_the_axis(level, y)
             continue

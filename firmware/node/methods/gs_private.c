@@ -11,24 +11,29 @@ typedef struct {
     const gs_samples_t *samples;
     float noise; /* The standard deviation, as a multiple of `clip`. */
     float clip;
-    float *sum;    /* [P] */
-    float *slopes; /* Of a perceptron: room for the gradients by the outputs of two layers. */
+    uint32_t among; /* The sampling rate is batch / among. */
+    float *sum;     /* [P] */
+    float *slopes;  /* Of a perceptron: room for the gradients by the outputs of two layers. */
 } private_step_t;
 
 static private_step_t private_step(gs_node_t *node, const gs_samples_t *samples)
 {
     size_t bytes;
     const uint8_t *block = gs_config_block(&node->config, GS_BLOCK_PRIVACY, &bytes);
+    const uint32_t among = bytes > 8 ? gs_load_u32(block + 8) : node->n_train;
     float *sum = node->gradient + node->config.model.parameters;
     return (private_step_t){
-        node, samples, gs_load_f32(block), gs_load_f32(block + 4), sum, sum + node->config.model.parameters};
+        node, samples, gs_load_f32(block), gs_load_f32(block + 4), among, sum, sum + node->config.model.parameters};
 }
 
 bool gs_private_is_possible(const gs_config_t *config)
 {
     size_t bytes;
     const uint8_t *block = gs_config_block(config, GS_BLOCK_PRIVACY, &bytes);
-    if (bytes != 8) {
+    if (bytes != 8 && bytes != 12) {
+        return false;
+    }
+    if (bytes == 12 && (gs_load_u32(block + 8) < config->batch || gs_load_u32(block + 8) > UINT16_MAX)) {
         return false;
     }
     const float deviation = gs_load_f32(block) * gs_load_f32(block + 4);
@@ -211,8 +216,8 @@ static void private_gradient(gs_node_t *node, const gs_samples_t *samples)
     private_write_noise(&step);
     private_open_stream(&stream, node, GS_SECRET_SAMPLING);
     for (uint32_t position = 0; position < node->n_train; ++position) {
-        /* A draw is taken if draw + 1 <= 2^32 * batch / n_train, so the probability never exceeds that ratio. */
-        if (((uint64_t)gs_chacha_next(&stream) + 1) * node->n_train > (uint64_t)config->batch << 32) {
+        /* A draw is taken if draw + 1 <= 2^32 * batch / among, so the probability never exceeds that ratio. */
+        if (((uint64_t)gs_chacha_next(&stream) + 1) * step.among > (uint64_t)config->batch << 32) {
             continue;
         }
         if (!gs_model_is_perceptron(&config->model)) {
