@@ -221,6 +221,8 @@ class Costs:
         else:
             work.add(self._gradient(model, self.method.cuts, samples=1), taken)
             work["score.average"] += taken * model.parameters
+        if taken != batch:
+            work["batch.draw"] += taken - batch  # `train` counts a whole batch.
         work["adam"] += _SECRET_DRAW_IN_ADAM_STEPS * training
         return work
 

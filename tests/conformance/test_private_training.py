@@ -9,10 +9,12 @@ from typing import Any
 import numpy as np
 import pytest
 
+from gossamer import models
 from gossamer.errors import GossamerError
 from gossamer.spec import SecretDraws, nn, private_gradient
 from gossamer.spec._secret_draws import key_stream
-from gossamer.spec.image import build_image
+from gossamer.spec.errors import MalformedError
+from gossamer.spec.image import build_image, parse_image
 from gossamer.spec.settings import Settings
 from gossamer.twin_sim.samples import Samples
 from tests.conformance.random_experiments import POLICIES
@@ -21,6 +23,8 @@ from tests.torch_models import CNN, PERCEPTRON, loss_of
 
 KEY = bytes(range(32))
 TRAIN = {"batch": 8, "local_steps": 2, "lr": 0.3, "dp_noise": 1.5, "dp_clip": 2.0}
+EQUAL = {"set": "digits", "partition": "labels", "labels_per_node": 4, "samples_per_node": 40}
+UNEQUAL = {"set": "digits", "partition": "quantity", "alpha": 1.0, "test_fraction": 0.9, "test_max": 100}
 
 
 @pytest.fixture
@@ -34,7 +38,7 @@ needs_accountant = pytest.mark.usefixtures("_accountant")
 def private(policy: str = "gist", model: dict[str, Any] = PERCEPTRON, **train: Any) -> dict[str, Any]:
     tables = combination(policy, 32, "constant") | {"model": model, "train": TRAIN | train, "schedule": {}}
     tables["experiment"] |= {"nodes": 4, "rounds": 2}
-    tables["data"] = {"set": "digits", "partition": "labels", "labels_per_node": 4, "samples_per_node": 40}
+    tables["data"] = dict(UNEQUAL)
     return tables | {"topology": {"kind": "full"}}
 
 
@@ -65,7 +69,7 @@ def test_each_sample_is_drawn_independently() -> None:
 def test_the_gradient_is_the_noise_plus_the_clipped_gradients_of_autograd(model: Any, tmp_path: Path) -> None:
     torch = pytest.importorskip("torch")
     layers = [layer for layer in model["layers"] if isinstance(layer, int) or layer["kind"] != "dropout"]
-    job = prepare(private(model=model | {"layers": layers}, dp_clip=3.0), tmp_path)
+    job = prepare(private(model=model | {"layers": layers}, dp_clip=3.0) | {"data": EQUAL}, tmp_path)
     settings = Settings.from_words(job.config)
     w = np.random.default_rng(0).normal(0, 0.3, settings.model.parameters).astype(np.float32)
     x, labels = Samples.of(job, settings).training_of(0)
@@ -88,13 +92,38 @@ def test_every_policy_has_equal_bits(policy: str, tmp_path: Path) -> None:
     assert_equal_everywhere(private(policy), tmp_path, places)
 
 
+@needs_accountant
+@pytest.mark.parametrize(
+    ("data", "reading", "samples"),
+    [(EQUAL, 8, None), (UNEQUAL, 8, 45), (UNEQUAL | {"common_validation": 7}, 8, 45), (UNEQUAL, 7, None)],
+    ids=["equal", "unequal", "common validation", "unequal in 0.12.0"],
+)
+def test_shards_of_any_size_have_equal_bits(data: Any, reading: int, samples: int | None, tmp_path: Path) -> None:
+    """The unequal shards hold 180 samples together."""
+    tables = private(batch=4) | {"data": data}
+    job = models.prepare(prepare(tables, tmp_path).experiment, reading=reading)
+    assert parse_image(job.image).config.get("privacy_samples") == samples
+    assert first_difference(run(job, "numpy", tmp_path), run(job, "native", tmp_path)) is None
+
+
+@needs_accountant
+@pytest.mark.parametrize("samples", [0, 7, 65536])
+def test_an_image_with_an_impossible_rate_is_refused(samples: int, tmp_path: Path) -> None:
+    job = prepare(private(), tmp_path)
+    image = build_image({**job.config, "privacy_samples": samples}, job.test_x, job.test_y)
+    with pytest.raises(MalformedError, match="PRIVACY"):
+        parse_image(image)
+    with pytest.raises(GossamerError):
+        run(replace(job, image=image), "native", tmp_path)
+
+
 @pytest.mark.long
 @needs_accountant
 @pytest.mark.parametrize(
     "changes",
     [
         {"model": CNN, "optimizer": "adam", "lr": 0.01},
-        {"model": {"layers": [64, 10]}, "batch": 40},
+        {"model": {"layers": [64, 10]}, "batch": 45},
         {"model": {"layers": [64, 9, 64]}, "task": "autoencoder", "batch": 1},
     ],
     ids=["dropout", "whole shard", "autoencoder"],

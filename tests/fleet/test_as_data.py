@@ -75,6 +75,11 @@ def paste(best: Path) -> None:
 # --- as data ---
 
 
+def test_private_training_refuses_recordings() -> None:
+    with pytest.raises(ExperimentError, match="windows overlap"):
+        models.prepare(experiment("train.dp_noise=1.0"))
+
+
 def test_an_experiment_takes_the_tables_that_it_lacks_from_the_fleet() -> None:
     loaded = experiment("train.batch=5")
     assert (loaded.experiment.rounds, loaded.model.layers, loaded.data.validation) == (8, (12, 2), 0)

@@ -1,7 +1,7 @@
 /* The gradient of differentially private training, DP-SGD (SPEC.md 4.6).
 
-   A step takes each training sample with the probability batch / n_train, clips each one's gradient, and adds Gaussian
-   noise to their sum. Both the choice and the noise come from the node's secret. */
+   A step takes each training sample with the probability that the image sets, clips each one's gradient, and adds
+   Gaussian noise to their sum. Both the choice and the noise come from the node's secret. */
 #ifndef GS_PRIVATE_H
 #define GS_PRIVATE_H
 
