@@ -57,7 +57,7 @@ def check_classes(experiment: Experiment, dataset: Dataset, held_out: Indices) -
         seen = dataset.objects.label[np.isin(dataset.objects.image, held_out)]
     elif task.has_classes:
         names = dataset.class_names
-        seen = dataset.y[held_out]
+        seen = dataset.y[held_out].astype(np.int64)
     else:
         return
     are_output_numbers = names == tuple(map(str, range(len(names))))
