@@ -79,6 +79,7 @@ def test_epsilon_follows_the_common_rate_and_the_steps(
     found = gs.run(EXPERIMENT | tables, out="run", show=False)
     assert found.privacy["epsilon"] == pytest.approx([epsilon if size else 0 for size in sizes], rel=0.005)
     job = models.prepare(load_experiment("run/experiment.toml"))
+    assert f"epsilon {epsilon:.3g} for each node" in job.privacy.describe()
     assert job.local_steps.tolist() == [steps if size else 0 for size in sizes]
 
 
