@@ -503,6 +503,6 @@ gossamer_err_t gossamer_flush(void)
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)
 {
     const gossamer_err_t err = await_rows();
-    *guess = (gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN};
+    *guess = GS_ROW_NO_GUESS;
     return err ? err : gs_row_predict(&fleet, row, count, guess);
 }

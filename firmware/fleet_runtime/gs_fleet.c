@@ -2,6 +2,7 @@
 #include "gs_fleet.h"
 
 #include "gs_rng.h"
+#include "gs_row.h"
 #include "learners/network/gs_asking.h"
 
 #define SILENT_MS 60000u
@@ -96,6 +97,7 @@ static gossamer_err_t label_window(gs_fleet_t *fleet, gs_recent_window_t *window
     if (number) {
         window->number = number;
         window->correction = 0;
+        gs_row_label_window(fleet, window);
         gs_asking_label(fleet, window, label);
     }
     return number ? GOSSAMER_OK : GOSSAMER_BUSY;
@@ -363,6 +365,9 @@ static void note_view(gs_fleet_t *fleet, uint32_t trouble)
 static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
     const gs_sense_t *sense = &fleet->sense;
+    if (fleet->rows) {
+        gs_row_answer_window(fleet, guess);
+    }
     gs_fleet_enter(fleet);
     if (fleet->is_live || !sense->is_flat) { /* after a long pause, one flat window is not a silent minute */
         note_silence(fleet, sense->is_flat);
@@ -384,7 +389,11 @@ static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     gs_recent_newest(&fleet->recent)->is_named = fleet->waits > 0;
     gs_recent_newest(&fleet->recent)->is_clipped = gs_sense_has_clipped(sense);
     gs_fleet_see(fleet, sense->features);
-    note_view(fleet, gs_fleet_answer(fleet, sense->features, guess));
+    if (fleet->rows) {
+ gs_row_keep_window(fleet, gs_recent_newest(&fleet->recent));
+} else {
+   note_view(fleet, gs_fleet_answer(fleet, sense->features, guess));
+}
     gs_show_window(fleet, guess);
     gs_asking_see(fleet, guess);
     gs_fleet_leave(fleet);

@@ -86,6 +86,7 @@ typedef struct {
 typedef struct gs_asking gs_asking_t;
 typedef struct gs_fleet_outputs gs_fleet_outputs_t;
 typedef struct gs_row_state gs_row_state_t;
+typedef struct gs_regions gs_regions_t;
 
 struct gs_fleet {
     const gs_config_t *config; /* the node's */
@@ -178,6 +179,7 @@ struct gs_fleet {
     gs_gossip_t *gossip;
     gs_row_state_t *rows;  /* NULL unless the front end is `rows` */
     gs_bridges_t *bridges; /* NULL if the neighbours are simply the links or those of the ring */
+    gs_regions_t *regions; /* NULL without `unknown_beyond` */
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */

@@ -50,6 +50,12 @@ void gs_fleet_end_wish(gs_fleet_t *fleet);
 /* Return the log in which the learner stores its samples. */
 const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet);
 
+/* Count the samples in the learner's store, which may include those of other boards. */
+uint32_t gs_fleet_count_stored(const gs_fleet_t *fleet);
+
+/* Read the label and the features of this board's next sample, and return whether there is one. *cursor begins at 0. */
+bool gs_fleet_next_sample(const gs_fleet_t *fleet, uint32_t *cursor, gs_sample_t *sample);
+
 /* Count the samples of this board that have the label and the features of this one. */
 uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample);
 

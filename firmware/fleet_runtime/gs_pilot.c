@@ -4,6 +4,7 @@
 #include "gs_row.h"
 #include "learners/network/gs_asking.h"
 #include "outputs/gs_outputs.h"
+#include "regions/gs_regions.h"
 
 #define LEARNER_ENTRY(NAME, name) [GS_LEARNER_##NAME] = &gs_learner_##name,
 static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
@@ -19,6 +20,7 @@ enum {
     PART_OUTPUTS,
     PART_GOSSIP,
     PART_ROWS,
+    PART_REGIONS,
     BOARD_PARTS
 };
 
@@ -46,6 +48,7 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
     parts[PART_OUTPUTS] = gs_outputs_bytes(config);
     parts[PART_GOSSIP] = sizeof(gs_gossip_t);
     parts[PART_ROWS] = gs_row_bytes(config, fleet);
+    parts[PART_REGIONS] = gs_regions_bytes(config);
     return gs_parts_align(parts, BOARD_PARTS);
 }
 
@@ -154,6 +157,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     derive_key(&fleet->fleet, key, data_key);
     gs_hmac_init(&fleet->key, data_key, sizeof data_key);
     gs_asking_open(fleet, at[PART_ASKING]);
+    gs_regions_open(fleet, at[PART_REGIONS]);
     gs_fleet_greet(fleet);
     return fleet->learner->open(fleet, data_key);
 }
@@ -206,6 +210,9 @@ void gs_fleet_end_wish(gs_fleet_t *fleet)
     if (is_lesson && fleet->rows) {
         gs_row_note(fleet, &sample);
     }
+    if (fleet->regions) {
+        gs_regions_end_wish(fleet, &sample);
+    }
     if (is_lesson && !sample.quiet && sample.number > fleet->worn_number) { /* A repeated label writes nothing. */
         fleet->worn_number = sample.number;
         watch_wear(fleet);
@@ -250,19 +257,36 @@ const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet)
     return ledger_of(fleet) ? &ledger_of(fleet)->log : &fleet->keep.log;
 }
 
-uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample)
+uint32_t gs_fleet_count_stored(const gs_fleet_t *fleet)
+{
+    return ledger_of(fleet) ? ledger_of(fleet)->count : fleet->keep.count;
+}
+
+bool gs_fleet_next_sample(const gs_fleet_t *fleet, uint32_t *cursor, gs_sample_t *sample)
 {
     const gs_ledger_t *ledger = ledger_of(fleet);
-    const size_t bytes = fleet->config->row_bytes;
-    uint32_t copies = 0;
-    for (uint32_t i = 0; ledger && i < ledger->count; ++i) {
-        const gs_entry_t *entry = &ledger->entries[ledger->order[i]];
-        copies += ledger->sources[entry->source].board == fleet->id && entry->label == sample->label &&
-                  memcmp(gs_ledger_features(ledger, ledger->order[i]), sample->features, bytes) == 0;
+    const gs_keep_t *keep = &fleet->keep;
+    while (ledger && *cursor < ledger->count) {
+        const uint32_t place = ledger->order[(*cursor)++];
+        if (ledger->sources[ledger->entries[place].source].board == fleet->id) {
+            *sample = (gs_sample_t){.label = ledger->entries[place].label, .features = gs_ledger_features(ledger, place)};
+            return true;
+        }
     }
-    for (uint32_t place = 0; !ledger && place < fleet->keep.count; ++place) {
-        copies += fleet->keep.labels[place] == sample->label &&
-                  memcmp(fleet->keep.features + place * bytes, sample->features, bytes) == 0;
+    if (ledger || *cursor >= keep->count) {
+        return false;
+    }
+    const size_t place = (*cursor)++;
+    *sample = (gs_sample_t){.label = keep->labels[place], .features = keep->features + place * fleet->config->row_bytes};
+    return true;
+}
+
+uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample)
+{
+    uint32_t copies = 0;
+    gs_sample_t stored;
+    for (uint32_t cursor = 0; gs_fleet_next_sample(fleet, &cursor, &stored);) {
+        copies += stored.label == sample->label && memcmp(stored.features, sample->features, fleet->config->row_bytes) == 0;
     }
     return copies;
 }
@@ -288,6 +312,10 @@ bool gs_fleet_work(gs_fleet_t *fleet)
         return true; /* A command may wait for further boards, and must not wait for a training step or the flash. */
     }
     gs_outputs_save(fleet);
+    if (fleet->regions) {
+        gs_regions_review(fleet);
+        gs_regions_save(fleet);
+    }
     const bool is_asking = gs_asking_work(fleet);
     return fleet->learner->work(fleet) || is_asking || has_told;
 }

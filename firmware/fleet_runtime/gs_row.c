@@ -2,10 +2,9 @@
 
 #include "gs_crc.h"
 #include "gs_fleet_internal.h"
+#include "regions/gs_regions.h"
 
 #define ROWS_FAR_STEPS 1024.0f /* from the mean. These are 32 spreads, of which a byte holds 4. */
-#define ROWS_STEPS_PER_SPREAD 32.0f
-#define ROWS_SQUARE_MAX 256.0f /* One value of a wide row cannot make it unknown. */
 #define ROWS_QUIET_MS 10000u   /* A loop over a table must not fill the log with one complaint. */
 
 typedef enum {
@@ -14,7 +13,6 @@ typedef enum {
     ROWS_FAR,
     ROWS_CLASS,
     ROWS_FULL,
-    ROWS_BEYOND,
     ROWS_COMPLAINTS
 } rows_complaint_t;
 
@@ -43,8 +41,6 @@ static void rows_complain(gs_fleet_t *fleet, rows_complaint_t complaint, uint32_
         [ROWS_FAR] =
             "the @ value of a row is far outside the scaling, and is clipped; use the units and the order of the "
             "fleet's tables, or set fleet.ranges",
-        [ROWS_BEYOND] = "this lesson is so far from the tables that boards answer unknown to rows like it; "
-                        "raise fleet.unknown_beyond, or remove it",
         [ROWS_CLASS] = "a row of class # is refused; pass a position in fleet.classes, from 0 to #",
         [ROWS_FULL] = "the store is full with # rows, so new ones replace older ones; raise fleet.keep to hold all",
     };
@@ -88,22 +84,17 @@ static bool rows_check(gs_fleet_t *fleet, const float *row, size_t count)
     return true;
 }
 
-/* Tell whether a row is beyond `fleet.unknown_beyond` (SPEC.md 15.25). */
-static bool rows_is_beyond(const gs_fleet_t *fleet, const float *row)
+static gs_location_t rows_locate(const gs_fleet_t *fleet, const float *row)
 {
-    const gs_fleet_config_t *form = &fleet->fleet;
-    size_t bytes = 0;
-    const uint8_t *block = gs_config_block(fleet->config, GS_BLOCK_REACH, &bytes);
-    if (!block || bytes != sizeof(float)) {
-        return false;
+    return fleet->regions ? gs_regions_locate(fleet, row) : (gs_location_t){0};
+}
+
+/* Behind the guard: note where the row of the newest wish lies, which its clipped bytes do not show. */
+static void rows_locate_wish(gs_fleet_t *fleet, const gs_location_t *location)
+{
+    if (fleet->regions) {
+        fleet->regions->of_wishes[(fleet->wishes_first + fleet->wishes_count - 1) % GS_FLEET_WISHES] = *location;
     }
-    const float limit = gs_load_f32(block);
-    float squares = 0.0f;
-    for (uint32_t i = 0; i < form->features; ++i) {
-        const float spreads = (row[i] - form->mean[i]) * form->gain[i] / ROWS_STEPS_PER_SPREAD;
-        squares = squares + (spreads * spreads < ROWS_SQUARE_MAX ? spreads * spreads : ROWS_SQUARE_MAX);
-    }
-    return squares > limit * limit * (float)form->features;
 }
 
 /* Behind the guard: scale a row into the room that all tasks share. Their stacks may be too small for a wide one. */
@@ -127,13 +118,12 @@ gossamer_err_t gs_row_add(gs_fleet_t *fleet, const float *row, size_t count, uin
         rows_complain(fleet, ROWS_CLASS, label, classes - 1);
         return GOSSAMER_BAD_LABEL;
     }
-    if (rows_is_beyond(fleet, row)) {
-        rows_complain(fleet, ROWS_BEYOND, 0, 0);
-    }
+    const gs_location_t location = rows_locate(fleet, row);
     gs_fleet_enter(fleet);
     const uint8_t *features = rows_scaled(fleet, row);
     const bool is_queued = gs_fleet_wish_lesson(fleet, features, label);
     if (is_queued) {
+        rows_locate_wish(fleet, &location);
         on_add(features, count, label);
     }
     gs_fleet_leave(fleet);
@@ -143,14 +133,16 @@ gossamer_err_t gs_row_add(gs_fleet_t *fleet, const float *row, size_t count, uin
 gossamer_err_t gs_row_predict(gs_fleet_t *fleet, const float *row, size_t count, gossamer_guess_t *guess)
 {
     if (!rows_check(fleet, row, count)) {
+        *guess = GS_ROW_NO_GUESS;
         return GOSSAMER_BAD_INPUT;
     }
+    const gs_location_t location = rows_locate(fleet, row);
     gs_fleet_enter(fleet);
     (void)gs_fleet_answer(fleet, rows_scaled(fleet, row), guess);
-    gs_fleet_leave(fleet);
-    if (guess->round == 0 || rows_is_beyond(fleet, row)) {
+    if (guess->round == 0 || (fleet->regions && !gs_regions_cover(fleet, &location))) {
         guess->label = GOSSAMER_UNKNOWN;
     }
+    gs_fleet_leave(fleet);
     return GOSSAMER_OK;
 }
 
@@ -160,6 +152,28 @@ bool gs_row_has_room(const gs_fleet_t *fleet)
     const bool has_room = fleet->wishes_count < GS_FLEET_WISHES;
     gs_fleet_leave(fleet);
     return has_room;
+}
+
+/* --- played tables ---------------------------------------------------------------------------------------------- */
+
+/* The front end `rows` leaves the floats of the newest reading in its scratch memory. */
+void gs_row_answer_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
+{
+    (void)gs_row_predict(fleet, fleet->sense.room, fleet->fleet.features, guess);
+}
+
+void gs_row_keep_window(gs_fleet_t *fleet, const gs_recent_window_t *window)
+{
+    if (fleet->regions) {
+        fleet->regions->of_windows[window - fleet->recent.windows] = gs_regions_locate(fleet, fleet->sense.room);
+    }
+}
+
+void gs_row_label_window(gs_fleet_t *fleet, const gs_recent_window_t *window)
+{
+    if (fleet->regions) {
+        rows_locate_wish(fleet, &fleet->regions->of_windows[window - fleet->recent.windows]);
+    }
 }
 
 /* --- repeats ---------------------------------------------------------------------------------------------------- */

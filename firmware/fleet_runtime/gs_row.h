@@ -5,6 +5,8 @@
 
 #include "gs_fleet.h"
 
+#define GS_ROW_NO_GUESS ((gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN})
+
 /* Return the bytes of fleet->rows, which are 0 unless the front end is `rows`. */
 size_t gs_row_bytes(const gs_config_t *config, const gs_fleet_config_t *form);
 
@@ -13,6 +15,13 @@ size_t gs_row_bytes(const gs_config_t *config, const gs_fleet_config_t *form);
 gossamer_err_t gs_row_add(gs_fleet_t *fleet, const float *row, size_t count, uint8_t label,
                           void (*on_add)(const uint8_t *features, size_t len, uint8_t label));
 gossamer_err_t gs_row_predict(gs_fleet_t *fleet, const float *row, size_t count, gossamer_guess_t *guess);
+
+/* A played table arrives as windows of one row each. In the task that senses: answer the newest with gs_row_predict. */
+void gs_row_answer_window(gs_fleet_t *fleet, gossamer_guess_t *guess);
+
+/* Behind the guard: that row has become a recent window; a recent window has become the newest wish. */
+void gs_row_keep_window(gs_fleet_t *fleet, const gs_recent_window_t *window);
+void gs_row_label_window(gs_fleet_t *fleet, const gs_recent_window_t *window);
 
 /* From any task: whether the queue can take a row, or a wish to undo one. */
 bool gs_row_has_room(const gs_fleet_t *fleet);

@@ -40,7 +40,7 @@ __all__ = ["STEP_MS", "Air", "Board", "Event", "Message", "build_board", "event_
 _SHARING_STEP_MS: Final = 50  # With shared outputs, the delay of a frame shows at the pins.
 _SENDING_STEP_MS: Final = 50  # A board whose frames wait for the channel is held up in steps of this length.
 # Reports do not count these frames as sent.
-_OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS, MessageType.OUTPUTS)
+_OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS, MessageType.OUTPUTS, MessageType.REGIONS)
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
 _OF_DEVICE: Final = {

@@ -310,6 +310,12 @@ void gs_gossip_hear_digest(gs_gossip_t *gossip, gs_topic_number_t number, uint16
     contact->has_digest = digest != 0;
 }
 
+bool gs_topic_is_known_to(gs_topic_t *topic, uint16_t board)
+{
+    const gs_contact_t *contact = topic_find(topic, board);
+    return contact && contact->has_digest;
+}
+
 /* --- rule 3: checks without a reason ---------------------------------------------------------------------------- */
 
 static void topic_check_next(gs_topic_t *topic, uint32_t now_ms)

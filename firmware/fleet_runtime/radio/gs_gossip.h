@@ -25,8 +25,9 @@
 /* A board greets this often by itself, so gossip asks only for greetings in between. */
 #define GS_GOSSIP_REST_MS 60000u
 
-/* A topic's number is also the place of its digest in the greeting. */
-typedef enum { GS_TOPIC_LEARNER, GS_TOPIC_OUTPUTS, GS_TOPICS } gs_topic_number_t;
+/* A topic's number is also the place of its digest in the greeting. Only fleets of rows have regions, and only the
+   others have outputs, so those two share a number. */
+typedef enum { GS_TOPIC_LEARNER, GS_TOPIC_OUTPUTS, GS_TOPIC_REGIONS = GS_TOPIC_OUTPUTS, GS_TOPICS } gs_topic_number_t;
 
 /* How a topic is spread. In a crowd, `lead_ms` and the first intervals are longer than given here. */
 typedef struct {
@@ -145,6 +146,9 @@ uint32_t gs_gossip_stretch(const gs_gossip_t *gossip, uint32_t ms);
 void gs_topic_tell_neighbour(gs_topic_t *topic, uint16_t board);
 void gs_topic_tell_neighbours(gs_topic_t *topic);
 void gs_topic_tell_everybody(gs_topic_t *topic);
+
+/* Return whether a board's last greeting had a digest of this topic. */
+bool gs_topic_is_known_to(gs_topic_t *topic, uint16_t board);
 
 /* Return whether there are neighbours, and all of them agree. */
 bool gs_topic_is_settled(const gs_topic_t *topic);

@@ -6,19 +6,18 @@ static gs_front_plan_t rows_plan(const gs_fleet_config_t *fleet)
 {
     return (gs_front_plan_t){.takes_window = fleet->window == 1 && fleet->channels % 2 == 0,
                              .features = fleet->channels / 2,
-                             .is_rows = true};
+                             .room_floats = fleet->channels / 2,
+.is_rows = true};
 }
 
 static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,
                        uint8_t *features)
 {
     (void)oldest;
-    (void)room;
     for (uint32_t feature = 0; feature < fleet->features; ++feature) {
         const uint32_t bits = (uint16_t)readings[2 * feature] | (uint32_t)(uint16_t)readings[2 * feature + 1] << 16;
-        float value;
-        memcpy(&value, &bits, sizeof value);
-        features[feature] = gs_front_byte(fleet, feature, value);
+        memcpy(&room[feature], &bits, sizeof bits);
+        features[feature] = gs_front_byte(fleet, feature, room[feature]);
     }
     return 0.0f;
 }

@@ -8,7 +8,7 @@
 size_t gs_ledger_bytes(const gs_config_t *config)
 {
     const size_t place_bytes = sizeof(gs_entry_t) + sizeof(uint16_t) + config->row_bytes;
-    return (config->shard_max + 1) * place_bytes + 2 * gs_ledger_entry_bytes(config);
+    return (config->shard_max + 1) * place_bytes + gs_ledger_entry_bytes(config) + gs_ledger_record_bytes(config);
 }
 
 /* --- reading ---------------------------------------------------------------------------------------------------- */

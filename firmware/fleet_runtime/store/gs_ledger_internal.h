@@ -28,6 +28,14 @@ static inline size_t gs_ledger_entry_bytes(const gs_config_t *config)
     return ENTRY_HEAD_BYTES + config->row_bytes;
 }
 
+/* Return the bytes of the longest record. With `unknown_beyond`, the board also stores its regions in this log. */
+static inline size_t gs_ledger_record_bytes(const gs_config_t *config)
+{
+    size_t block_bytes;
+    const size_t least = gs_config_block(config, GS_BLOCK_REACH, &block_bytes) ? GS_REGION_RECORD_BYTES : 0;
+    return gs_ledger_entry_bytes(config) > least ? gs_ledger_entry_bytes(config) : least;
+}
+
 static inline uint64_t gs_ledger_key(const gs_ledger_t *ledger, uint8_t slot)
 {
     return gs_source_key(ledger->sources[slot].board, ledger->sources[slot].life);

@@ -213,7 +213,7 @@ void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const g
     ledger->sources[GS_DRAFTS].board = owner->board;
     ledger->is_loading = true;
     const gs_log_owner_t log_owner = {ledger, ledger_needs, ledger->record + gs_ledger_entry_bytes(config),
-                                      gs_ledger_entry_bytes(config)};
+                                      gs_ledger_record_bytes(config)};
     ledger->is_mounted = gs_log_mount(&ledger->log, driver, &log_owner, load_record) == GS_OK;
     if (ledger->has_roster) {
         /* The marks of entries are less sure, as those of an earlier source may have moved ahead. */
