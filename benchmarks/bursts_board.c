@@ -31,7 +31,7 @@ void app_main(void)
             vTaskDelay(pdMS_TO_TICKS(1000));
         }
         if (step.action == TEST) {
-            right += gossamer_predict(features, &guess) == GOSSAMER_OK && guess.round && guess.likeliest == step.label;
+            right += gossamer_predict(features, &guess) == GOSSAMER_OK && guess.round && guess.label == step.label;
         } else if (step.action == SCORE) {
             ESP_LOGI("score", "%u", right);
             right = 0;

@@ -15,7 +15,7 @@ The repository contains neither the recordings nor the models. DATA has these fo
     exercises   seglearn's watch recordings, four of seven people per draw. Windows of 2.56 s are scored.
     talk        Read English from LibriSpeech, stored as the outputs of Google's speech embedding.
 
-Sound is NAME.wav.gz at 8 kHz with an Audacity track NAME.txt, and is scored by the accuracy per event. The folder
+Sound is NAME.wav.gz at 8 kHz with an Audacity track NAME.txt, and is scored by the events found. The folder
 `models` beside DATA has the streaming speech embedding, and MobileNet v1 0.25 cut at an inner layer.
 
 `stream` answers the talk in numpy, from the untaught board's journal. Its limit is the lowest with at most 6 alarms per
@@ -109,12 +109,15 @@ class Setting:
         return found
 
     def accuracy(self) -> Figures:
-        """Return the untaught board's accuracy per event, or else per window or picture."""
+        """Return the untaught board's share of events found, or else of windows or pictures that it got right."""
         boards = self.try_fleet()["boards"]
         board = boards[UNTAUGHT]
         assert [one["told"] > 0 for one in boards] == [True, True, True, False]
-        right, asked = (board["named"], board["events"]) if board["events"] else (board["right"], board["windows"])
-        return {"% right": 100 * right / asked, "asked": asked, "kB of RAM": self.ram_kb()}
+        right, asked = (board["found"], board["events"]) if board["events"] else (board["right"], board["windows"])
+        figures = {"% right": 100 * right / asked, "asked": asked, "kB of RAM": self.ram_kb()}
+        if board["events"]:
+            figures["% whose best window is nearest to the right class"] = 100 * board["named"] / asked
+        return figures
 
     def ram_kb(self) -> float:
         """Return the RAM that a board allocates, as the last try printed it."""
@@ -130,7 +133,7 @@ def write_sounds(setting: Setting, task: str, front: str, *more: str) -> None:
 
 
 def sounds(setting: Setting, task: str, front: str) -> Figures:
-    """Measure the share of clips whose best window has the right class."""
+    """Measure the share of clips that are reported with the right class."""
     write_sounds(setting, task, front)
     return setting.accuracy()
 

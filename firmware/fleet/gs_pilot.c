@@ -28,5 +28,10 @@
 #include "../fleet_runtime/learners/network/gs_rehearsal.c"
 #include "../fleet_runtime/learners/network/gs_undo.c"
 #include "../fleet_runtime/learners/network/gs_voters.c"
+#include "../fleet_runtime/regions/gs_box.c"
+#include "../fleet_runtime/regions/gs_regions.c"
+#include "../fleet_runtime/regions/gs_regions_flash.c"
+#include "../fleet_runtime/regions/gs_regions_lessons.c"
+#include "../fleet_runtime/regions/gs_regions_radio.c"
 
 #include "../fleet_runtime/gs_pilot.c"

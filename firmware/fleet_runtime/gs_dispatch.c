@@ -24,7 +24,7 @@ static bool hear_owner(gs_fleet_t *fleet, const gs_frame_t *ask)
 static const message_t messages[] = {
     {GS_MESSAGE_HELLO, .hear_frame = gs_fleet_hear_here}, {GS_OWNER_ASK, .hear_frame = hear_owner},
     {GS_MESSAGE_QUESTION, .hear_bytes = gs_asking_hear},  {GS_MESSAGE_ANSWER, .hear_bytes = gs_asking_hear},
-    {GS_MESSAGE_OUTPUTS, .hear_bytes = gs_outputs_hear}, {GS_MESSAGE_REGIONS, .hear_bytes = gs_regions_hear},
+    {GS_MESSAGE_OUTPUTS, .hear_bytes = gs_outputs_hear},  {GS_MESSAGE_REGIONS, .hear_bytes = gs_regions_hear},
 };
 
 static const message_t *find_message(uint8_t type)

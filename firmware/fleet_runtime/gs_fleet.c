@@ -390,10 +390,10 @@ static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     gs_recent_newest(&fleet->recent)->is_clipped = gs_sense_has_clipped(sense);
     gs_fleet_see(fleet, sense->features);
     if (fleet->rows) {
- gs_row_keep_window(fleet, gs_recent_newest(&fleet->recent));
-} else {
-   note_view(fleet, gs_fleet_answer(fleet, sense->features, guess));
-}
+        gs_row_keep_window(fleet, gs_recent_newest(&fleet->recent));
+    } else {
+        note_view(fleet, gs_fleet_answer(fleet, sense->features, guess));
+    }
     gs_show_window(fleet, guess);
     gs_asking_see(fleet, guess);
     gs_fleet_leave(fleet);

@@ -269,7 +269,8 @@ bool gs_fleet_next_sample(const gs_fleet_t *fleet, uint32_t *cursor, gs_sample_t
     while (ledger && *cursor < ledger->count) {
         const uint32_t place = ledger->order[(*cursor)++];
         if (ledger->sources[ledger->entries[place].source].board == fleet->id) {
-            *sample = (gs_sample_t){.label = ledger->entries[place].label, .features = gs_ledger_features(ledger, place)};
+            *sample =
+                (gs_sample_t){.label = ledger->entries[place].label, .features = gs_ledger_features(ledger, place)};
             return true;
         }
     }
@@ -277,7 +278,8 @@ bool gs_fleet_next_sample(const gs_fleet_t *fleet, uint32_t *cursor, gs_sample_t
         return false;
     }
     const size_t place = (*cursor)++;
-    *sample = (gs_sample_t){.label = keep->labels[place], .features = keep->features + place * fleet->config->row_bytes};
+    *sample =
+        (gs_sample_t){.label = keep->labels[place], .features = keep->features + place * fleet->config->row_bytes};
     return true;
 }
 
@@ -286,7 +288,8 @@ uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sampl
     uint32_t copies = 0;
     gs_sample_t stored;
     for (uint32_t cursor = 0; gs_fleet_next_sample(fleet, &cursor, &stored);) {
-        copies += stored.label == sample->label && memcmp(stored.features, sample->features, fleet->config->row_bytes) == 0;
+        copies +=
+            stored.label == sample->label && memcmp(stored.features, sample->features, fleet->config->row_bytes) == 0;
     }
     return copies;
 }

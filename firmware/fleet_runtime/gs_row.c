@@ -7,14 +7,7 @@
 #define ROWS_FAR_STEPS 1024.0f /* from the mean. These are 32 spreads, of which a byte holds 4. */
 #define ROWS_QUIET_MS 10000u   /* A loop over a table must not fill the log with one complaint. */
 
-typedef enum {
-    ROWS_LENGTH,
-    ROWS_NOT_FINITE,
-    ROWS_FAR,
-    ROWS_CLASS,
-    ROWS_FULL,
-    ROWS_COMPLAINTS
-} rows_complaint_t;
+typedef enum { ROWS_LENGTH, ROWS_NOT_FINITE, ROWS_FAR, ROWS_CLASS, ROWS_FULL, ROWS_COMPLAINTS } rows_complaint_t;
 
 struct gs_row_state {
     /* Behind the guard. */

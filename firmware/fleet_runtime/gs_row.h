@@ -5,7 +5,8 @@
 
 #include "gs_fleet.h"
 
-#define GS_ROW_NO_GUESS ((gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN})
+#define GS_ROW_NO_GUESS \
+    ((gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN})
 
 /* Return the bytes of fleet->rows, which are 0 unless the front end is `rows`. */
 size_t gs_row_bytes(const gs_config_t *config, const gs_fleet_config_t *form);

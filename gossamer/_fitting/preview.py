@@ -49,8 +49,13 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     is_test = owners == len(boards)
     steps = np.clip(np.rint((x - scaling[0]) * scaling[1]), -128, 127)
     present = np.unique(y)
+    distances = _distances(x, scaling)
+    reach = _reach(distances, y)
+    is_unknown = is_test & (distances > reach)  # Boards give these rows no class, whatever the network says.
+    columns = {"x": steps / BYTES_PER_UNIT, "y": y, "board": owners % len(boards), "test": is_test}
+    arrays: dict[str, Any] = {name: column[~is_unknown] for name, column in columns.items()}
     with TemporaryDirectory(prefix="gossamer-") as folder:
-        np.savez(Path(folder, "rows.npz"), x=steps / BYTES_PER_UNIT, y=y, board=owners % len(boards), test=is_test)
+        np.savez(Path(folder, "rows.npz"), **arrays)
         rounds = burst_length(fleet, air_ms(fleet), int((~is_test).sum()), len(boards)).rounds
         experiment = _experiment(fleet, Path(folder), len(boards), len(present), rounds)
         job = prepare(experiment)
@@ -63,20 +68,25 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     names = np.array(fleet.own.classes)
     forest = _forest().fit(x[~is_test], names[y[~is_test]])
     scores["together"] = common_scores(job, {0: weights})[0]
+    known_share = 1 - float(is_unknown[is_test].mean())
+    scores = {name: score * known_share for name, score in scores.items()}
     scores["forest"] = float(forest.score(x[is_test], names[y[is_test]]))
     rows = frozenset(map(row_checksum, x[~is_test], names[y[~is_test]]))
-    given = replace(Given.of_fleet(fleet, scaling, weights), rows=rows)
+    given = replace(Given.of_fleet(fleet, scaling, weights), rows=rows, is_from_tables=True)
     given = given.with_outlines((steps[~is_test] + 128).astype(np.uint8), names[y[~is_test]])
     model = given.model | {"layers": [*given.model["layers"][:-1], len(present)]}
-    return Preview(
-        scores, replace(given, model=model, classes=tuple(names[present].tolist())), _reach(x, y, scaling), forest
-    )
+    return Preview(scores, replace(given, model=model, classes=tuple(names[present].tolist())), reach, forest)
 
 
-def _reach(x: F32, y: NDArray[np.uint8], scaling: F32) -> float:
-    """Go beyond the class that lies farthest out, such as a rare fault, but ignore glitches (SPEC.md 15.25)."""
+def _distances(x: F32, scaling: F32) -> F32:
+    """Return each row's distance from the mean, which boards compare with `fleet.unknown_beyond` (SPEC.md 15.25)."""
     spreads = np.minimum(np.abs((x - scaling[0]) * scaling[1] / BYTES_PER_UNIT), _SPREADS_MAX)
-    distances = np.sqrt(np.square(spreads).mean(axis=1))
+    distances: F32 = np.sqrt(np.square(spreads).mean(axis=1))
+    return distances
+
+
+def _reach(distances: F32, y: NDArray[np.uint8]) -> float:
+    """Go beyond the class that lies farthest out, such as a rare fault, but ignore glitches."""
     farthest = max(np.quantile(distances[y == label], _COVERED, method="higher") for label in np.unique(y))
     return float(np.clip(np.ceil(_REACH_MARGIN * farthest), _REACH_MIN, _SPREADS_MAX))
 

@@ -32,6 +32,7 @@ _FOREST_FILE: Final = "forest.joblib"
 def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     """Print how the tables were read and their preview. Boards start from its weights unless `is_blank`."""
     from gossamer._fitting.preview import preview
+    from gossamer.fleet import write_learned_rows
 
     samples = tables.samples
     for note in samples.notes:
@@ -42,7 +43,8 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
     *boards, tests = ((samples.x[rows], samples.y[rows]) for rows in (*tables.boards, tables.tests))
     try:
-        found = preview(load_fleet(fleet_file), boards, tests)
+        fleet = load_fleet(fleet_file)
+        found = preview(fleet, boards, tests)
     except GossamerError as error:
         print(f"warning: the boards could not be simulated, so they start blank: {error}")
         return
@@ -55,6 +57,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     write_reach(fleet_file, found.reach)
     if not is_blank:
         write_weights(fleet_file, found.together.dumps())
+        write_learned_rows(fleet, found.together)
         print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
 
 

@@ -23,6 +23,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit
     from gossamer.fleet._building.front import front_sources, runnable_front
     from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of
+    from gossamer.fleet._building.learned_rows import row_checksum, write_learned_rows
     from gossamer.fleet._building.project import OUT, link_project, linked_folder
     from gossamer.fleet._building.recorded_lessons import IDLE_APP, lesson_warnings
     from gossamer.fleet._building.recordings import (
@@ -36,7 +37,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.rules import rules_sources, rules_text
     from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
-    from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given, row_checksum
+    from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
     from gossamer.fleet._building.windows import BACKGROUND_TIMES, Labels, Windows
     from gossamer.fleet._chip.air import ChipAir
     from gossamer.fleet._chip.board import Margins

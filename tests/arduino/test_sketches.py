@@ -96,7 +96,7 @@ def test_the_tutorial(build: Build, plug: Plug, tmp_path: Path, monkeypatch: pyt
     assert sum(not line.startswith("unknown") for line in pupil.send(nonsense)) <= 10
     assert not any(line.startswith("unknown") for line in pupil.send([row.rpartition(",")[0] for row in table]))
     assert set(lessons) <= set(table) and len(teacher.send([*lessons, "19,19,19,19,setosa"])) == 3
-    teacher.wait_for("raise fleet.unknown_beyond")
+    until(lambda: not pupil.send(["19,18.5,19,19"])[0].startswith("unknown"), PATIENCE_S)
 
     (tmp_path / "own.ino").write_text("\n".join(sketch))
     teacher.upload(build.link(tmp_path / "own.ino", tmp_path / "own", library), {"STUB_LEVEL": "2000"})

@@ -439,6 +439,26 @@ static void predict_row(board_t *board, const char *hex, gossamer_guess_t *guess
     (void)gs_row_predict(&board->fleet, row, board->fleet.fleet.features, guess);
 }
 
+static void ignore_added(const uint8_t *features, size_t len, uint8_t label)
+{
+    (void)features;
+    (void)len;
+    (void)label;
+}
+
+/* Teach a row of floats and print the error or, for the label GOSSAMER_UNKNOWN, print the row's class. */
+static void pass_floats(board_t *board, uint8_t label, const char *hex)
+{
+    float row[FRAME_BYTES / sizeof(float)];
+    const size_t count = read_hex(hex, (uint8_t *)row) / sizeof(float);
+    if (label == GOSSAMER_UNKNOWN) {
+        CHECK(gs_row_predict(&board->fleet, row, count, &board->guess) == GOSSAMER_OK);
+        printf("%u", board->guess.label);
+    } else {
+        printf("%d", gs_row_add(&board->fleet, row, count, label, ignore_added));
+    }
+}
+
 static void sense_window(board_t *board, const char *hex, gossamer_guess_t *guess)
 {
     const gs_fleet_config_t *form = &board->fleet.fleet;
@@ -540,6 +560,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%u %u %u", data_frames, heres, now_ms);
     } else if (!strcmp(verb, "show")) {
         show(board, rest);
+    } else if (!strcmp(verb, "floats")) {
+        pass_floats(board, (uint8_t)b, strchr(rest, ' ') + 1);
     } else if (!strcmp(verb, "verdict")) {
         printf("%u %u %d", board->guess.verdict, board->guess.event, (int)gs_fleet_light(fleet).signal);
     } else if (!strcmp(verb, "label")) {

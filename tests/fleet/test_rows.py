@@ -13,6 +13,7 @@ import gossamer
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet._building.given import image_of
 from gossamer.fleet._building.recorded_lessons import IDLE_APP, stored_samples
 from gossamer.fleet._building.recordings import read_recordings
@@ -80,12 +81,10 @@ def test_mistakes_are_named_and_the_rows_are_learned(tmp_path):
     assert "sensor has been silent" not in log and "store is full" not in log
 
 
-@pytest.mark.parametrize(("limit", "guesses"), [(1.2, "0 1"), (1.15, "255 255")])
-def test_a_row_beyond_the_limit_is_unknown(limit, guesses, tmp_path):
+def test_rows_beyond_the_limit_are_known_if_they_are_like_lessons(tmp_path):
     """Both questions are 2, 1/3 and 0 deviations from the middle of the ranges, whose root mean square is 1.17."""
-    with one_board(write_fleet(tmp_path, f'{WITH_RANGES}unknown_beyond = {limit}\n[model]\nkind = "examples"')) as air:
-        log = log_until(air, 25_000)
-    assert log.endswith(f"guesses {guesses}") and "raise fleet.unknown_beyond" in log
+    with one_board(write_fleet(tmp_path, f'{WITH_RANGES}unknown_beyond = 1.15\n[model]\nkind = "examples"')) as air:
+        assert log_until(air, 25_000).endswith("guesses 0 1")
 
 
 def test_a_store_that_is_too_small_says_so_once(tmp_path):
@@ -146,6 +145,36 @@ def test_an_untaught_board_learns_from_the_tables_of_others(tmp_path, capfd):
     tables = {name: "".join([lines[0], *lines[first:41:2]]) for name, first in (("low", 1), ("high", 2))}
     boards, _ = try_fleet(write_fleet(tmp_path, "features = 3\ntraces = { untaught = 1 }", **tables), capfd)
     assert [(board["told"], board["right"], board["windows"]) for board in boards] == [(16, 8, 8)] * 2 + [(0, 8, 8)]
+
+
+LIMITED = """features = 2
+ranges = [[-3, 3]]
+unknown_beyond = 4
+traces = { test_file = "test.csv", untaught = 1 }
+"""
+
+
+def rows_at(*places: int) -> str:
+    """Return a table with ten rows for each value of its second column. The first one decides the class."""
+    return "a,b,label\n" + "".join(f"-1.{n},{b},low\n1.{n},{b},high\n" for b in places for n in range(5))
+
+
+@pytest.mark.parametrize(("taught", "right"), [((0,), 10), ((10,), 20), ((10, 60), 30)])
+def test_a_trial_counts_unknown_rows_as_misses_and_warns(taught, right, tmp_path, capfd):
+    fleet = write_fleet(tmp_path, LIMITED, near=rows_at(0), other=rows_at(*taught), test=rows_at(0, 11, 61))
+    boards, printed = try_fleet(fleet, capfd)
+    assert [(board["right"], board["unknown"], board["windows"]) for board in boards] == [(right, 30 - right, 30)] * 3
+    warnings = [line for line in printed.splitlines() if "answered unknown" in line]
+    assert len(warnings) == (right < 30)
+    assert all(mentions(line, "warning", f"{1 - right / 30:.1%}", "fleet.unknown_beyond") for line in warnings)
+
+
+@pytest.mark.parametrize(
+    ("option", "count"), [("model.outlines=false", 1), ("link.mtu_bytes=205", 1), ("link.mtu_bytes=206", 0)]
+)
+def test_options_that_bear_on_far_lessons_get_a_caution(option, count, tmp_path):
+    fleet = load_fleet(write_fleet(tmp_path, LIMITED).path, [option])
+    assert sum("fleet.unknown_beyond" in line for line in cautions(fleet, build_fleet_image(fleet), 3)) == count
 
 
 def test_the_rows_of_an_application_are_counted_and_scored(tmp_path, capfd):

@@ -78,7 +78,7 @@ def test_the_same_holds_for_states_and_faults() -> None:
 
 def test_events_that_are_not_reported_do_not_pass_for_accuracy() -> None:
     assert measured(tried(WORDS, events(0, 10, named=10)))[0] == 0
-    assert mentions(gs.judge(tried(WORDS, events(2, 10, named=10)), min_accuracy=0.9).not_evidence, "only 2")
+    assert mentions(gs.judge(tried(WORDS, events(2, 10, named=10)), min_accuracy=0.9).unmet, "2 of 10")
 
 
 # The upper 95 % limits of a Poisson mean are 3.00 after no event, and 6.30 after two.

@@ -133,7 +133,7 @@ def test_the_summary_does_not_flatter_or_advise_a_lower_limit_on_short_traces(
     print_scores(fleet, ["a", "b"], scores)
     print_limits(fleet, scores)
     said = capsys.readouterr().out
-    assert f"the right class (100.0%), 2 found with unknown_below = {own} (20.0%)" in said
+    assert "2 of 10 events found (20.0%)" in said and "100.0%" not in said.partition("never taught")[0]
     assert re.findall(r"(suggested|keep):? unknown_below = ([\d.]+)", said) == [
         ("keep", "0.8") if warns else ("suggested", "0.30")
     ]

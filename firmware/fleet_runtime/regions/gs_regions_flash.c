@@ -10,6 +10,7 @@
 typedef struct {
     uint32_t front_crc; /* A region means nothing with another scaling. */
     uint32_t sequence;  /* of the log, when this was written */
+    uint32_t reserved;
     gs_region_t region;
     uint32_t founders[GS_REGION_BOXES]; /* These are zeros in another board's region. */
 } regions_record_t;
@@ -31,6 +32,7 @@ static void regions_read_record(void *ctx, uint8_t kind, const uint8_t *data, si
         return;
     }
     memcpy(&record, data, len);
+    regions->reserved = record.reserved;
     if (record.front_crc != reader->front_crc || record.region.count > GS_REGION_BOXES) {
         return;
     }
@@ -59,11 +61,15 @@ void gs_regions_restore(gs_fleet_t *fleet)
 
 static void regions_write_record(gs_fleet_t *fleet, uint8_t kind, const gs_region_t *region)
 {
-    regions_record_t record = {gs_update_front_crc(fleet), gs_fleet_samples_log(fleet)->sequence, *region, {0}};
+    regions_record_t record = {.front_crc = gs_update_front_crc(fleet),
+                               .sequence = gs_fleet_samples_log(fleet)->sequence,
+                               .reserved = fleet->regions->reserved,
+                               .region = *region};
     if (kind == RECORD_LOCAL_REGION) {
         memcpy(record.founders, fleet->regions->founders, sizeof record.founders);
     }
-    if (region->version > 0 && !gs_fleet_store_record(fleet, kind, (const uint8_t *)&record, sizeof record)) {
+    const bool has_content = region->version > 0 || (kind == RECORD_LOCAL_REGION && record.reserved > 0);
+    if (has_content && !gs_fleet_store_record(fleet, kind, (const uint8_t *)&record, sizeof record)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
     }
 }
@@ -77,7 +83,8 @@ void gs_regions_save(gs_fleet_t *fleet)
 {
     gs_regions_t *regions = fleet->regions;
     const gs_log_t *log = gs_fleet_samples_log(fleet);
-    const bool renews = log->sequence != regions->saved_sequence && log->sequence - regions->saved_sequence >= log->sectors / 2;
+    const bool renews =
+        log->sequence != regions->saved_sequence && log->sequence - regions->saved_sequence >= log->sectors / 2;
     for (uint32_t slot = 0; slot < GS_REGIONS_MAX; ++slot) {
         const gs_region_t *region = &regions->table[slot];
         if ((renews || regions->unsaved >> slot & 1) && memcmp(region, &regions->local, sizeof *region) != 0) {

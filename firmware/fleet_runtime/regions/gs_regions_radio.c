@@ -9,6 +9,7 @@ enum { REGIONS_OFFER = 1, REGIONS_REPLY, REGIONS_REGION }; /* the first byte of 
 #define REGIONS_MESSAGE_BYTES (1u + GS_REGION_BYTES)
 #define REGIONS_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + REGIONS_MESSAGE_BYTES + GS_TAG_BYTES)
 #define REGIONS_AT_ONCE 3u
+#define REGIONS_COUNTERS 65536u /* reserved at once */
 
 _Static_assert(4 * GS_REGIONS_MAX <= GS_REGION_BYTES, "a list is no longer than a region");
 
@@ -19,6 +20,16 @@ static uint32_t region_crc(const gs_region_t *region)
 
 /* --- sending ---------------------------------------------------------------------------------------------------- */
 
+/* Counters are reserved in flash, so that a nonce stays unique even if two starts draw the same random number. */
+static void regions_reserve_counters(gs_fleet_t *fleet)
+{
+    if (fleet->sealed >= fleet->regions->reserved && fleet->sealed < UINT32_MAX) {
+        fleet->regions->reserved =
+            fleet->sealed < UINT32_MAX - REGIONS_COUNTERS ? fleet->sealed + REGIONS_COUNTERS : UINT32_MAX;
+        gs_regions_save_local(fleet);
+    }
+}
+
 /* A learner that encrypts owns the counter of the cipher's nonces. It seals for the whole fleet, as it does for the owner. */
 static size_t regions_seal(gs_fleet_t *fleet, const uint8_t *message, size_t len, uint8_t *out)
 {
@@ -28,7 +39,9 @@ static size_t regions_seal(gs_fleet_t *fleet, const uint8_t *message, size_t len
     const gs_frame_t way = {.type = GS_MESSAGE_REGIONS, .src = fleet->id, .dst = GS_COORDINATOR};
     uint8_t key[GS_SHA256_BYTES];
     gs_seal_derive_key(fleet, key);
-    const bool is_sealed = fleet->sealed < UINT32_MAX && gs_seal_close(fleet, key, &way, ++fleet->sealed, message, len, out);
+    regions_reserve_counters(fleet);
+    const bool is_sealed =
+        fleet->sealed < UINT32_MAX && gs_seal_close(fleet, key, &way, ++fleet->sealed, message, len, out);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
     return is_sealed ? len + GS_SEAL_BYTES : 0;
 }
@@ -39,7 +52,8 @@ static size_t regions_send(gs_fleet_t *fleet, uint16_t to, const uint8_t *messag
     uint8_t sealed[GS_SEAL_BYTES + REGIONS_MESSAGE_BYTES];
     uint8_t packed[REGIONS_FRAME_BYTES];
     const size_t bytes = regions_seal(fleet, message, len, sealed);
-    gs_seal_send(fleet, (gs_frame_t){.type = GS_MESSAGE_REGIONS, .src = fleet->id, .dst = to}, sealed, (uint32_t)bytes, packed);
+    gs_seal_send(fleet, (gs_frame_t){.type = GS_MESSAGE_REGIONS, .src = fleet->id, .dst = to}, sealed, (uint32_t)bytes,
+                 packed);
     return GS_HEADER_BYTES + bytes + GS_TAG_BYTES;
 }
 
@@ -78,9 +92,11 @@ static const gs_topic_kind_t regions_topic = {.tell = regions_offer,
 void gs_regions_open_radio(gs_fleet_t *fleet)
 {
     gs_regions_t *regions = fleet->regions;
-    const bool learns_alone = !fleet->learner->hear || (fleet->learner->trains && fleet->config->policy == GS_POLICY_LOCAL);
+    const bool learns_alone =
+        !fleet->learner->hear || (fleet->learner->trains && fleet->config->policy == GS_POLICY_LOCAL);
     regions->is_shared = !learns_alone && !fleet->outputs && fleet->config->mtu >= REGIONS_FRAME_BYTES;
     if (regions->is_shared) {
+        fleet->sealed = regions->reserved;
         gs_topic_open(&regions->topic, fleet->gossip, GS_TOPIC_REGIONS, &regions_topic, fleet);
         gs_regions_report(fleet);
     }

@@ -7,7 +7,7 @@ static gs_front_plan_t rows_plan(const gs_fleet_config_t *fleet)
     return (gs_front_plan_t){.takes_window = fleet->window == 1 && fleet->channels % 2 == 0,
                              .features = fleet->channels / 2,
                              .room_floats = fleet->channels / 2,
-.is_rows = true};
+                             .is_rows = true};
 }
 
 static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,

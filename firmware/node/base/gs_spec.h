@@ -53,6 +53,8 @@
 #define GS_ACTIONS_MAX 16u
 #define GS_OUTPUTS_HEAD_BYTES 21u
 #define GS_OUTPUTS_ROW_BYTES 17u
+#define GS_REGION_BYTES 140u
+#define GS_REGION_RECORD_BYTES 168u
 #define GS_EXAMPLES_MAX 1024u
 #define GS_WORDINGS_MAX 255u
 #define GS_SOURCES_MAX 64u
@@ -140,6 +142,7 @@
 #define GS_MESSAGE_QUESTION 24u
 #define GS_MESSAGE_ANSWER 25u
 #define GS_MESSAGE_OUTPUTS 26u
+#define GS_MESSAGE_REGIONS 27u
 
 /* How a SEGMENT names its coordinates (SPEC.md 10.1). */
 #define GS_CODING_RANGE 0u

@@ -11,11 +11,13 @@ from gossamer.experiment import SPEECH_MODELS, Fleet, idle_in_fleet, load_fleet
 from gossamer.fleet._building.actions import action_warnings
 from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.given_examples import describe_commands
+from gossamer.fleet._building.learned_rows import disclosure_warnings
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
-from gossamer.spec.constants import SIGNATURE_SIDE_MIN
+from gossamer.spec.constants import HEADER_BYTES, REGION_BYTES, SEAL_BYTES, SIGNATURE_SIDE_MIN, TAG_BYTES
 
 _FIRST_BITS: Final = 32  # in the first releases, the default of a file that names its policy
+_REGION_FRAME_BYTES: Final = HEADER_BYTES + SEAL_BYTES + 1 + REGION_BYTES + TAG_BYTES
 
 
 def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
@@ -43,10 +45,28 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     for warning in idle_in_fleet(fleet.rules).values():
         yield f"warning: {warning.replace('experiment.rounds', 'model.burst_rounds')}"
     yield from burst_cautions(fleet, boards)
+    yield from _region_cautions(fleet)
+    yield from disclosure_warnings(fleet)
     yield from action_warnings(fleet, boards)
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
     yield from describe_commands(fleet)
+
+
+def _region_cautions(fleet: Fleet) -> Iterator[str]:
+    """Say if boards cannot tell each other where their far lessons lie, or if the owner may not want them to."""
+    if not fleet.own.unknown_beyond or fleet.learner.learns_normal:
+        return
+    if fleet.rules.link.mtu_bytes < _REGION_FRAME_BYTES:
+        yield (
+            "warning: rows beyond fleet.unknown_beyond will be known only on the board that was taught them; raise "
+            f"link.mtu_bytes to {_REGION_FRAME_BYTES}"
+        )
+    elif fleet.bursts and fleet.bursts.declines_outlines:
+        yield (
+            "note: even without outlines, boards share the rough range of lessons that are far from the tables; "
+            "remove fleet.unknown_beyond to prevent that"
+        )
 
 
 def _picture_cautions(fleet: Fleet) -> Iterator[str]:

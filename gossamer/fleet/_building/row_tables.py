@@ -15,7 +15,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._building.burst_length import burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet._building.front import front_features
-from gossamer.fleet._building.weights_file import Given, row_checksum
+from gossamer.fleet._building.learned_rows import read_learned_rows, row_checksum
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.by_row import SETTLE_MS, deal_rows
 from gossamer.fleet._traces.notes import say_once
@@ -104,10 +104,10 @@ def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) ->
 
 def _without_learned_rows(fleet: Fleet, found: SampleFiles, say: Callable[[str], None]) -> SampleFiles:
     """Leave out the rows that the starting weights come from. Real boards are not taught them either."""
-    name = fleet.rules.model.weights
-    if name is None or found.tests is None or not (file := fleet.path.parent / name).is_file() or file.suffix != ".npz":
+    if found.tests is None or not (learned := read_learned_rows(fleet, say)):
         return found
-    learned, classes = Given.read(file).rows, fleet.own.classes
+    name = fleet.rules.model.weights
+    classes = fleet.own.classes
     tables = {}
     for path, table in found.tables.items():
         values = front_features(fleet.own.front, table.rows["readings"][:, None])

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import json
 import zipfile
-import zlib
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, Self
@@ -40,9 +39,10 @@ class Given:
     samples: F32 | None = None  # Some of the training samples as the model reads them, [n, features].
     notes: tuple[str, ...] = ()  # What the owner should know about how the weights were chosen.
     features: tuple[str, ...] = ()  # The names of a row's features, if the fleet had any.
-    rows: frozenset[int] = frozenset()  # The `row_checksum` of each row that `gossamer new` trained on.
+    rows: frozenset[int] = frozenset()  # Checksums of the training rows. Only files up to release 0.12.0 hold them.
     added: tuple[str, ...] = ()  # These classes have outputs, but were not trained. A weights file has none.
     outlines: dict[str, U8] = field(default_factory=dict)  # Where the training samples of a class lie, [4, features].
+    is_from_tables: bool = False  # `gossamer new` trained them, and left those checksums beside the tables.
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:
@@ -82,8 +82,10 @@ class Given:
         about = {"format": FORMAT, "model": self.model, "classes": self.classes, "front": self.front}
         if self.features:
             about["features"] = self.features
+        if self.is_from_tables:
+            about["from_tables"] = True
         content = io.BytesIO()
-        arrays: dict[str, Any] = {"rows": np.array(sorted(self.rows), np.uint32)} if self.rows else {}
+        arrays: dict[str, Any] = {}
         if self.outlines:
             about["outlined"], arrays["outlines"] = list(self.outlines), np.array(list(self.outlines.values()))
         np.savez(content, about=json.dumps(about), weights=self.weights, scaling=self.scaling, **arrays)
@@ -111,12 +113,7 @@ class Given:
         are_outlines = all((one.shape, one.dtype) == ((OUTLINE_ROWS, features), np.uint8) for one in outlines.values())
         if (weights.shape, scaling.shape) != ((model.parameters,), (2, features)) or not are_outlines:
             raise RunError("is damaged: its arrays do not fit its layers", str(path), "restore it")
-        return given
-
-
-def row_checksum(values: F32, name: str) -> int:
-    """Identify a row by its features and the name of its class."""
-    return zlib.crc32(values.astype("<f4").tobytes() + name.encode())
+        return replace(given, is_from_tables=bool(about.get("from_tables")))
 
 
 def front_of(fleet: Fleet) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from gossamer.spec import UNKNOWN
 Columns = dict[str, Callable[[Score], str]]
 _NO_FAULTS: Final = Faults(None, 0, 0, 0, 0, 0, 0)
 _DELAYS_LISTED: Final = 6
+_MANY_UNKNOWN: Final = 0.1  # This share of a board's answers gets a warning.
 
 
 def score_rows(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> list[list[str]]:
@@ -37,7 +38,7 @@ def scored_time(scores: Sequence[Score]) -> str:
 
 def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
-    lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_pictures(fleet, scores)]
+    lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_answers(fleet, scores)]
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         lines.append(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (called at once)
     return lines
@@ -74,8 +75,6 @@ def _class_columns(fleet: Fleet) -> Columns:
     if follows_reports(fleet):
         columns["wrong class"] = lambda score: "-" if score.mistaken is None else str(score.mistaken)
     columns["false alarms per hour"] = lambda score: f"{score.alarms / score.quiet_h:.1f}" if score.quiet_h else "-"
-    if follows_reports(fleet):
-        columns["accuracy per event"] = lambda score: share_text(score.named, score.events)
     return columns
 
 
@@ -113,14 +112,33 @@ def unit_of(fleet: Fleet) -> str:
     return "pictures" if fleet.own.front.picture else "windows"
 
 
-def _unknown_pictures(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
-    """Tell a board that declines to answer from one that is wrong; both lower the share of right pictures."""
-    unknown = sum(
-        count for score in scores for (_, guess), count in score.confusion.windows.items() if guess == UNKNOWN
-    )
-    if unknown and fleet.own.front.picture and not has_events(fleet):
-        right, pictures = sum(score.right for score in scores), sum(score.windows for score in scores)
-        yield f"of all scored pictures: {right} right, {unknown} unknown, {pictures - right - unknown} wrong"
+def _count_unknown(score: Score) -> int:
+    return sum(count for (_, guess), count in score.confusion.windows.items() if guess == UNKNOWN)
+
+
+def _has_many_unknown(score: Score) -> bool:
+    return _count_unknown(score) >= max(2, _MANY_UNKNOWN * score.windows)
+
+
+def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
+    """Tell a board that declines to answer from one that is wrong; both lower the share of right answers."""
+    unknown = sum(map(_count_unknown, scores))
+    if not unknown or has_events(fleet):
+        return
+    unit = unit_of(fleet)
+    right = sum(score.right for score in scores)
+    wrong = sum(score.windows for score in scores) - right - unknown
+    yield f"of all scored {unit}: {right} right, {unknown} unknown, {wrong} wrong"
+    if affected := list(filter(_has_many_unknown, scores)):
+        share = share_text(sum(map(_count_unknown, affected)), sum(score.windows for score in affected))
+        settings = {
+            "raise fleet.unknown_beyond": fleet.own.unknown_beyond,
+            "lower fleet.unknown_below": fleet.own.unknown_below,
+            "lower fleet.hold_s": fleet.own.hold_ms,
+        }
+        fixes = ", or ".join([f"teach {unit} like them", *(fix for fix, value in settings.items() if value)])
+        who = _boards(scores, _has_many_unknown)
+        yield f"warning: {who} answered unknown to {share} of the {unit}, which count as misses; {fixes}"
 
 
 def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
@@ -130,15 +148,9 @@ def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
         untaught = untaught[len(scores) - fleet.own.traces.untaught :]  # All answer alike, from the given weights.
     if not has_events(fleet):
         counts, what = [(score.right, score.windows) for score in untaught], f"{unit_of(fleet)} right"
-    elif follows_reports(fleet):
-        counts, what = [(score.named or 0, score.events) for score in untaught], "events given the right class"
     else:
         counts, what = [(score.found, score.events) for score in untaught], "events found"
     part, whole = sum(part for part, _ in counts), sum(whole for _, whole in counts)
     if whole and len(untaught) < len(scores):
         who = _boards(scores, lambda score: any(score is one for one in untaught))
-        line = f"never taught: {who}; {count_text(part, whole)} {what} ({part / whole:.1%})"
-        if has_events(fleet) and follows_reports(fleet):  # the limit may reject what has the right class
-            found = sum(score.found for score in untaught)
-            line += f", {found} found with unknown_below = {fleet.own.unknown_below:g} ({found / whole:.1%})"
-        yield line
+        yield f"never taught: {who}; {count_text(part, whole)} {what} ({part / whole:.1%})"

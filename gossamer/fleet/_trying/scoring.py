@@ -201,12 +201,10 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     by_reports = follows_reports(fleet)
     windows: Iterable[Event]
     windows = (_as_background(event, background) for event in answers) if by_reports else answers
-    if own.hold_ms and not own.unknown_below and not fleet.learner.learns_normal:
-        windows = _before_hold(answers, windows)
     score = judge(trace, windows, window_ms, background, span_ms, 0.0 if by_reports else sure)
     ms = np.asarray(answers.ms, np.int64)
     is_scored = ms >= span_ms[0]
-    if by_reports:
+    if by_reports or own.features or own.hold_ms:
         score.unknown = int((np.asarray(answers.labels)[is_scored] == UNKNOWN).sum())
     if not is_scored.any() or not (has_truth(trace) or _is_talk(fleet, answers)):
         return score
@@ -234,22 +232,11 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     return score
 
 
-def _before_hold(answers: Answers, events: Iterable[Event]) -> Iterator[Event]:
-    """Give each window its own class. The state follows later by design, which is no mistake of the window."""
-    likeliest = iter(answers.likeliest)
-    for event in events:
-        yield _relabelled(event, next(likeliest)) if event.kind == Line.WINDOW else event
-
-
 def _as_background(event: Event, background: int | None) -> Event:
     """Count "unknown" as the background class, if there is one."""
     if event.kind != Line.WINDOW or event.label != UNKNOWN or background is None:
         return event
-    return _relabelled(event, background)
-
-
-def _relabelled(window: Event, label: int) -> Event:
-    return Event(window.board, Line.WINDOW, window.ms, (label, window.probability, window.rounds))
+    return Event(event.board, Line.WINDOW, event.ms, (background, event.probability, event.rounds))
 
 
 def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) -> None:

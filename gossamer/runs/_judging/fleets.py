@@ -139,8 +139,6 @@ def _doubts(ratio: _Ratio, limit: float, scores: Sequence[Score]) -> Iterator[st
         longest_h = max(hours for _, hours in ratio.counts)  # Boards may have sensed the same, so hours do not add up.
         if (bound := rate_bound(part * longest_h / whole, longest_h)) > limit:
             yield f"the true rate may be up to {bound:,.1f} (95 % confidence); {_time_needed(limit)}"
-    elif ratio.unit == "events" and (found := sum(score.found for score in scores)) / whole < limit:
-        yield f"only {found} of them were reported; lower fleet.unknown_below, and judge by --min-found"
 
 
 def _time_needed(limit: float) -> str:
@@ -160,10 +158,7 @@ def _accuracy(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
         return _Ratio("accuracy", (), "windows", "a fleet that learns what is normal has no accuracy; use --min-found")
     if not has_events(fleet):
         return _Ratio("accuracy", [(score.right, score.windows) for score in scores], unit_of(fleet))
-    counts = [
-        (score.named if score.found and score.named is not None else score.found, score.events) for score in scores
-    ]
-    return _Ratio("accuracy", counts, "events")
+    return _Ratio("accuracy", [(score.found, score.events) for score in scores], "events")
 
 
 def _found(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
