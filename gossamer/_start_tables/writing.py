@@ -59,7 +59,7 @@ def write_weights(fleet_file: Path, content: bytes) -> None:
 
 def write_reach(fleet_file: Path, reach: float) -> None:
     """Make a project's boards answer unknown to rows that are far from its tables. Raises OSError."""
-    line = f"unknown_beyond = {reach:g} # a row that is more standard deviations from the tables' mean gets no class\n"
+    line = f"unknown_beyond = {reach:g} # standard deviations from the tables' mean; rows beyond it need lessons\n"
     _replace(fleet_file, r"^(?=keep = )", line)
 
 

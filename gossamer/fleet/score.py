@@ -51,7 +51,7 @@ class Score:
     right: int = 0
     scored: str = "in the second half of the run"
     notes: tuple[str, ...] = ()  # why a figure is missing, or does not mean what it seems to
-    named: int | None = None  # events whose best window has their class, whatever `unknown_below` is
+    named: int | None = None  # events whose best window has their class, even if it was not reported
     mistaken: int | None = None  # reports of another class during an event
     unknown: int | None = None  # windows that were answered with "unknown"
     faults: Faults | None = None  # of a board that learns what is normal

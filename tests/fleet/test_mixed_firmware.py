@@ -12,6 +12,8 @@ import numpy as np
 import pytest
 
 from gossamer.experiment import load_fleet
+from gossamer.fleet._building.recorded_lessons import IDLE_APP
+from gossamer.fleet._building.recordings import read_recordings
 from gossamer.fleet._messages import Line
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
@@ -19,11 +21,12 @@ from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.owner import Here
 from gossamer.fleet.replay import replay
 from gossamer.native import executable
+from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
 from gossamer.spec.messages import Metrics
 from tests.archives import unpack
 from tests.compatibility.releases import RELEASED, archive_of
-from tests.fleet.sensors import APP, notes_of, parts_of, write_fleet
+from tests.fleet.sensors import APP, KEY, notes_of, parts_of, write_fleet
 from tests.fleet.test_bursts_boards import MEANS
 
 pytestmark = pytest.mark.long
@@ -59,8 +62,11 @@ BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
     ],
 )
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("released")
-    with archive_of(request.param, "firmware") as archive:
+    return build_released(request.param, APP, tmp_path_factory.mktemp("released"))
+
+
+def build_released(commit: str, app: Path, folder: Path) -> Path:
+    with archive_of(commit, "firmware") as archive:
         unpack(archive, folder)
     firmware = folder / "firmware"
     portable = firmware / "port/esp_idf/components/gossamer_node/portable"
@@ -68,14 +74,16 @@ def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     rooms = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
     flags = ["-O0", "-D_DEFAULT_SOURCE", "-pthread", f"-I{portable}", *(f"-I{firmware / room}" for room in rooms)]
     sources = [path for path in sources if not path.name.startswith("gs_q8")]
-    return executable("released", [*sources, firmware / "port/bare/gs_flash.c", portable / "gs_identity.c", APP], flags)
+    return executable("released", [*sources, firmware / "port/bare/gs_flash.c", portable / "gs_identity.c", app], flags)
 
 
 class Mixed(Air):
     """Start the boards in `old` with the released program, and keep each board's last HERE."""
 
+    parts_of = staticmethod(parts_of)
+
     def __init__(self, released: Path, old: set[int], file: Path, folder: Path, *overrides: str) -> None:
-        program, self.image, *others = parts_of(file, folder, *overrides)
+        program, self.image, *others = self.parts_of(file, folder, *overrides)
         super().__init__(program, self.image, *others)
         self.programs, self.old, self.step_ms = (program, released), old, 500
         self.heres: dict[int, Here] = {}
@@ -324,3 +332,45 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
         air.restart(1)  # The older firmware must not misread the records of the recovery.
         air.wait(65)
         assert [here.samples for here in air.heres.values()] == [12] * 3
+
+
+class MixedRows(Mixed):
+    """Play the tables of a fleet of rows."""
+
+    @staticmethod
+    def parts_of(file: Path, folder: Path, *overrides: str) -> tuple:
+        fleet = load_fleet(file, overrides)
+        traces = list(read_recordings(fleet, None, print).values())
+        folder.mkdir()
+        image = FleetFolder.write(folder, fleet, build_fleet_image(fleet), len(traces)).image
+        return build_board(IDLE_APP), image, KEY, traces, folder
+
+
+@pytest.fixture(scope="module")
+def before_regions(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build_released("d831f449", IDLE_APP, tmp_path_factory.mktemp("released"))
+
+
+@pytest.mark.parametrize("model", ["bursts = true", 'kind = "examples"'])
+def test_regions_trouble_no_older_board_and_reach_it_after_its_upgrade(before_regions, model, tmp_path):
+    (tmp_path / "traces").mkdir()
+    for name, places in ("0", [0]), ("1", [10]), ("test", [11, 60]):
+        rows = "".join(f"-1.{n},{b},low\n1.{n},{b},high\n" for b in places for n in range(5))
+        (tmp_path / f"traces/{name}.csv").write_text("a,b,label\n" + rows)
+    file = tmp_path / "fleet.toml"
+    file.write_text(
+        f'name = "rows"\n[model]\n{model}\n[fleet]\nclasses = ["low", "high"]\nfeatures = 2\nranges = [[-3, 3]]\n'
+        'unknown_beyond = 4\ntraces = { test_file = "test.csv", untaught = 1 }'
+    )
+    with MixedRows(before_regions, {0}, file, tmp_path / "run") as air:
+        air.wait(35)
+        assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
+        samples = air.heres[1].samples
+        air.old = {1}
+        air.restart(1)
+        air.restart(0)
+        events = list(air.run(130_000))
+        assert (air.heres[1].samples, air.heres[1].trouble) == (samples, 0)
+    labels = [event.label for event in events if event.kind == Line.WINDOW and event.board == 0]
+    assert labels.count(0) >= 5 and labels.count(1) >= 5 and labels.count(UNKNOWN) >= 10
+    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3

@@ -6,6 +6,7 @@ import struct
 
 import numpy as np
 import pytest
+from sklearn import datasets
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet.image import build_fleet_image
@@ -106,7 +107,7 @@ def test_a_stored_region_has_the_specified_layout(site):
     site.add(1, (-5.4, 40, 3e38))  # 40 is halved twice, which gives 2 * 8 + 10.
     site.add(1, (-2.6, 48, 3e38))
     *_, record = (record.data for record in site.records(1) if record.kind == LOCAL_RECORD)
-    assert struct.unpack_from("<8xH2xII3b13x3b", record) == (1, 2, 1, -5, 26, 127, -3, 28, 127)
+    assert struct.unpack_from("<12xH2xII3b13x3b", record) == (1, 2, 1, -5, 26, 127, -3, 28, 127)
 
 
 @pytest.mark.parametrize("width", [1, 17, 128])
@@ -119,6 +120,31 @@ def test_rows_of_any_width_and_distance(site, width, distance, spread):
     site.settle()
     rows = site.draw.normal(centre, spread, (30, width))
     assert all(site.knows(0, *rows)) and not any(site.knows(0, *-rows, *4 * rows))
+
+
+@pytest.mark.parametrize("name", ["iris", "wine", "breast_cancer"])
+def test_a_real_class_far_from_the_first_table_becomes_known(site, name):
+    x, y = getattr(datasets, f"load_{name}")(return_X_y=True)
+    first, later = (1, 0) if name == "breast_cancer" else (0, 2)
+    rows = (x[y == later] - x[y == first].mean(axis=0)) / x[y == first].std(axis=0)
+    site.begin(width=x.shape[1])
+    assert np.mean(site.knows(2, *rows[20:])) < 0.8
+    for row in rows[:20]:
+        site.add(1, row)
+    site.settle()
+    assert np.mean(site.knows(2, *rows[20:])) >= 0.95
+    assert not any(site.knows(2, *rows * 10, *rows - 30))
+
+
+@both_builds
+def test_mangled_messages_do_not_cost_a_running_teacher_its_places(site):
+    site.begin("periodic")
+    for step in range(10):
+        site.add(1, (step, -10, 8))
+        site.run(4000)
+        site.say("attack", 2, 300)
+    site.run(300_000)
+    assert site.knows(1, CELLAR) == site.knows(2, CELLAR) == [True]
 
 
 def test_a_fifth_place_joins_the_closest_two(site):

@@ -173,7 +173,9 @@ def test_a_trial_counts_unknown_rows_as_misses_and_warns(taught, right, tmp_path
     ("option", "count"), [("model.outlines=false", 1), ("link.mtu_bytes=205", 1), ("link.mtu_bytes=206", 0)]
 )
 def test_options_that_bear_on_far_lessons_get_a_caution(option, count, tmp_path):
-    fleet = load_fleet(write_fleet(tmp_path, LIMITED).path, [option])
+    fleet = load_fleet(
+        write_fleet(tmp_path, LIMITED).path, [option, *(["model.bursts=false"] if "mtu" in option else [])]
+    )
     assert sum("fleet.unknown_beyond" in line for line in cautions(fleet, build_fleet_image(fleet), 3)) == count
 
 

@@ -56,7 +56,7 @@ def test_the_checksums_are_only_beside_the_tables(project):
         assert set(arrays) == {"about", "weights", "scaling", "outlines"}
     assert json.loads((project / CHECKSUMS).read_text())["rows"] == checksums_of(project)
     assert lessons_and_warnings(project) == (0, "")
-    assert len(read_tables([project / "data"]).x) == 150
+    assert len(read_tables([project / "data"], None).x) == 150
 
 
 def test_a_file_of_release_0_12_is_read_with_a_warning_and_its_checksums_are_not_copied(project):

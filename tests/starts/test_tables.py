@@ -223,7 +223,7 @@ def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
     x = np.random.default_rng(3).integers(9, size=(len(rows), features))
     np.savetxt("wide.csv", np.column_stack([x, rows % classes]), "%d", ",")
     begin(Path("mine"), "arduino", tables=dealt("wide.csv"))
-    fleet = load_fleet("mine/fleet.toml")
+    fleet = load_fleet("mine/fleet.toml", ["fleet.unknown_beyond=4"])
     assert "warning" not in check_fit(fleet, build_fleet_image(fleet), 4).report()
 
 

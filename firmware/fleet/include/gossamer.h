@@ -157,7 +157,8 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
    in `on_round`. GOSSAMER_BUSY: they still wait after 30 s. GOSSAMER_REFUSED: the flash has failed, as the log says. */
 gossamer_err_t gossamer_flush(void);
 
-/* Predict the class of such a row. The label is GOSSAMER_UNKNOWN after an error, and until the board has learned something. */
+/* Predict the class of such a row. The label is GOSSAMER_UNKNOWN after an error, until the board has learned something, and
+   for a row beyond `fleet.unknown_beyond` that is unlike every board's lessons. */
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess);
 
 /* Store a labelled sample that is already scaled, without waiting. Each feature is one byte: 128 + 32 * (value - mean) /
@@ -165,7 +166,7 @@ gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_gue
    learn badly. `gossamer_add_row` does this scaling for you. */
 gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label);
 
-/* Predict the class of a sample that is scaled as for `gossamer_add`. */
+/* Predict the class of a sample that is scaled as for `gossamer_add`. `fleet.unknown_beyond` does not apply. */
 gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess);
 
 #ifdef __cplusplus

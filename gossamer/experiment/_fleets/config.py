@@ -144,7 +144,8 @@ class FleetSection(LearnerOptions):
     `examples`, the built-in speech model brings its own default."""
     unknown_beyond: Annotated[float, Field(ge=0, le=16)] = 0.0
     """A row of `features` is `GOSSAMER_UNKNOWN` if it is more standard deviations than this from the mean, as a root
-    mean square. 0 disables this. `gossamer new` chooses a value that covers every class of its tables."""
+    mean square, and unlike every board's lessons. 0 disables this. `gossamer new` chooses a value that covers every
+    class of its tables."""
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None

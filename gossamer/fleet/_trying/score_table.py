@@ -9,9 +9,8 @@ from typing import Final
 from gossamer.experiment import Fleet
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
-from gossamer.fleet._trying.scoring import SHORT_TRACE, follows_reports, has_events
+from gossamer.fleet._trying.scoring import SHORT_TRACE, count_unknown, follows_reports, has_events
 from gossamer.fleet.score import Score
-from gossamer.spec import UNKNOWN
 
 Columns = dict[str, Callable[[Score], str]]
 _NO_FAULTS: Final = Faults(None, 0, 0, 0, 0, 0, 0)
@@ -112,17 +111,13 @@ def unit_of(fleet: Fleet) -> str:
     return "pictures" if fleet.own.front.picture else "windows"
 
 
-def _count_unknown(score: Score) -> int:
-    return sum(count for (_, guess), count in score.confusion.windows.items() if guess == UNKNOWN)
-
-
 def _has_many_unknown(score: Score) -> bool:
-    return _count_unknown(score) >= max(2, _MANY_UNKNOWN * score.windows)
+    return count_unknown(score) >= max(2, _MANY_UNKNOWN * score.windows)
 
 
 def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     """Tell a board that declines to answer from one that is wrong; both lower the share of right answers."""
-    unknown = sum(map(_count_unknown, scores))
+    unknown = sum(map(count_unknown, scores))
     if not unknown or has_events(fleet):
         return
     unit = unit_of(fleet)
@@ -130,7 +125,7 @@ def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     wrong = sum(score.windows for score in scores) - right - unknown
     yield f"of all scored {unit}: {right} right, {unknown} unknown, {wrong} wrong"
     if affected := list(filter(_has_many_unknown, scores)):
-        share = share_text(sum(map(_count_unknown, affected)), sum(score.windows for score in affected))
+        share = share_text(sum(map(count_unknown, affected)), sum(score.windows for score in affected))
         settings = {
             "raise fleet.unknown_beyond": fleet.own.unknown_beyond,
             "lower fleet.unknown_below": fleet.own.unknown_below,

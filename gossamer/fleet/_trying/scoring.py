@@ -85,6 +85,11 @@ def count_lessons(boards: Iterable[Answers]) -> Counter[int]:
     return sum((answers.lessons.counts for answers in boards), Counter[int]())
 
 
+def count_unknown(score: Score) -> int:
+    """Count the windows with a true class that a board answered with "unknown"."""
+    return sum(count for (_, guess), count in score.confusion.windows.items() if guess == UNKNOWN)
+
+
 def has_events(fleet: Fleet) -> bool:
     """Tell whether a fleet is scored by its events. The others are scored by their windows, or pictures."""
     own = fleet.own
@@ -204,7 +209,9 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     score = judge(trace, windows, window_ms, background, span_ms, 0.0 if by_reports else sure)
     ms = np.asarray(answers.ms, np.int64)
     is_scored = ms >= span_ms[0]
-    if by_reports or own.features or own.hold_ms:
+    if own.features or (own.hold_ms and not by_reports):
+        score.unknown = count_unknown(score)
+    elif by_reports:
         score.unknown = int((np.asarray(answers.labels)[is_scored] == UNKNOWN).sum())
     if not is_scored.any() or not (has_truth(trace) or _is_talk(fleet, answers)):
         return score
