@@ -348,7 +348,7 @@ class MixedRows(Mixed):
 
 @pytest.fixture(scope="module")
 def before_regions(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released("d831f449", IDLE_APP, tmp_path_factory.mktemp("released"))
+    return build_released("d831f449", next(IDLE_APP.glob("*.c")), tmp_path_factory.mktemp("released"))
 
 
 @pytest.mark.parametrize("model", ["bursts = true", 'kind = "examples"'])

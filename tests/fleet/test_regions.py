@@ -127,7 +127,7 @@ def test_a_real_class_far_from_the_first_table_becomes_known(site, name):
     x, y = getattr(datasets, f"load_{name}")(return_X_y=True)
     first, later = (1, 0) if name == "breast_cancer" else (0, 2)
     rows = (x[y == later] - x[y == first].mean(axis=0)) / x[y == first].std(axis=0)
-    site.begin(width=x.shape[1])
+    site.begin(width=x.shape[1], options="unknown_beyond = 3")
     assert np.mean(site.knows(2, *rows[20:])) < 0.8
     for row in rows[:20]:
         site.add(1, row)

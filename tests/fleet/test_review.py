@@ -405,3 +405,16 @@ def test_a_browser_plays_one_sound_at_a_time_on_a_phone(tried: Path) -> None:
             tab.wait_for_function(f"document.querySelectorAll('audio')[{number}].currentTime > 0")
         assert tab.evaluate("[...document.querySelectorAll('audio')].map(a => a.paused)")[:3] == [True, False, True]
         assert tab.locator("button.playing").count() == 1
+
+
+def test_a_state_is_scored_as_held_and_unknown_answers_get_a_warning(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    fleet = fleet_of(tmp_path, 'fleet.labels="state"', "fleet.hold_s=5")
+    answers = answers_of("", LESSONS)
+    for second in range(51, 101):  # Every window looks like class 1, but the application gets it only from 56 s on.
+        answers.append(Event(0, "W", 1000 * second, (1 if second > 55 else NOBODY, 1.0, 1), (0.1, 1, NOBODY)))
+    (score,) = judge_boards(fleet, [trace_of("1" * 100)], [answers], 100_000, 0.5)
+    assert (score.right, score.unknown, score.windows) == (45, 5, 50)
+    print_scores(fleet, ["a"], [score])
+    assert mentions(capsys.readouterr().out, "45 right, 5 unknown, 0 wrong", "warning", "10.0%", "fleet.hold_s")
