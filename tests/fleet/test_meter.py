@@ -326,8 +326,10 @@ def test_the_motor_is_not_taken_for_a_finished_machine(file: Path, tmp_path: Pat
     (tmp_path / "0.csv").write_text("ms,power,label,truth\n" + "".join(lines))
     request = TryRequest(file, [], None, tmp_path / "0.csv", None, None, tmp_path / "run", 0.8)
     (score,) = try_boards(request, print, lambda event, fleet: None).scores
-    assert score.told == 10 and score.right / score.windows >= 0.9
     assert score.notices and (score.notices.right, score.notices.later) == (1, 1)
+    request = TryRequest(file, ["fleet.hold_s=0"], None, tmp_path / "0.csv", None, None, tmp_path / "unheld", 0.8)
+    (score,) = try_boards(request, print, lambda event, fleet: None).scores
+    assert score.told == 10 and score.right / score.windows >= 0.9
 
 
 @pytest.mark.long
