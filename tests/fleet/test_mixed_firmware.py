@@ -62,10 +62,10 @@ BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
     ],
 )
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released(request.param, APP, tmp_path_factory.mktemp("released"))
+    return build_released(request.param, tmp_path_factory.mktemp("released"), APP)
 
 
-def build_released(commit: str, app: Path, folder: Path) -> Path:
+def build_released(commit: str, folder: Path, app: Path) -> Path:
     with archive_of(commit, "firmware") as archive:
         unpack(archive, folder)
     firmware = folder / "firmware"
@@ -348,7 +348,7 @@ class MixedRows(Mixed):
 
 @pytest.fixture(scope="module")
 def before_regions(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released("d831f449", next(IDLE_APP.glob("*.c")), tmp_path_factory.mktemp("released"))
+    return build_released("d831f449", tmp_path_factory.mktemp("released"), next(IDLE_APP.glob("*.c")))
 
 
 @pytest.mark.parametrize("model", ["bursts = true", 'kind = "examples"'])

@@ -102,6 +102,13 @@ def test_the_limit_and_the_margin_are_root_mean_squares(site):
     assert site.knows(0, (4, 4, 4.1)) == [True]
 
 
+def test_the_first_far_lesson_names_its_clipped_value(site):
+    site.begin(boards=1)
+    for row in (6, 0, 0), CELLAR, ATTIC:
+        site.add(0, row)
+    assert ["2nd value" in line for line in site.logs[0] if "clipped" in line] == [True]
+
+
 def test_a_stored_region_has_the_specified_layout(site):
     site.begin()
     site.add(1, (-5.4, 40, 3e38))  # 40 is halved twice, which gives 2 * 8 + 10.

@@ -99,8 +99,8 @@ static uint32_t regions_find_slot(gs_fleet_t *fleet, const gs_region_t *region)
             last = slot;
         }
     }
-    if (table[last].count > 0 && region->count > 0 && !fleet->regions->has_warned) {
-        fleet->regions->has_warned = true;
+    if (table[last].count > 0 && region->count > 0 && !fleet->regions->has_warned_of_table) {
+        fleet->regions->has_warned_of_table = true;
         gs_owner_log(fleet,
                      "over # boards were taught rows far from the tables, so some such rows may stay unknown; raise "
                      "fleet.unknown_beyond, or remove it",

@@ -50,7 +50,8 @@ struct gs_regions {
     uint32_t reserved;          /* Where the learner does not encrypt, no message has had a greater counter. */
     uint32_t next_to_send;
     bool is_shared;
-    bool has_warned;
+    bool has_warned_of_table;
+    bool has_warned_of_clipping;
     gs_topic_t topic;
 };
 

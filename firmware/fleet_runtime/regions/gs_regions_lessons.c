@@ -94,6 +94,20 @@ static void regions_learn(gs_fleet_t *fleet, const gs_point_t *point, const gs_s
     regions_publish(fleet, &draft);
 }
 
+/* A far row gets a class from now on, but the learner cannot tell its clipped values apart. */
+static void regions_warn_of_clipping(gs_fleet_t *fleet, const gs_sample_t *sample)
+{
+    for (uint32_t i = 0; i < fleet->config->row_bytes && !fleet->regions->has_warned_of_clipping; ++i) {
+        if (sample->features[i] == 0 || sample->features[i] == UINT8_MAX) {
+            fleet->regions->has_warned_of_clipping = true;
+            gs_owner_log(fleet,
+                         "a lesson is so far from the tables that its @ value is clipped; if classes differ in that "
+                         "value, start again from tables that include such rows",
+                         i + 1, 0);
+        }
+    }
+}
+
 /* --- withdrawals ------------------------------------------------------------------------------------------------ */
 
 typedef struct {
@@ -183,6 +197,9 @@ void gs_regions_end_wish(gs_fleet_t *fleet, const gs_sample_t *sample)
     } else if (location->is_outlying) {
         regions_learn(fleet, &location->point, sample);
     }
-    location->is_outlying = false; /* The next wish in this slot may come without a row. */
+    if (location->is_beyond) {
+        regions_warn_of_clipping(fleet, sample);
+    }
+    *location = (gs_location_t){0}; /* The next wish in this slot may come without a row. */
     gs_regions_save(fleet);
 }
