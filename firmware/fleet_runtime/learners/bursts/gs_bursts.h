@@ -409,6 +409,10 @@ bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len);
 /* Return the outline of a board's present samples of a class, or NULL. */
 gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t board);
 
+/* Return the rows of a teacher's outline of a class, or NULL. Teachers are the slots of the class's tallies, and the number
+   after the last slot stands for the given weights. A board holds no outline of its own samples. */
+const uint8_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, uint32_t teacher);
+
 /* Take a record of the image with this `model`; tell whether one of this image is still needed; write all again. */
 void gs_outlines_read_record(gs_fleet_t *fleet, const uint8_t *data, size_t len, uint32_t model);
 bool gs_outlines_need_record(const gs_fleet_t *fleet, const uint8_t *data, size_t len);

@@ -49,6 +49,16 @@ gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t
     return NULL;
 }
 
+const uint8_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, uint32_t teacher)
+{
+    if (teacher == fleet->config->bursts.teachers) {
+        return gs_rehearsal_given_outline(fleet->config, label);
+    }
+    const gs_tally_t *tally = gs_tallies_at(&gs_bursts_of(fleet)->tallies, label, teacher);
+    const gs_outline_t *outline = tally->count > 0 ? gs_outlines_find(fleet, label, tally->board) : NULL;
+    return outline ? outline->rows : NULL;
+}
+
 /* Return the first place of a class from `place` on that has no valid outline, or the number of places. */
 static uint32_t outlines_find_free(const gs_fleet_t *fleet, uint32_t label, uint32_t place)
 {
