@@ -1,5 +1,6 @@
 """Teach real tables to the boards of sharing.c, and judge their answers by a random forest on the same lessons."""
 
+import json
 import random
 from functools import cache
 from typing import NamedTuple
@@ -7,11 +8,20 @@ from typing import NamedTuple
 import numpy as np
 from sklearn import datasets
 from sklearn.ensemble import RandomForestClassifier
+from sklearn.neural_network import MLPClassifier
 
+from gossamer.experiment import load_fleet
+from gossamer.fleet import Given, image_of
+from gossamer.fleet._numbers import _number_of
 from gossamer.spec.constants import Trouble
 from tests.fleet.sharing import House
 
 SETTLE_MS = 70_000
+UNKNOWN = -1
+GIVEN = [0, 1, 2, 3, 4, 5]
+FLEET = (
+    'name = "rows"\n[model]\nbursts = true\n{model}\n[fleet]\nclasses = {classes}\nfeatures = 32\nscaling = "data"\n'
+)
 
 
 class Table(NamedTuple):
@@ -33,21 +43,13 @@ def table_of(name, by_range=False):
     return Table(rows[train], y[train], rows[test], y[test])
 
 
-def derived_number(address):
-    """Return the number that a sketch derives from its board's address: FNV-1a of the address in hexadecimal."""
-    value = 2166136261
-    for byte in f"{address:012x}".encode():
-        value = (value ^ byte) * 16777619 % 2**32
-    return value % 65534
-
-
 class School:
     """Boards with derived numbers, on a radio that loses a tenth. `lessons` has each board's rows that count."""
 
     def __init__(self, folder, table, boards, seed=0, *, classes=None, numbers=None, options=(), learner="bursts"):
         self.table, self.options, self.draw = table, options, random.Random(seed)
         self.house = House(folder, learner, sanitize=False)
-        self.numbers = numbers or [derived_number(0xF412FA000000 + self.draw.randrange(2**24)) for _ in range(boards)]
+        self.numbers = numbers or [_number_of(0xF412FA000000 + self.draw.randrange(2**24)) for _ in range(boards)]
         self.lessons = [[] for _ in range(boards)]
         self.unused = self.draw.sample(range(len(table.labels)), len(table.labels))
         self.house.say("checkpoints", 32)
@@ -96,7 +98,9 @@ class School:
         self.house.run(500)
 
     def answers(self, board, rows):
-        return np.array([self.classes[self.house.show(board, row.tobytes()).likeliest] for row in rows])
+        """Return the classes that an application gets."""
+        labels = (self.house.show(board, row.tobytes()).label for row in rows)
+        return np.array([self.classes[label] if label < len(self.classes) else UNKNOWN for label in labels])
 
     def mistakes(self, board, count):
         """Return unused rows of taught classes that a board gets wrong."""
@@ -126,3 +130,41 @@ class School:
 
     def said(self, words):
         return [line for lines in self.house.logs.values() for line in lines if words in line]
+
+
+class GivenSchool(School):
+    """Its boards start from weights that scikit-learn has trained on the digits in GIVEN."""
+
+    def __init__(self, folder, boards, is_outlined=False):
+        self.is_outlined = is_outlined
+        self.file = folder / "rows.toml"
+        table = table_of("digits")
+        self.trained = list(np.flatnonzero(np.isin(table.labels, GIVEN))[:300])
+        self.give(table, seed=0)
+        super().__init__(folder, table, boards, classes=GIVEN)
+        self.unused = [row for row in self.unused if row not in self.trained]
+
+    def load(self, classes, model):
+        self.file.write_text(FLEET.format(model=model, classes=json.dumps([f"class {label}" for label in classes])))
+        return load_fleet(self.file)
+
+    def give(self, table, seed):
+        network = MLPClassifier([32], learning_rate_init=0.01, random_state=seed)
+        network.fit((table.rows[self.trained] - 128.0) / 32, table.labels[self.trained])
+        layers = zip(network.coefs_, network.intercepts_, strict=True)
+        weights = np.concatenate([part for matrix, biases in layers for part in (matrix.T.ravel(), biases)])
+        unchanged = np.repeat(np.float32([[128], [1]]), 32, axis=1)
+        given = Given.of_fleet(self.load(GIVEN, "layers = [32, 32, 6]"), unchanged, weights.astype(np.float32))
+        if self.is_outlined:
+            given = given.with_outlines(table.rows[self.trained], np.array(given.classes)[table.labels[self.trained]])
+        self.file.with_name("weights.npz").write_bytes(given.dumps())
+
+    def build(self, classes):
+        self.classes = list(classes)
+        self.house.fleet = self.load(classes, 'weights = "weights.npz"')
+        self.house.install(image_of(self.house.fleet, {}))
+
+    def upload(self, classes, boards):
+        self.build(classes)
+        for board in boards:
+            self.start(board)

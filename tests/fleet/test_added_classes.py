@@ -1,67 +1,21 @@
 """Classes are added to a fleet of rows that starts from given weights, as a sketch's fleet does by default."""
 
-import json
 from pathlib import Path
 
 import numpy as np
 import pytest
-from sklearn.neural_network import MLPClassifier
 
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, image_of
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import scaling_of
 from gossamer.fleet.replay import replay
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image
-from tests.fleet.school import School, table_of
+from tests.fleet.school import GIVEN, GivenSchool
 from tests.fleet.sensors import notes_of
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
-GIVEN = [0, 1, 2, 3, 4, 5]
-FLEET = (
-    'name = "rows"\n[model]\nbursts = true\n{model}\n[fleet]\nclasses = {classes}\nfeatures = 32\nscaling = "data"\n'
-)
-
-
-class GivenSchool(School):
-    """Its boards start from weights that scikit-learn has trained on the digits in GIVEN."""
-
-    def __init__(self, folder, boards, is_outlined=False):
-        self.is_outlined = is_outlined
-        self.file = folder / "rows.toml"
-        table = table_of("digits")
-        self.trained = list(np.flatnonzero(np.isin(table.labels, GIVEN))[:300])
-        self.give(table, seed=0)
-        super().__init__(folder, table, boards, classes=GIVEN)
-        self.unused = [row for row in self.unused if row not in self.trained]
-
-    def load(self, classes, model):
-        self.file.write_text(FLEET.format(model=model, classes=json.dumps([f"class {label}" for label in classes])))
-        return load_fleet(self.file)
-
-    def give(self, table, seed):
-        network = MLPClassifier([32], learning_rate_init=0.01, random_state=seed)
-        network.fit((table.rows[self.trained] - 128.0) / 32, table.labels[self.trained])
-        layers = zip(network.coefs_, network.intercepts_, strict=True)
-        weights = np.concatenate([part for matrix, biases in layers for part in (matrix.T.ravel(), biases)])
-        unchanged = np.repeat(np.float32([[128], [1]]), 32, axis=1)
-        given = Given.of_fleet(self.load(GIVEN, "layers = [32, 32, 6]"), unchanged, weights.astype(np.float32))
-        if self.is_outlined:
-            given = given.with_outlines(table.rows[self.trained], np.array(given.classes)[table.labels[self.trained]])
-        self.file.with_name("weights.npz").write_bytes(given.dumps())
-
-    def build(self, classes):
-        self.classes = list(classes)
-        self.house.fleet = self.load(classes, 'weights = "weights.npz"')
-        self.house.install(image_of(self.house.fleet, {}))
-
-    def upload(self, classes, boards):
-        self.build(classes)
-        for board in boards:
-            self.start(board)
 
 
 def test_added_classes_are_learned_and_outlive_their_teacher_and_a_further_class(tmp_path):

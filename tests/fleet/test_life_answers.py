@@ -1,11 +1,13 @@
 """Whatever happens in a fleet's life, its boards answer about as well as a random forest on the lessons that count."""
 
+import numpy as np
 import pytest
 
-from tests.fleet.school import School, table_of
+from tests.fleet.school import GivenSchool, School, table_of
 
 MARGIN = 10
 BOARDS = 4
+KEEP = 160
 
 
 class Life:
@@ -66,22 +68,98 @@ class Life:
             for board in self.school.running():
                 self.school.start(board)
 
-    def live(self, count):
-        events = [self.teach, self.correct, self.unplug_teacher] * 2
-        events += [self.restart, self.erase, self.undo_a_wrong_lesson, self.learn_elsewhere, self.add_class]
+    def teach_one_class_and_leave(self):
+        """As a fleet's first lessons, these start no burst, so only their outline can keep them."""
+        school, board = self.school, self.anyone()
+        school.teach(board, school.pick(20, [school.classes[0]]))
+        school.settle()
+        school.stop(board)
+        school.teach(self.anyone(), [row for label in school.classes[1:3] for row in school.pick(15, [label])])
+
+    def undo_the_only_lesson(self):
+        school, board = self.school, self.anyone()
+        rows = school.pick(1, [school.classes[0]])
+        asked = school.table.rows[rows + school.pick(100)]
+        before = list(school.answers(board, asked))
+        school.teach(board, rows, as_class=school.classes[1])
+        school.settle()
+        school.house.say("undo", board)
+        school.settle()
+        assert all(list(school.answers(other, asked)) == before for other in school.running())
+
+    def forget_a_bad_teacher(self):
+        school = self.school
+        if pupils := [board for board in school.running() if not school.lessons[board]]:
+            right, wrong = self.draw.sample(school.taught_classes(), 2)
+            school.teach(pupils[0], school.pick(30, [right]), as_class=wrong)
+            school.settle()
+            school.house.say("forget", self.anyone(), school.numbers[pupils[0]])
+
+    def fill_a_store(self):
+        """The lessons that count are those which the store has kept."""
+        school, board = self.school, self.school.running()[0]
+        rows = range(len(school.table.labels))
+        for _ in range(3 * KEEP // 80):
+            school.teach(board, school.pick(80))
+            school.unused = self.draw.sample(rows, len(rows))
+        kept = {features for _, features in school.house.samples(board)[0]}
+        school.lessons[board] = [row for row in rows if school.table.rows[row].tobytes() in kept]
+
+    def move_the_sensor(self):
+        """Each class now looks as another one did, and the only teacher is taught again."""
+        school, table = self.school, self.school.table
+        moved = np.arange(table.labels.max() + 1)
+        moved[school.classes] = np.roll(school.classes, 1)
+        school.table = table._replace(labels=moved[table.labels], test_labels=moved[table.test_labels])
+        self.fill_a_store()
+
+    def teach_one_row(self):
+        self.school.teach(self.anyone(), self.school.pick(1, self.school.taught_classes()))
+
+    def live(self, opening, count):
+        events = ["teach", "correct", "unplug_teacher"] * 2
+        events += ["restart", "erase", "undo_a_wrong_lesson", "learn_elsewhere", "add_class"]
         story = []
-        for event in [self.teach, self.unplug_teacher, *self.draw.sample(events, count)]:
-            story.append(event.__name__)
-            event()
+        for event in [*opening, *self.draw.sample(events, count)]:
+            story.append(event)
+            getattr(self, event)()
             self.school.settle()
-            percents = [self.school.percent(board) for board in self.school.running()]
-            assert min(percents) >= self.school.forest_percent() - MARGIN, (percents, story)
+            if self.school.taught_classes():
+                percents = [self.school.percent(board) for board in self.school.running()]
+                assert min(percents) >= self.school.forest_percent() - MARGIN, (percents, story)
         assert not self.school.troubles() and not self.school.said("lack it"), story
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 7))])
-@pytest.mark.parametrize(("name", "classes"), [("digits", range(8)), ("wine", range(3))])
+def seeds(always, in_all):
+    slow = (pytest.param(seed, marks=pytest.mark.slow) for seed in range(always, in_all))
+    return pytest.mark.parametrize("seed", [*range(always), *slow])
+
+
+pytestmark = pytest.mark.long
+both_tables = pytest.mark.parametrize(("name", "classes"), [("digits", range(8)), ("wine", range(3))])
+OPENINGS = {
+    "one class": ["teach_one_class_and_leave"],
+    "bad teacher": ["undo_the_only_lesson", "teach", "unplug_teacher", "forget_a_bad_teacher"],
+    "moved sensor": ["fill_a_store", "move_the_sensor", "unplug_teacher", "teach_one_row"],
+}
+
+
+@seeds(2, 7)
+@both_tables
 def test_the_answers_of_a_whole_life(name, classes, seed, tmp_path):
     with School(tmp_path, table_of(name, by_range=seed % 2 == 1), BOARDS, seed, classes=classes) as school:
-        Life(school).live(9)
+        Life(school).live(["teach", "unplug_teacher"], 9)
+
+
+@seeds(1, 3)
+@both_tables
+@pytest.mark.parametrize("opening", OPENINGS)
+def test_a_life_that_begins_with(opening, name, classes, seed, tmp_path):
+    table = table_of(name, by_range=seed % 2 == 1)
+    with School(tmp_path, table, 6, seed, classes=classes, options=[f"fleet.keep={KEEP}"]) as school:
+        Life(school).live(OPENINGS[opening], 3)
+
+
+def test_a_life_that_begins_with_given_weights(tmp_path):
+    with GivenSchool(tmp_path, BOARDS, is_outlined=True) as school:
+        Life(school).live(OPENINGS["bad teacher"], 3)
