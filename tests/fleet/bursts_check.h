@@ -11,7 +11,7 @@ static void check_member(const gs_fleet_t *fleet, const gs_burst_state_t *bursts
     CHECK(bursts->joined > 0 && (uint16_t)bursts->rank == fleet->id);
     CHECK(bursts->round <= gs_timing_rounds(fleet));
     if (bursts->joined == bursts->call.number) {
-        CHECK(bursts->call.roster & gs_roster_of(fleet->id));
+        CHECK(bursts->is_substitute || bursts->call.roster & gs_roster_of(fleet->id));
         CHECK(bursts->call.leader >= bursts->rank);
     }
 }

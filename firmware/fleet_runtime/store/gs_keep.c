@@ -576,7 +576,7 @@ static uint32_t choose_place(const gs_keep_t *keep, const gs_sample_t *sample, b
 static bool is_trained(const gs_keep_t *keep, uint8_t label)
 {
     for (uint32_t i = 0; i < keep->count; ++i) {
-        if (keep->labels[i] == label && !keep->held_out[i]) {
+        if (gs_keep_trains(keep, i, label)) {
             return true;
         }
     }

@@ -87,6 +87,12 @@ typedef struct {
     gs_stamp_t stored; /* the stamp in flash; without one, the image's */
 } gs_keep_t;
 
+/* Whether a place in use has a training sample of a class. */
+static inline bool gs_keep_trains(const gs_keep_t *keep, uint32_t place, uint32_t label)
+{
+    return keep->labels[place] == label && !keep->held_out[place];
+}
+
 /* Bytes of memory beside the features. */
 size_t gs_keep_bytes(const gs_config_t *config);
 

@@ -1,98 +1,16 @@
 #include "gs_bursts.h"
 
-#include "../../gs_seal.h"
 #include "gs_node_internal.h"
 
 #define BURSTS_CALM_MS 8000u    /* without news, before a burst is called */
 #define BURSTS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
-#define BURSTS_REPEATS 3u       /* at most, for the same news */
-#define BURSTS_UNFINISHED 3u    /* starts, after which a board takes itself to be in a restart loop */
+#define BURSTS_SUBSTITUTE_MS 20000u /* after a withdrawal, within which a running teacher would have called */
+#define BURSTS_REPEATS 3u           /* at most, for the same news */
+#define BURSTS_UNFINISHED 3u        /* starts, after which a board takes itself to be in a restart loop */
 #define BURSTS_PROBATION_MS 15000u
 #define BURSTS_PROBATION_DOUBLINGS 8u
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
-
-enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_SCRATCH, BURSTS_LOG, BURSTS_PARTS };
-
-/* Of the longest record. */
-static size_t bursts_record_bytes(const gs_config_t *config, const gs_learning_t *learning)
-{
-    const size_t outline_bytes = gs_rehearsal_places(config) ? gs_outline_bytes(config) : 0;
-    return outline_bytes > gs_tally_bytes(config, learning) ? outline_bytes : gs_tally_bytes(config, learning);
-}
-
-static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
-{
-    parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
-    parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
-    parts[BURSTS_COACH] = gs_coach_bytes(config);
-    parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
-    parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;
-    parts[BURSTS_LOG] = bursts_record_bytes(config, learning);
-    return gs_parts_align(parts, BURSTS_PARTS);
-}
-
-static size_t bursts_bytes(const gs_config_t *config, const gs_learning_t *learning)
-{
-    size_t parts[BURSTS_PARTS];
-    size_t names_bytes;
-    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
-    const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
-                          gs_bursts_message_bytes(config, learning) <= gs_bursts_room(config);
-    return is_taken ? bursts_list_parts(config, learning, parts) : 0;
-}
-
-static void bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_bursts_radio_t *radio = &bursts->radio;
-    size_t parts[BURSTS_PARTS];
-    void *at[BURSTS_PARTS];
-    (void)bursts_list_parts(fleet->config, &fleet->learning, parts);
-    gs_parts_place(parts, BURSTS_PARTS, bursts, at);
-    gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
-    gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
-    gs_seal_derive_key(fleet, radio->key);
-    radio->message = at[BURSTS_FRAMES];
-    radio->sealed = radio->message + fleet->config->mtu;
-    radio->heard = radio->sealed + fleet->config->mtu;
-    bursts->outlines.scratch = at[BURSTS_SCRATCH];
-    log->room = at[BURSTS_LOG];
-    log->room_bytes = bursts_record_bytes(fleet->config, &fleet->learning);
-    bursts->phase = GS_BURST_SAVING;
-}
-
-static void bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (kind == GS_RECORD_BURSTS && len == sizeof bursts->stored) {
-        memcpy(&bursts->stored, data, len);
-    } else if (kind == GS_RECORD_TALLY && gs_tallies_read(&bursts->tallies, data, len)) {
-        (void)gs_tallies_accept(&bursts->tallies, false);
-    } else if (kind == GS_RECORD_OUTLINE) {
-        gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
-    }
-}
-
-static bool bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
-{
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (kind == GS_RECORD_BURSTS) {
-        return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
-    }
-    if (kind == GS_RECORD_ORDER) {
-        return gs_growth_is_order(fleet, data, len);
-    }
-    if (kind == GS_RECORD_OUTLINE) {
-        return gs_outlines_need_record(fleet, data, len);
-    }
-    return kind == GS_RECORD_TALLY && gs_tallies_has(&bursts->tallies, data, len);
-}
-
-void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record)
-{
-    gs_network_store(fleet, GS_RECORD_BURSTS, &gs_bursts_of(fleet)->stored, record, sizeof *record);
-}
 
 static void bursts_note(gs_fleet_t *fleet, uint32_t event, uint32_t number)
 {
@@ -114,7 +32,7 @@ static void bursts_answer(gs_fleet_t *fleet)
     gs_network_t *network = gs_network_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
     const gs_result_t *result = bursts_origin(bursts);
-    bool knows = result->maturity > 0 || fleet->config->init == GS_INIT_GIVEN;
+    bool knows = gs_bursts_is_trained(fleet, result) || fleet->config->init == GS_INIT_GIVEN;
     gs_fleet_enter(fleet);
     if (fleet->config->bursts.has_means) {
         if (bursts->pooled != census->digest) {
@@ -151,6 +69,13 @@ static uint32_t bursts_probation_ms(const gs_burst_state_t *bursts)
     return BURSTS_PROBATION_MS << gs_min_u32(bursts->stored.unfinished - BURSTS_UNFINISHED, BURSTS_PROBATION_DOUBLINGS);
 }
 
+bool gs_bursts_may_disturb(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return !(fleet->trouble & GS_TROUBLE_TWIN) &&
+           gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts);
+}
+
 static void bursts_open(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -173,6 +98,7 @@ static void bursts_open(gs_fleet_t *fleet)
     bursts->opened_ms = gs_fleet_now(fleet);
     bursts->news_ms = bursts->opened_ms;
     bursts->content_ms = bursts->opened_ms;
+    bursts->fresh_ms = bursts->opened_ms;
     bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = GS_BURST_SOLO_MS};
     bursts->split = 1;
     gs_network_of(fleet)->coach.rehearsal.former = fleet->copy;
@@ -193,10 +119,21 @@ static void bursts_open(gs_fleet_t *fleet)
 
 /* --- calling and joining ---------------------------------------------------------------------------------------- */
 
-static uint32_t bursts_news(const gs_fleet_t *fleet)
+static gs_inputs_t bursts_inputs(const gs_burst_state_t *bursts)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return bursts->tallies.census.digest + bursts->lessons + fleet->config->image_crc;
+    return (gs_inputs_t){bursts->tallies.census.digest, bursts->tallies.census.withdrawals, bursts->lessons};
+}
+
+/* Whether this board's present or last burst has all lessons. */
+static bool bursts_has_same_inputs(const gs_burst_state_t *bursts)
+{
+    return bursts->inputs.digest == bursts->tallies.census.digest && bursts->inputs.lessons == bursts->lessons;
+}
+
+/* The flash has one word for a burst's inputs and its image. */
+static uint32_t bursts_checksum(const gs_fleet_t *fleet, gs_inputs_t inputs)
+{
+    return inputs.digest + inputs.lessons + fleet->config->image_crc;
 }
 
 static bool bursts_can_teach(const gs_fleet_t *fleet)
@@ -211,8 +148,8 @@ static bool bursts_is_left_out(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_result_t *result = &bursts->stored.result;
     return bursts_can_teach(fleet) &&
-           (bursts->stored.trained != bursts_news(fleet) || result->digest != bursts->tallies.census.digest ||
-            !(result->roster & gs_roster_of(fleet->id)));
+           (bursts->stored.trained != bursts_checksum(fleet, bursts_inputs(bursts)) ||
+            result->digest != bursts->tallies.census.digest || !(result->roster & gs_roster_of(fleet->id)));
 }
 
 /* Without means, a member needs the others' tallies only to weigh its own share, and a teacher whose lessons are newer than
@@ -222,26 +159,27 @@ static void bursts_include_late_tallies(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
     const uint32_t maturity = gs_maturity_after(bursts->stored.result.maturity, census->samples);
-    const bool has_same_lessons = bursts->training - bursts->making.digest == bursts_news(fleet) - census->digest;
-    if (bursts->phase == GS_BURST_TRAINING && !fleet->config->bursts.has_means && has_same_lessons &&
-        2 * bursts->round <= fleet->config->bursts.rounds * bursts->split && census->basis == bursts->making.basis &&
-        maturity >= bursts->making.maturity) {
+    const bool has_same_lessons =
+        bursts->inputs.lessons == bursts->lessons && bursts->inputs.withdrawals == census->withdrawals;
+    if (bursts->phase == GS_BURST_TRAINING && !fleet->config->bursts.has_means && !bursts->is_substitute &&
+        has_same_lessons && 2 * bursts->round <= fleet->config->bursts.rounds * bursts->split &&
+        census->basis == bursts->making.basis && maturity >= bursts->making.maturity) {
         bursts->making.maturity = maturity;
         bursts->making.digest = census->digest;
-        bursts->training = bursts_news(fleet);
+        bursts->inputs = bursts_inputs(bursts);
     }
 }
 
 static bool bursts_has_given_up(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return bursts->training == bursts_news(fleet) && bursts->repeats >= BURSTS_REPEATS;
+    return bursts_has_same_inputs(bursts) && bursts->repeats >= BURSTS_REPEATS;
 }
 
 static bool bursts_is_wanted(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool is_under_way = bursts->training == bursts_news(fleet) && gs_bursts_is_member(bursts);
+    const bool is_under_way = bursts_has_same_inputs(bursts) && gs_bursts_is_member(bursts);
     return bursts_is_left_out(fleet) && !is_under_way && !bursts_has_given_up(fleet);
 }
 
@@ -265,6 +203,19 @@ static bool bursts_is_calm(const gs_fleet_t *fleet)
            (is_settled ? BURSTS_CALM_MS : gs_gossip_stretch(fleet->gossip, BURSTS_CALM_MS));
 }
 
+static void bursts_call(gs_fleet_t *fleet, bool is_substitute)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_news_disturb(fleet);
+    bursts->is_substitute = is_substitute;
+    bursts->call = (gs_call_t){.number = bursts->call.number + 1,
+                               .called_ms = gs_fleet_now(fleet),
+                               .period_ms = gs_timing_period_ms(fleet),
+                               .is_on = true,
+                               .has_cut_short = bursts->call.is_on};
+    gs_fleet_greet(fleet);
+}
+
 static void bursts_consider_calling(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -284,16 +235,9 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
                              ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
                                               gs_gossip_stretch(fleet->gossip, GS_BURST_PATIENCE_MS);
-    const bool is_waiting =
-        bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
+    const bool is_waiting = bursts_has_same_inputs(bursts) && gs_bursts_expects_better(fleet, &bursts->stored.result);
     if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING && gs_spacing_allows(fleet)) {
-        gs_news_disturb(fleet);
-        *call = (gs_call_t){.number = call->number + 1,
-                            .called_ms = gs_fleet_now(fleet),
-                            .period_ms = gs_timing_period_ms(fleet),
-                            .is_on = true,
-                            .has_cut_short = call->is_on};
-        gs_fleet_greet(fleet);
+        bursts_call(fleet, false);
     }
 }
 
@@ -334,11 +278,54 @@ static void bursts_join(gs_fleet_t *fleet)
         bursts->rank += fleet->keep.quiet[place] == GS_BY_NOBODY ? 0 : 1u << 16;
     }
     call->leader = bursts->rank > call->leader ? bursts->rank : call->leader;
-    call->roster |= gs_roster_of(fleet->id);
+    call->roster |= bursts->is_substitute ? 0 : gs_roster_of(fleet->id);
     for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
         call->classes[i] |= bursts->classes[i];
     }
     bursts_note(fleet, GS_BURST_EVENT_JOINED, call->number);
+}
+
+/* Whether the result has learned from lessons that were withdrawn. One that was undone before its burst leaves no trace. */
+static bool bursts_has_stale_result(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    if (!gs_bursts_is_trained(fleet, &bursts->stored.result) || bursts->stored.result.digest == census->digest) {
+        return false;
+    }
+    return gs_bursts_has_lessons(fleet)
+               ? gs_bursts_has_withdrawals(bursts) && bursts->learned_lessons != census->lessons
+               : census->withdrawals > 0;
+}
+
+/* If no teacher acts on a withdrawal, a board without samples does. It trains on outlines, or returns to the initial weights
+   if no lessons are left. Its result spreads like any other, so all boards change, whatever their firmware. */
+static void bursts_consider_substituting(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts->phase != GS_BURST_RESTING || bursts->call.is_on || bursts_can_teach(fleet) ||
+        !bursts_has_stale_result(fleet)) {
+        bursts->fresh_ms = gs_fleet_now(fleet);
+        return;
+    }
+    const bool has_lessons = gs_bursts_has_lessons(fleet);
+    const uint32_t wait_ms = gs_gossip_stretch(fleet->gossip, has_lessons ? BURSTS_SUBSTITUTE_MS : BURSTS_CALM_MS);
+    if (gs_fleet_since(fleet, bursts->fresh_ms) < wait_ms || gs_fleet_since(fleet, bursts->news_ms) < wait_ms ||
+        !gs_spacing_allows(fleet)) {
+        return;
+    }
+    bursts->fresh_ms = gs_fleet_now(fleet);
+    gs_classes_count(fleet, 0);
+    if (!has_lessons || gs_classes_can_substitute(fleet)) {
+        bursts_call(fleet, true);
+        bursts_join(fleet);
+    } else if (bursts->explained != bursts->tallies.census.withdrawals) {
+        bursts->explained = bursts->tallies.census.withdrawals;
+        gs_owner_log(fleet,
+                     "lessons were withdrawn, but the answers stay, because no running board has samples or enough "
+                     "outlines; switch a teacher on, or teach the right class",
+                     0, 0);
+    }
 }
 
 /* --- rounds ----------------------------------------------------------------------------------------------------- */
@@ -375,22 +362,21 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
     const bool is_other_basis = census->basis != bursts_origin(bursts)->basis;
-    bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
-    bursts->training = bursts_news(fleet);
-    bursts->making = (gs_result_t){.maturity = gs_maturity_after(bursts->stored.result.maturity, census->samples),
+    bursts->repeats = bursts_has_same_inputs(bursts) ? bursts->repeats + 1 : 1;
+    bursts->inputs = bursts_inputs(bursts);
+    const uint32_t samples = bursts->is_substitute ? 0 : census->samples; /* A teacher's result beats a substitute's. */
+    bursts->making = (gs_result_t){.maturity = gs_maturity_after(bursts->stored.result.maturity, samples),
                                    .rank = bursts->rank,
                                    .digest = census->digest,
                                    .basis = census->basis,
                                    .burst = bursts->joined};
     bursts->phase = GS_BURST_TRAINING;
-    bursts->attendance = (gs_attendance_t){0};
     bursts->split = gs_timing_split(fleet);
     while (bursts->round < fleet->config->bursts.rounds / 4 * bursts->split &&
            gs_timing_has_reached_round(fleet, bursts->round + 1)) {
         ++bursts->round;
     }
-    return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u) |
-           (gs_classes_start_from_given(fleet) ? GS_PLAN_FROM_GIVEN : 0u);
+    return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
 }
 
 static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint32_t flags)
@@ -402,10 +388,10 @@ static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint32_t flags)
     const uint32_t training = gs_timing_training_rounds(fleet);
     gs_plan_t plan = {.flags = flags,
                       .step = gs_min_u32(bursts->round, training - 1) * config->bursts.rounds / training};
-    const uint32_t attending = gs_classes_protect(fleet, &plan);
-    plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
+    gs_classes_plan(fleet, &plan);
+    const bool trains = bursts->is_substitute ? gs_bursts_has_lessons(fleet) : bursts->samples > 0;
+    plan.flags |= trains ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
     plan.flags |= bursts->round >= training ? GS_PLAN_ONLY_SHARES : 0u;
-    plan.flags |= flags & GS_PLAN_NEW_RUN && gs_spacing_shrinks(fleet, &plan, attending) ? GS_PLAN_SHRINKS : 0u;
     /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
     plan.evidence =
         bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
@@ -419,9 +405,14 @@ static void bursts_begin_round(gs_fleet_t *fleet)
     bursts->round += skipped;
     gs_attendance_begin_round(fleet, 1 + skipped);
     fleet->is_new = false; /* A member has caught up. */
+    if (bursts->round == 0) {
+        bursts->attendance = (gs_attendance_t){0};
+    }
+    const uint64_t members =
+        bursts->is_substitute ? 0 : (bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
+    gs_classes_count(fleet, members);
     const gs_plan_t plan = bursts_plan(fleet, bursts->round == 0 ? bursts_begin_training(fleet) : 0);
-    bursts->making.roster =
-        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
+    bursts->making.roster = bursts->call.is_ambiguous ? members & gs_roster_of(fleet->id) : members;
     ++bursts->round;
     bursts_note_means(fleet);
     if (gs_plan_has(&plan, GS_PLAN_REHEARSES)) {
@@ -447,12 +438,13 @@ static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
     }
     if (has_finished) {
         bursts->routes.shunned = gs_attendance_missed(fleet);
-        const bool has_missed = bursts->routes.shunned != 0;
-        record.trained =
-            has_missed ? ~bursts->training : bursts->training; /* Any other value asks for another burst. */
+        const uint32_t trained = bursts_checksum(fleet, bursts->inputs);
+        record.trained = bursts->routes.shunned ? ~trained : trained; /* Any other value asks for another burst. */
+        record.withdrawals = bursts->is_substitute ? bursts->inputs.withdrawals : record.withdrawals;
         record.unfinished = 0;
     }
     gs_bursts_store(fleet, &record);
+    bursts->learned_lessons = 0;
     bursts_note(fleet, event, record.result.burst);
     bursts->phase = GS_BURST_RESTING;
     bursts_answer(fleet);
@@ -463,6 +455,7 @@ static void bursts_follow_call(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     if (bursts_can_join(fleet)) {
+        bursts->is_substitute = false;
         bursts_join(fleet);
     } else if (bursts->phase == GS_BURST_TRAINING) {
         bursts_commit(fleet, false);
@@ -493,10 +486,8 @@ static void bursts_note_learned(gs_fleet_t *fleet)
         gs_bursts_record_t record = bursts->stored;
         record.withdrawals = tallies->census.withdrawals;
         gs_bursts_store(fleet, &record);
-        bursts->learned_samples = tallies->census.samples;
-        for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-            tallies->notes[label].withdrawn = 0;
-        }
+        bursts->learned_lessons = tallies->census.lessons;
+        tallies->changed = 0;
     }
 }
 
@@ -506,8 +497,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     if (fleet->trouble & GS_TROUBLE_RULES) {
         return;
     }
-    if (!(fleet->trouble & GS_TROUBLE_TWIN) &&
-        gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
+    if (gs_bursts_may_disturb(fleet)) {
         gs_heirs_watch(fleet);
         gs_news_count_samples(fleet);
         bursts_include_late_tallies(fleet);
@@ -516,6 +506,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
         gs_outlines_work(fleet);
         gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);
+        bursts_consider_substituting(fleet);
         bursts_show_failure(fleet);
     }
     if (fleet->config->bursts.has_means && bursts->reported != bursts->tallies.census.digest) {
@@ -574,13 +565,14 @@ static void bursts_end_round(gs_fleet_t *fleet)
     }
 }
 
-const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
-                                    .place = bursts_place,
-                                    .on_record = bursts_on_record,
-                                    .needs_record = bursts_needs_record,
+const gs_pacer_t gs_pacer_bursts = {.bytes = gs_bursts_bytes,
+                                    .place = gs_bursts_place,
+                                    .on_record = gs_bursts_on_record,
+                                    .needs_record = gs_bursts_needs_record,
                                     .carry = gs_growth_carry,
                                     .open = bursts_open,
                                     .hear = gs_bursts_hear,
+                                    .meet = gs_outlines_search_again,
                                     .send = gs_bursts_send_frame,
                                     .see_wish = gs_news_see_wish,
                                     .tend = bursts_tend,

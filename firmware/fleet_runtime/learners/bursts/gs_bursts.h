@@ -2,8 +2,9 @@
 
    - gs_bursts_news.c publishes this board's tallies.
    - gs_bursts.c calls a burst when the weights are older than the tallies, and runs its rounds.
+   - gs_bursts_records.c lays out the memory, and reads and writes the records in flash.
    - gs_bursts_timing.c decides how many rounds those are, and when they begin.
-   - gs_bursts_classes.c keeps the classes of absent teachers, and names those that are lost.
+   - gs_bursts_classes.c plans a round from the table of gs_sources.h, and names the classes that are lost.
    - gs_bursts_growth.c keeps the weights when a new image has more classes.
    - gs_bursts_attendance.c chooses the peers of those rounds, and notices whose weights do not come.
    - gs_bursts_radio.c encrypts all messages, and exchanges notices with the boards that gossip names.
@@ -19,12 +20,14 @@
 #define GS_BURSTS_H
 
 #include "gs_maturity.h"
+#include "gs_sources.h"
 #include "gs_spacing.h"
 #include "gs_tallies.h"
 
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
+#define GS_BURST_NEWS_FACTOR 4u     /* Once a quarter of the samples are new, a burst is as long as if all were. */
 
 #define GS_BURST_TRIP_MS 750u                                                 /* within which an answer usually comes */
 #define GS_BURST_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
@@ -105,6 +108,13 @@ typedef struct {
     uint64_t roster;
     uint8_t classes[GS_CLASS_SET_BYTES]; /* that its teachers have samples of */
 } gs_call_t;
+
+/* What a member's burst learns from. */
+typedef struct {
+    uint32_t digest; /* This and the next are of the census. */
+    uint32_t withdrawals;
+    uint32_t lessons; /* the checksum of this board's */
+} gs_inputs_t;
 
 /* The record that outlives a restart. */
 typedef struct {
@@ -199,7 +209,10 @@ typedef struct {
 /* A board's requests for outlines. The outlines themselves are the coach's. */
 typedef struct {
     int32_t *scratch;  /* for gs_outline_make */
-    uint32_t followed; /* the digest in which it last looked for replaced boards */
+    uint32_t followed; /* the digest for which it last looked through the tallies */
+    uint32_t lacking;  /* a checksum of the tallies whose outlines it lacks; 0: there are none */
+    uint32_t probes;   /* for a board that has them, since that changed or a board came */
+    uint32_t probed_ms;
     uint32_t asked_ms;
     uint16_t requests;
     uint16_t source; /* whom it asks */
@@ -217,6 +230,8 @@ typedef struct {
     gs_spacing_t spacing;
     gs_known_t known;
     gs_outlines_t outlines;
+    gs_source_t *sources; /* [classes], as of the last gs_classes_count */
+    gs_source_t total;
 
     /* This board's samples. */
     uint8_t classes[GS_CLASS_SET_BYTES];
@@ -230,23 +245,27 @@ typedef struct {
     uint32_t heritage_ms;
     bool expects_heritage; /* See gs_heirs_expect. */
     bool must_count;
+    bool has_removed;    /* samples since it last counted */
     bool is_withholding; /* small changes, until the lessons pause */
 
     /* Its part in bursts. */
     gs_burst_phase_t phase;
     gs_result_t making;       /* what the node's weights will be, while it is training or adopting */
-    uint32_t training;        /* likewise for `trained` */
+    gs_inputs_t inputs;       /* of its present or last burst */
     uint32_t joined;          /* the number of the last burst that it took part in */
     uint32_t rank;            /* which it joined with */
     uint32_t round;           /* the next one, counted from the start of that burst */
     uint32_t split;           /* its rounds per step */
-    uint32_t learned_samples; /* the fleet's, when the result last had all of them */
+    uint32_t learned_lessons; /* the census's, if the present result has had exactly those; otherwise 0 */
     uint32_t repeats;         /* bursts since the last news */
     uint32_t opened_ms;
     uint32_t news_ms;
     uint32_t content_ms; /* when no burst was last wanted */
+    uint32_t fresh_ms;   /* when no substitute was last needed */
     uint32_t pooled;     /* the digest that answers come from */
     uint32_t reported;   /* the digest whose means the owner last heard of */
+    uint32_t explained;  /* the withdrawals for which it has logged that the answers stay */
+    bool is_substitute;  /* It trains alone and without samples, because no teacher has acted on a withdrawal. */
 
     /* These happen at most once between two starts. */
     bool has_disturbed;
@@ -270,6 +289,24 @@ static inline bool gs_bursts_holds_result(const gs_burst_state_t *bursts)
     return bursts->phase != GS_BURST_TRAINING && bursts->phase != GS_BURST_ADOPTING;
 }
 
+/* Whether a result has other weights than the initial ones, to which a fleet without lessons returns. */
+static inline bool gs_bursts_is_trained(const gs_fleet_t *fleet, const gs_result_t *result)
+{
+    return result->maturity > 0 && result->crc != gs_network_of(fleet)->first_crc;
+}
+
+/* Whether the stored result may have learned from samples that were withdrawn since. */
+static inline bool gs_bursts_has_withdrawals(const gs_burst_state_t *bursts)
+{
+    return bursts->stored.withdrawals != bursts->tallies.census.withdrawals;
+}
+
+/* Whether the fleet's samples are enough to train on. Random weights need two classes. */
+static inline bool gs_bursts_has_lessons(const gs_fleet_t *fleet)
+{
+    return gs_bursts_of(fleet)->tallies.census.classes >= (fleet->config->init == GS_INIT_GIVEN ? 1u : 2u);
+}
+
 /* The bytes of a message that fit one encrypted frame. */
 static inline uint32_t gs_bursts_room(const gs_config_t *config)
 {
@@ -281,8 +318,20 @@ static inline uint32_t gs_bursts_room(const gs_config_t *config)
 /* Whether a result is of the last burst, whose leader's better one can still be expected. */
 bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
 
-void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
+/* Whether this board may publish tallies and call bursts. */
+bool gs_bursts_may_disturb(const gs_fleet_t *fleet);
+
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
+
+/* --- gs_bursts_records.c ---------------------------------------------------------------------------------------- */
+
+/* These are as in gs_pacer_t. */
+size_t gs_bursts_bytes(const gs_config_t *config, const gs_learning_t *learning);
+void gs_bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log);
+void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+
+void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 
 /* --- gs_bursts_timing.c ----------------------------------------------------------------------------------------- */
 
@@ -316,14 +365,17 @@ void gs_classes_open(gs_fleet_t *fleet);
 /* Between rounds: follow what the result knows, and name the classes that it lacks although no burst is coming. */
 void gs_classes_watch(gs_fleet_t *fleet);
 
-/* Whether the newest burst teaches a class that the weights lack, while it rehearses others. */
+/* Between rounds: fill in the table of sources for a burst of these members. The next functions read it. */
+void gs_classes_count(gs_fleet_t *fleet, uint64_t members);
+
+/* Whether the newest burst teaches a class that the weights lack, while it has to keep absent samples. */
 bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet);
 
-/* Whether the burst can remove every trace of withdrawn samples, by learning all others again from the given weights. */
-bool gs_classes_start_from_given(const gs_fleet_t *fleet);
+/* Whether outlines describe enough of the samples for a burst without any teacher. */
+bool gs_classes_can_substitute(const gs_fleet_t *fleet);
 
-/* Fill in how a round keeps what absent teachers taught. Returns the samples of the teachers that take part. */
-uint32_t gs_classes_protect(gs_fleet_t *fleet, gs_plan_t *plan);
+/* Fill in how a round keeps what absent teachers taught, and with NEW_RUN from which weights it starts. */
+void gs_classes_plan(gs_fleet_t *fleet, gs_plan_t *plan);
 
 /* The trained weights become the result; returns their `maturity` with the classes that they know. */
 uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity);
@@ -364,10 +416,8 @@ void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
 /* Return the members whose weights this board lacks. */
 uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
 
-/* Return the samples whose teachers take no part in the burst, of one tally, of one class or of all. */
-uint32_t gs_attendance_count_absent_of(const gs_fleet_t *fleet, const gs_tally_t *tally);
-uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label);
-uint32_t gs_attendance_count_all_absent(const gs_fleet_t *fleet);
+/* Whether the board that has a tally's samples is among these members. */
+bool gs_attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally, uint64_t members);
 
 /* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
 
@@ -384,6 +434,9 @@ void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len);
 
 /* Likewise for a further message of an exchange, whose airtime gossip has to allow for. */
 void gs_bursts_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len);
+
+/* Send a board a notice that asks for its own. Returns the bytes of the frame. */
+size_t gs_bursts_ask_for_notice(void *owner, uint16_t to);
 
 /* Make the notices a topic of gossip. */
 void gs_bursts_open_topic(gs_fleet_t *fleet);
@@ -406,12 +459,8 @@ bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len);
 
 /* --- gs_bursts_outlines.c --------------------------------------------------------------------------------------- */
 
-/* Return the outline of a board's present samples of a class, or NULL. */
-gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t board);
-
-/* Return the rows of a teacher's outline of a class, or NULL. Teachers are the slots of the class's tallies, and the number
-   after the last slot stands for the given weights. A board holds no outline of its own samples. */
-const uint8_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, uint32_t teacher);
+/* Return the outline that can stand in for a tally's samples, or NULL. */
+gs_outline_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, const gs_tally_t *tally);
 
 /* Take a record of the image with this `model`; tell whether one of this image is still needed; write all again. */
 void gs_outlines_read_record(gs_fleet_t *fleet, const uint8_t *data, size_t len, uint32_t model);
@@ -420,6 +469,9 @@ void gs_outlines_store_all(gs_fleet_t *fleet);
 
 /* The sender of this message can be asked. A notice earns it one request, and any other message several. */
 void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame);
+
+/* This is `meet` of gs_pacer_t. */
+void gs_outlines_search_again(gs_fleet_t *fleet, uint16_t board);
 
 /* Between rounds: ask for the outlines that are lacking. */
 void gs_outlines_work(gs_fleet_t *fleet);
@@ -466,6 +518,9 @@ bool gs_routes_has_fresh(const gs_fleet_t *fleet, uint16_t teacher);
 
 /* Return the length of the way to a teacher. Without one, frames go to it directly. */
 uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher);
+
+/* Return the next board on the way to a teacher, which without a route is the teacher itself. */
+uint16_t gs_routes_next_hop(const gs_fleet_t *fleet, uint16_t teacher);
 
 /* Send a frame along its way, and return the bytes that this took. It overwrites the radio's `sealed` and `heard`. */
 size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len);

@@ -13,7 +13,7 @@ static uint64_t attendance_choose_peers(gs_fleet_t *fleet)
         return UINT64_MAX;
     }
     uint16_t teachers[GS_AROUND_MAX];
-    const uint32_t count = gs_routes_list_teachers(fleet, teachers);
+    const uint32_t count = gs_bursts_of(fleet)->is_substitute ? 0 : gs_routes_list_teachers(fleet, teachers);
     gs_fleet_set_peers(fleet, ids, gs_around_choose_among(teachers, count, fleet->id, fleet->fleet.peers, ids));
     uint64_t reached = gs_roster_of(fleet->id);
     for (uint32_t i = 0; i < count; ++i) {
@@ -82,38 +82,13 @@ uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
 }
 
 /* A teacher whose bit of the roster another one shares must also have been heard of during this burst. */
-static bool attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally)
+bool gs_attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally, uint64_t members)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint64_t bit = gs_roster_of(tally->board);
     if (tally->board == fleet->id) {
         return tally->is_local;
     }
-    return tally->mark != GS_TALLY_INHERITED && bursts->call.roster & ~gs_attendance_missed(fleet) & bit &&
+    return tally->mark != GS_TALLY_INHERITED && members & bit &&
            (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board));
-}
-
-uint32_t gs_attendance_count_absent_of(const gs_fleet_t *fleet, const gs_tally_t *tally)
-{
-    const bool is_absent = tally->count > 0 && !attendance_has_holder(fleet, tally);
-    return is_absent ? gs_tallies_weight(&gs_bursts_of(fleet)->tallies, tally) : 0;
-}
-
-uint32_t gs_attendance_count_absent(const gs_fleet_t *fleet, uint32_t label)
-{
-    const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
-    uint32_t samples = 0;
-    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
-        samples += gs_attendance_count_absent_of(fleet, gs_tallies_at(tallies, label, slot));
-    }
-    return samples;
-}
-
-uint32_t gs_attendance_count_all_absent(const gs_fleet_t *fleet)
-{
-    uint32_t samples = 0;
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        samples += gs_attendance_count_absent(fleet, label);
-    }
-    return samples;
 }

@@ -3,8 +3,7 @@
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
 
-/* A class is not rehearsed if more than one in so many of its samples was withdrawn. */
-#define CLASSES_WITHDRAWN_SHARE 8u
+#define CLASSES_SHRINKS_AFTER 16u                       /* bursts with as many samples as now */
 #define CLASSES_RELEARNED_MAX 256u                      /* samples, which the shortest burst can learn again */
 #define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
 
@@ -13,17 +12,58 @@ static bool classes_has_samples(const gs_fleet_t *fleet, uint32_t label)
     return gs_tallies_samples(&gs_bursts_of(fleet)->tallies, label) > 0;
 }
 
-static bool classes_is_given(const gs_fleet_t *fleet)
+static bool classes_has_result(const gs_fleet_t *fleet)
 {
-    return fleet->config->init == GS_INIT_GIVEN;
+    return gs_bursts_is_trained(fleet, &gs_bursts_of(fleet)->stored.result);
 }
-
-/* --- a round's plan --------------------------------------------------------------------------------------------- */
 
 static bool classes_has_weights(const gs_fleet_t *fleet)
 {
-    return gs_bursts_of(fleet)->stored.result.maturity > 0 || classes_is_given(fleet);
+    return classes_has_result(fleet) || fleet->config->init == GS_INIT_GIVEN;
 }
+
+/* --- the table of sources --------------------------------------------------------------------------------------- */
+
+/* List the teachers of a class, and give each of its outlines the samples that it stands for. */
+static void classes_list_shares(gs_fleet_t *fleet, uint32_t label, uint64_t members, gs_share_t *shares)
+{
+    const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    gs_network_t *network = gs_network_of(fleet);
+    const gs_rehearsal_t *rehearsal = &network->coach.rehearsal;
+    uint16_t absent[GS_REHEARSAL_PLACES_MAX] = {0};
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot, ++shares) {
+        const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+        const gs_outline_t *outline = gs_outlines_of(fleet, label, tally);
+        *shares = (gs_share_t){.samples = (uint16_t)gs_tallies_weight(tallies, tally),
+                               .is_present = gs_attendance_has_holder(fleet, tally, members),
+                               .has_outline = outline != NULL};
+        if (outline && !shares->is_present) {
+            absent[outline->place] = shares->samples;
+        }
+    }
+    *shares = (gs_share_t){.samples = gs_growth_is_given_class(fleet, label) ? GS_REHEARSAL_GIVEN_SAMPLES : 0,
+                           .has_outline = gs_rehearsal_has_given_outline(rehearsal, label),
+                           .is_given = true};
+    for (uint32_t place = 0; place < rehearsal->places; ++place) {
+        gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
+        network->has_noted_absent &= outline->absent == absent[place];
+        outline->absent = absent[place];
+    }
+}
+
+void gs_classes_count(gs_fleet_t *fleet, uint64_t members)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_share_t shares[GS_TALLY_TEACHERS_MAX + 1];
+    bursts->total = (gs_source_t){0};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        classes_list_shares(fleet, label, members, shares);
+        bursts->sources[label] = gs_sources_count(shares, fleet->config->bursts.teachers + 1,
+                                                  bursts->tallies.notes[label].withdrawn, &bursts->total);
+    }
+}
+
+/* --- a round's plan --------------------------------------------------------------------------------------------- */
 
 /* Rules that change the targets of a batch would not see the stand-ins. */
 static bool classes_can_rehearse(const gs_fleet_t *fleet)
@@ -32,175 +72,154 @@ static bool classes_can_rehearse(const gs_fleet_t *fleet)
     return gs_network_of(fleet)->coach.rehearsal.absent && !has_own_targets;
 }
 
-/* Return the samples of absent teachers whose outlines this board lacks. */
-static uint32_t classes_count_without_outline(const gs_fleet_t *fleet, uint32_t label)
-{
-    uint32_t samples = 0;
-    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(&gs_bursts_of(fleet)->tallies, label, slot);
-        const uint32_t absent = gs_attendance_count_absent_of(fleet, tally);
-        samples += absent > 0 && !gs_outlines_find(fleet, label, tally->board) ? absent : 0;
-    }
-    return samples;
-}
-
-/* Return the samples that only weights remember. */
-static uint32_t classes_count_in_weights(const gs_fleet_t *fleet, uint32_t label)
-{
-    const bool is_given = gs_growth_is_given_class(fleet, label) && !gs_rehearsal_given_outline(fleet->config, label);
-    return classes_count_without_outline(fleet, label) + (is_given ? GS_REHEARSAL_GIVEN_SAMPLES : 0);
-}
-
-/* Given weights have learned nothing that was withdrawn later, and do not drift. So they are the better judge, unless the
-   result remembers samples that are neither here nor outlined. */
+/* Given weights have learned nothing that was withdrawn later, and do not drift. So they give random rows better targets,
+   unless the result remembers samples that are neither here nor outlined. */
 static bool classes_recalls_given(const gs_fleet_t *fleet)
 {
-    bool recalls_given = gs_rehearsal_has_given(fleet->config);
-    for (uint32_t label = 0; recalls_given && label < fleet->config->model.classes; ++label) {
-        recalls_given = classes_count_without_outline(fleet, label) == 0;
-    }
-    return recalls_given;
+    return gs_rehearsal_has_given(fleet->config) && gs_bursts_of(fleet)->total.of_boards == 0;
 }
 
-/* The former weights have learned from withdrawn samples too. A few of those hardly show in random rows, but many do. */
-static bool classes_is_tainted(const gs_fleet_t *fleet, uint32_t label)
-{
-    const uint32_t withdrawn = gs_bursts_of(fleet)->tallies.notes[label].withdrawn;
-    return withdrawn > 1 && withdrawn * CLASSES_WITHDRAWN_SHARE > classes_count_in_weights(fleet, label) &&
-           !classes_recalls_given(fleet);
-}
-
-static bool classes_has_withdrawals(const gs_fleet_t *fleet)
+/* The call also has the classes of members for whose tallies there is no room. */
+static bool classes_is_in_burst(const gs_fleet_t *fleet, uint32_t label)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return bursts->stored.withdrawals != bursts->tallies.census.withdrawals;
-}
-
-/* Give each outline of a class the samples that it stands for, and return their sum. */
-static uint32_t classes_weigh_outlines(gs_fleet_t *fleet, uint32_t label)
-{
-    gs_network_t *network = gs_network_of(fleet);
-    const gs_rehearsal_t *rehearsal = &network->coach.rehearsal;
-    uint32_t samples = 0;
-    for (uint32_t place = 0; place < rehearsal->places; ++place) {
-        gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
-        const gs_tally_t *tally = gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, outline->board);
-        const bool is_valid = gs_outlines_find(fleet, label, outline->board) == outline;
-        const uint32_t absent = is_valid ? gs_attendance_count_absent_of(fleet, tally) : 0;
-        network->has_noted_absent &= outline->absent == absent;
-        outline->absent = (uint16_t)absent;
-        samples += absent;
-    }
-    return samples;
-}
-
-/* Returns false if there is nothing to rehearse. */
-static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan, uint32_t attending)
-{
-    gs_network_t *network = gs_network_of(fleet);
-    const gs_known_t *known = &gs_bursts_of(fleet)->known;
-    /* Outlines need no judge, so they do without one as soon as a single sample was withdrawn. */
-    const bool can_judge = gs_bursts_of(fleet)->stored.result.maturity > 0 && !classes_has_withdrawals(fleet);
-    gs_absent_t absent = {0};
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const uint32_t outlined = classes_weigh_outlines(fleet, label);
-        const uint32_t others = classes_has_weights(fleet) ? classes_count_in_weights(fleet, label) : 0;
-        absent.outlined += outlined;
-        if (outlined > 0 && can_judge && (!known->is_exact || gs_set_has(known->classes, label))) {
-            gs_set_add(absent.judged, label);
-        }
-        if (others > 0 && !classes_is_tainted(fleet, label)) {
-            gs_set_add(plan->spared, label);
-            absent.others += others;
-        }
-    }
-    network->has_noted_absent &= memcmp(network->coach.rehearsal.absent, &absent, sizeof absent) == 0;
-    *network->coach.rehearsal.absent = absent;
-    const uint32_t rehearsed = absent.outlined + gs_rehearsal_given_samples(fleet->config) + absent.others;
-    if (rehearsed > 0) {
-        plan->flags |= GS_PLAN_REHEARSES | (classes_recalls_given(fleet) ? GS_PLAN_RECALLS_GIVEN : 0u);
-        plan->attendance = (float)attending / (float)(attending + rehearsed);
-    }
-    return rehearsed > 0;
+    return gs_set_has(bursts->call.classes, label) ||
+           (gs_source_outlined_of_boards(&bursts->sources[label]) > 0 && classes_can_rehearse(fleet));
 }
 
 bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (bursts->stored.result.basis == bursts->tallies.census.basis) {
-        return false;
+    bool has_new_class = false;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        has_new_class |= classes_is_in_burst(fleet, label) && !gs_set_has(bursts->known.classes, label);
     }
-    for (uint32_t label = 0; classes_is_given(fleet) && label < fleet->config->model.classes; ++label) {
-        if (gs_set_has(bursts->call.classes, label) && !gs_growth_is_given_class(fleet, label)) {
-            return true;
-        }
-    }
-    return bursts->stored.result.maturity > 0 && gs_attendance_count_all_absent(fleet) > 0;
+    return has_new_class && bursts->stored.result.basis != bursts->tallies.census.basis && classes_has_weights(fleet) &&
+           bursts->total.outlined + bursts->total.in_weights > 0;
 }
 
-bool gs_classes_start_from_given(const gs_fleet_t *fleet)
+bool gs_classes_can_substitute(const gs_fleet_t *fleet)
 {
-    return gs_rehearsal_has_given(fleet->config) && classes_has_withdrawals(fleet) &&
-           gs_bursts_of(fleet)->tallies.census.samples <= CLASSES_RELEARNED_MAX &&
-           gs_attendance_count_all_absent(fleet) == 0;
+    const gs_source_t *total = &gs_bursts_of(fleet)->total;
+    return classes_can_rehearse(fleet) && total->outlined >= total->in_weights;
 }
 
-uint32_t gs_classes_protect(gs_fleet_t *fleet, gs_plan_t *plan)
+/* Returns false if there is nothing to rehearse. */
+static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint32_t classes = fleet->config->model.classes;
-    const uint32_t all = bursts->tallies.census.samples;
-    const uint32_t attending = all - gs_attendance_count_all_absent(fleet);
-    if (classes_can_rehearse(fleet) &&
-        classes_plan_rehearsal(fleet, plan, attending > bursts->samples ? attending : bursts->samples)) {
-        return attending;
+    gs_network_t *network = gs_network_of(fleet);
+    const bool recalls_given = classes_recalls_given(fleet);
+    /* Outlines have labels, so they do without the former weights as soon as a single sample was withdrawn. */
+    const bool can_distil = classes_has_result(fleet) && !gs_bursts_has_withdrawals(bursts);
+    gs_absent_t absent = {.outlined = gs_source_outlined_of_boards(&bursts->total)};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const gs_source_t *source = &bursts->sources[label];
+        if (gs_source_outlined_of_boards(source) > 0 && can_distil &&
+            (!bursts->known.is_exact || gs_set_has(bursts->known.classes, label))) {
+            gs_set_add(absent.judged, label);
+        }
+        if (source->in_weights > 0 && classes_has_weights(fleet) && (recalls_given || !source->is_tainted)) {
+            gs_set_add(plan->spared, label);
+            absent.others += source->in_weights;
+        }
     }
-    /* Without stand-ins, the classes that no member has are left out of the loss. */
-    for (uint32_t label = 0; label < classes; ++label) {
-        if ((gs_growth_is_given_class(fleet, label) || classes_has_samples(fleet, label)) &&
-            !gs_set_has(bursts->call.classes, label)) {
+    network->has_noted_absent &= memcmp(network->coach.rehearsal.absent, &absent, sizeof absent) == 0;
+    *network->coach.rehearsal.absent = absent;
+    const uint32_t present = bursts->total.present > bursts->samples ? bursts->total.present : bursts->samples;
+    const uint32_t rehearsed = bursts->total.outlined + absent.others;
+    if (rehearsed > 0) {
+        plan->flags |= GS_PLAN_REHEARSES | (recalls_given ? GS_PLAN_RECALLS_GIVEN : 0u);
+        plan->attendance = (float)present / (float)(present + rehearsed);
+    }
+    return rehearsed > 0;
+}
+
+/* Without stand-ins, the classes that no member has are left out of the loss. */
+static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_source_t *total = &bursts->total;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const gs_source_t *source = &bursts->sources[label];
+        if (source->present + source->outlined + source->in_weights > 0 && !gs_set_has(bursts->call.classes, label)) {
             gs_set_add(plan->spared, label);
         }
     }
     const bool has_new_class = bursts->making.basis != bursts->stored.result.basis;
     plan->flags |= has_new_class ? GS_PLAN_CONTESTS : 0u;
     /* With means, a few lessons must not train away what many, whose teachers have gone, have left in the rows. */
-    plan->attendance = has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
-    return attending;
+    plan->attendance =
+        has_new_class || total->away == 0 ? 1.0f : (float)total->present / (float)(total->present + total->away);
+}
+
+/* Return the flag for the weights from which a burst without means starts, or 0 if it continues from the present ones. */
+static uint32_t classes_choose_start(const gs_fleet_t *fleet, const gs_plan_t *plan)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_source_t *total = &bursts->total;
+    const uint32_t samples = total->present + total->away;
+    const bool can_relearn =
+        gs_rehearsal_has_given(fleet->config) && total->away == 0 && samples <= CLASSES_RELEARNED_MAX;
+    if ((can_relearn && gs_bursts_has_withdrawals(bursts)) ||
+        (bursts->is_substitute && !gs_bursts_has_lessons(fleet))) {
+        return GS_PLAN_FROM_GIVEN;
+    }
+    /* Many bursts on the same samples would learn each of them by heart, even those with wrong labels. Smaller weights undo
+       that, but also what absent teachers and given weights have left. Running statistics must not be scaled. */
+    const bool can_shrink = fleet->config->init != GS_INIT_GIVEN && !fleet->config->model.batchwise &&
+                            total->present > total->away && !gs_plan_has(plan, GS_PLAN_REHEARSES) &&
+                            gs_set_count(plan->spared) == 0 && classes_has_result(fleet);
+    const bool is_old = gs_maturity_samples(bursts->stored.result.maturity) / CLASSES_SHRINKS_AFTER > samples;
+    return can_shrink && is_old ? GS_PLAN_SHRINKS : 0u;
+}
+
+void gs_classes_plan(gs_fleet_t *fleet, gs_plan_t *plan)
+{
+    if (!classes_can_rehearse(fleet) || !classes_plan_rehearsal(fleet, plan)) {
+        classes_plan_sparing(fleet, plan);
+    }
+    if (gs_plan_has(plan, GS_PLAN_NEW_RUN) && !fleet->config->bursts.has_means) {
+        plan->flags |= classes_choose_start(fleet, plan);
+    }
 }
 
 /* --- what the weights know -------------------------------------------------------------------------------------- */
 
-/* Given weights know classes without samples, by which results do not differ. */
-static uint32_t classes_count_known(const gs_fleet_t *fleet)
-{
-    uint32_t count = 0;
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        count += gs_set_has(gs_bursts_of(fleet)->known.classes, label) && classes_has_samples(fleet, label);
-    }
-    return count;
-}
-
-static void classes_know_only_given(gs_fleet_t *fleet)
+/* Take the weights to know the given classes, and perhaps all that have samples. */
+static void classes_know(gs_fleet_t *fleet, bool knows_samples)
 {
     gs_known_t *known = &gs_bursts_of(fleet)->known;
     memset(known->classes, 0, sizeof known->classes);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        if (gs_growth_is_given_class(fleet, label)) {
+        if (gs_growth_is_given_class(fleet, label) || (knows_samples && classes_has_samples(fleet, label))) {
             gs_set_add(known->classes, label);
         }
     }
 }
 
-/* Whether the last round has trained on a class, by its samples or by an outline. */
-static bool classes_was_trained(const gs_fleet_t *fleet, uint32_t label)
+/* Before the weights of a burst replace the result. Random rows keep a class beside a few corrections, but no more. */
+static void classes_name_endangered(const gs_fleet_t *fleet)
 {
-    const gs_rehearsal_t *rehearsal = &gs_network_of(fleet)->coach.rehearsal;
-    bool was_trained = gs_set_has(gs_bursts_of(fleet)->call.classes, label);
-    for (uint32_t place = 0; place < rehearsal->places; ++place) {
-        was_trained |= gs_rehearsal_outline(rehearsal, label, place)->absent > 0;
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_source_t *total = &bursts->total;
+    const uint32_t news = gs_min_u32(bursts->tallies.changed, total->present);
+    const bool changes_much = gs_classes_rehearses_beside_new(fleet) ||
+                              GS_BURST_NEWS_FACTOR * news >= total->present + total->outlined + total->in_weights;
+    for (uint32_t label = 0; classes_has_weights(fleet) && label < fleet->config->model.classes; ++label) {
+        const gs_source_t *source = &bursts->sources[label];
+        if (source->is_tainted && !classes_recalls_given(fleet) && !classes_is_in_burst(fleet, label)) {
+            gs_owner_log(fleet,
+                         "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "
+                         "away; switch them on, or teach it again",
+                         label + 1, 0);
+        } else if (source->is_fragile && changes_much) {
+            gs_owner_log(fleet,
+                         "the @ class may be lost, because others were taught without its samples or an outline of "
+                         "them; switch its teachers on, or teach it again",
+                         label + 1, 0);
+        }
     }
-    return was_trained;
 }
 
 uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
@@ -210,25 +229,31 @@ uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
     if (fleet->config->bursts.has_means) {
         return maturity;
     }
+    classes_name_endangered(fleet);
     uint32_t at_most = gs_maturity_classes(maturity);
+    uint32_t exactly = 0; /* Given weights know classes without samples, by which results do not differ. */
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        if (classes_was_trained(fleet, label)) {
+        if (classes_is_in_burst(fleet, label)) {
             gs_set_add(known->classes, label);
             ++at_most;
-        } else if (classes_count_in_weights(fleet, label) > 0 && classes_is_tainted(fleet, label)) {
-            gs_owner_log(fleet,
-                         "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "
-                         "away; switch them on, or teach it again",
-                         label + 1, 0);
         }
+        exactly += gs_set_has(known->classes, label) && classes_has_samples(fleet, label);
     }
-    const uint32_t count = known->is_exact ? classes_count_known(fleet) : at_most;
+    const uint32_t count = known->is_exact ? exactly : at_most;
     return gs_maturity_with_classes(maturity, gs_min_u32(count, bursts->tallies.census.classes));
 }
 
+/* The table describes a result only if that has the present tallies. Its members have named the classes already. */
 void gs_classes_adopt(gs_fleet_t *fleet)
 {
-    gs_bursts_of(fleet)->known.is_exact = false;
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_result_t *result = &bursts->making;
+    if (!fleet->config->bursts.has_means && result->digest == bursts->tallies.census.digest &&
+        result->burst != bursts->stored.result.burst) {
+        gs_classes_count(fleet, result->roster);
+        classes_name_endangered(fleet);
+    }
+    bursts->known.is_exact = false;
 }
 
 static void classes_name_missing(const gs_fleet_t *fleet)
@@ -265,17 +290,13 @@ void gs_classes_watch(gs_fleet_t *fleet)
         known->state = state;
         known->changed_ms = gs_fleet_now(fleet);
         known->has_named = false;
-        if (result->maturity > 0 && result->basis == census->basis && (count == 0 || count >= census->classes)) {
+        if (!classes_has_result(fleet) ||
+            (result->basis == census->basis && (count == 0 || count >= census->classes))) {
             known->is_exact = true;
-            classes_know_only_given(fleet);
-            for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-                if (classes_has_samples(fleet, label)) {
-                    gs_set_add(known->classes, label);
-                }
-            }
+            classes_know(fleet, classes_has_result(fleet));
         }
     }
-    if (!known->has_named && result->maturity > 0 && !bursts->call.is_on &&
+    if (!known->has_named && classes_has_result(fleet) && !bursts->call.is_on &&
         gs_fleet_since(fleet, known->changed_ms) >= CLASSES_PATIENCE_MS) {
         known->has_named = true;
         classes_name_missing(fleet);
@@ -286,6 +307,6 @@ void gs_classes_open(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->known.is_exact = bursts->stored.result.maturity == 0;
-    classes_know_only_given(fleet);
+    classes_know(fleet, false);
     gs_classes_watch(fleet);
 }

@@ -72,7 +72,7 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
          ++i) {
         const uint32_t label = bursts->radio.next_label++ % config->model.classes;
         const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
-        if (has_other_teachers && digest != bursts->tallies.digests[label]) {
+        if ((has_other_teachers || bursts->samples == 0) && digest != bursts->tallies.digests[label]) {
             /* A burst before the tallies have spread would have to be repeated. */
             bursts->news_ms = gs_fleet_now(fleet);
         }

@@ -21,7 +21,12 @@ bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
     } else {
         return false; /* Once the background has all its places, it is renewed slowly, which spares the flash. */
     }
-    if (wish->label != GS_WISH_REMOVAL) {
+    if (wish->label == GS_WISH_REMOVAL) {
+        bursts->has_removed = true;
+    } else {
+        if (bursts->has_removed && gs_bursts_may_disturb(fleet)) {
+            gs_news_count_samples(fleet); /* The new sample would hide that a count has fallen. */
+        }
         (void)gs_heirs_finish_forgetting(fleet, wish->label);
     }
     bursts->must_count = true;
@@ -71,6 +76,7 @@ void gs_news_count_samples(gs_fleet_t *fleet)
         return;
     }
     bursts->must_count = false;
+    bursts->has_removed = false;
     bursts->is_withholding &= !is_overdue;
     bursts->samples = 0;
     bursts->lessons = 0;
@@ -95,6 +101,9 @@ void gs_news_count_samples(gs_fleet_t *fleet)
                 "the @ class already has # teachers, so this board's lessons are trained on, but are not in its "
                 "mean; raise model.teachers",
                 label + 1, fleet->config->bursts.teachers);
+        }
+        if (gs_tallies_of(&bursts->tallies, label, fleet->id)->lessons == draft->lessons) {
+            bursts->tallies.notes[label].newest = fleet->keep.newest;
         }
     }
 }

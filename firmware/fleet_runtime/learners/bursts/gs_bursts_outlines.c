@@ -1,10 +1,14 @@
 /* How a board comes to hold the outlines of other boards' samples (SPEC.md 16.13). The tallies show which ones it lacks, and
-   it asks for those wherever it last had a notice or a tally from. */
+   it asks for those wherever it last had a notice or a tally from. If that fails, it keeps probing other boards, ever more
+   slowly. */
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define OUTLINES_VERSIONS 32u   /* of a tally, after which its outline is made again */
-#define OUTLINES_PAUSE_MS 1500u /* between two requests, and after news, of which more may be coming */
+#define OUTLINES_NEWS_MIN 4u /* An outline is renewed once a third of its samples are new, but within these limits. */
+#define OUTLINES_NEWS_MAX 32u
+#define OUTLINES_PROBES_PER_DOUBLING 8u /* of the pause */
+#define OUTLINES_DOUBLINGS_MAX 9u       /* Then a probe comes every 13 minutes. */
+#define OUTLINES_PAUSE_MS 1500u         /* between two requests, and after news, of which more may be coming */
 #define OUTLINES_TRIES 4u
 #define OUTLINES_ITEMS_MAX 20u      /* in a request, which then fits one ESP-NOW packet */
 #define OUTLINES_ANSWERS 3u         /* messages in answer to one request */
@@ -37,7 +41,7 @@ static bool outlines_is_valid(const gs_fleet_t *fleet, uint32_t label, const gs_
            outline->withdrawals == tally->withdrawals;
 }
 
-gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t board)
+static gs_outline_t *outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t board)
 {
     const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
     for (uint32_t place = 0; place < rehearsal->places; ++place) {
@@ -49,14 +53,15 @@ gs_outline_t *gs_outlines_find(const gs_fleet_t *fleet, uint32_t label, uint16_t
     return NULL;
 }
 
-const uint8_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, uint32_t teacher)
+/* If most of an outline's samples were replaced and its teacher left before renewing it, it would bring old answers back. */
+gs_outline_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, const gs_tally_t *tally)
 {
-    if (teacher == fleet->config->bursts.teachers) {
-        return gs_rehearsal_given_outline(fleet->config, label);
+    gs_outline_t *outline = tally->count > 0 ? outlines_find(fleet, label, tally->board) : NULL;
+    if (!outline) {
+        return NULL;
     }
-    const gs_tally_t *tally = gs_tallies_at(&gs_bursts_of(fleet)->tallies, label, teacher);
-    const gs_outline_t *outline = tally->count > 0 ? gs_outlines_find(fleet, label, tally->board) : NULL;
-    return outline ? outline->rows : NULL;
+    const uint32_t kept = tally->count - gs_min_u32(tally->version - outline->version, tally->count);
+    return 2 * kept >= gs_min_u32(outline->count, tally->count) ? outline : NULL;
 }
 
 /* Return the first place of a class from `place` on that has no valid outline, or the number of places. */
@@ -70,10 +75,11 @@ static uint32_t outlines_find_free(const gs_fleet_t *fleet, uint32_t label, uint
     return place;
 }
 
-/* The journal has the outlines as they were when the round began. */
+/* The journal has the outlines as they were when a round began, and rounds follow each other at once. */
 static bool outlines_are_in_use(const gs_fleet_t *fleet)
 {
-    return gs_network_is_in_round(fleet) && gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_REHEARSES);
+    return gs_bursts_of(fleet)->phase == GS_BURST_TRAINING &&
+           gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_REHEARSES);
 }
 
 static void outlines_store(gs_fleet_t *fleet, gs_outline_t *outline)
@@ -139,7 +145,7 @@ static void outlines_follow_heirs(gs_fleet_t *fleet, uint32_t label)
         const gs_tally_t *left = outlines_tally(fleet, label, gs_heirs_predecessors_of(outline->board));
         const gs_tally_t *heir = outlines_tally(fleet, label, outline->board);
         if (left->mark == GS_TALLY_INHERITED && outline->version > 0 && outline->count > heir->count &&
-            outline->withdrawals == heir->withdrawals && !gs_outlines_find(fleet, label, left->board)) {
+            outline->withdrawals == heir->withdrawals && !outlines_find(fleet, label, left->board)) {
             outline->board = left->board;
             outline->version = left->version;
             outline->withdrawals = left->withdrawals;
@@ -150,11 +156,20 @@ static void outlines_follow_heirs(gs_fleet_t *fleet, uint32_t label)
 
 /* --- asking ----------------------------------------------------------------------------------------------------- */
 
-static bool outlines_is_outdated(const gs_outline_t *outline, const gs_tally_t *tally)
+/* Whether this board should fetch a tally's outline, because it has room for one, or holds one that is outdated. */
+static bool outlines_is_lacking(const gs_fleet_t *fleet, uint32_t label, const gs_tally_t *tally)
 {
-    const bool has_other_size = 2u * tally->count >= 3u * outline->count || 3u * tally->count <= 2u * outline->count;
-    return tally->mark != GS_TALLY_INHERITED &&
-           (has_other_size || tally->version - outline->version >= OUTLINES_VERSIONS);
+    if (tally->count < GS_OUTLINE_SAMPLES_MIN || tally->is_local) {
+        return false;
+    }
+    const gs_outline_t *held = outlines_find(fleet, label, tally->board);
+    if (!held) {
+        return outlines_find_free(fleet, label, 0) < outlines_rehearsal(fleet)->places;
+    }
+    const uint32_t news = tally->version - held->version;
+    const bool has_news = news >= OUTLINES_NEWS_MIN && news >= gs_min_u32(held->count / 3u, OUTLINES_NEWS_MAX);
+    const bool has_other_size = 2u * tally->count >= 3u * held->count || 3u * tally->count <= 2u * held->count;
+    return tally->mark != GS_TALLY_INHERITED && (has_news || has_other_size);
 }
 
 /* Add the outlines that a class lacks and has room for to the request in `message`. Returns its new number of items. */
@@ -165,11 +180,8 @@ static uint32_t outlines_list_lacking(gs_fleet_t *fleet, uint32_t label, uint32_
     uint32_t place = outlines_find_free(fleet, label, 0);
     for (uint32_t i = 0; i < teachers && items < items_max; ++i) {
         const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, (i + bursts->outlines.requests) % teachers);
-        if (tally->count < GS_OUTLINE_SAMPLES_MIN || tally->is_local) {
-            continue;
-        }
-        const gs_outline_t *held = gs_outlines_find(fleet, label, tally->board);
-        if (held ? outlines_is_outdated(held, tally) : place < outlines_rehearsal(fleet)->places) {
+        const gs_outline_t *held = outlines_find(fleet, label, tally->board);
+        if (outlines_is_lacking(fleet, label, tally) && (held || place < outlines_rehearsal(fleet)->places)) {
             const outlines_item_t item = {held ? held->version : 0, tally->board, (uint16_t)label};
             memcpy(bursts->radio.message + GS_BURST_HEAD_BYTES + sizeof item * items++, &item, sizeof item);
             place = held ? place : outlines_find_free(fleet, label, place + 1);
@@ -208,6 +220,53 @@ void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame)
     }
 }
 
+/* Note which outlines are lacking, and return one of their teachers at random. */
+static uint16_t outlines_survey(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_outlines_t *outlines = &bursts->outlines;
+    const uint32_t teachers = fleet->config->bursts.teachers;
+    uint32_t lacking = 0;
+    uint32_t greatest = 0;
+    uint16_t teacher = 0;
+    for (uint32_t slot = 0; slot < fleet->config->model.classes * teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, 0, slot);
+        if (outlines_is_lacking(fleet, slot / teachers, tally)) {
+            const uint32_t hash = gs_around_place_of((uint16_t)(tally->board + outlines->probes));
+            teacher = hash >= greatest ? tally->board : teacher;
+            greatest = hash >= greatest ? hash : greatest;
+            lacking += tally->crc;
+        }
+    }
+    outlines->probes = lacking == outlines->lacking ? outlines->probes : 0;
+    outlines->lacking = lacking;
+    return teacher;
+}
+
+/* Firmware before 0.12.0 takes a request for nonsense. So a probe asks for a notice, which shows whether one may follow.
+   Every second probe goes towards a teacher, and the others to all boards in turn, which may hold copies. */
+static void outlines_probe(gs_fleet_t *fleet)
+{
+    gs_outlines_t *outlines = &gs_bursts_of(fleet)->outlines;
+    const gs_around_t *around = &fleet->around;
+    uint16_t board = gs_routes_next_hop(fleet, outlines_survey(fleet));
+    if (outlines->probes % 2 == 1 && around->count > 0) {
+        board = around->others[(fleet->id + outlines->probes / 2) % around->count].id;
+    }
+    ++outlines->probes;
+    outlines->probed_ms = gs_fleet_now(fleet);
+    if (outlines->lacking && gs_around_has(around, board) && fleet->config->policy != GS_POLICY_LOCAL &&
+        (!fleet->gossip->host.is_confined || gs_fleet_is_neighbour(fleet, board))) {
+        gs_gossip_pay(fleet->gossip, gs_bursts_ask_for_notice(fleet, board));
+    }
+}
+
+void gs_outlines_search_again(gs_fleet_t *fleet, uint16_t board)
+{
+    (void)board;
+    gs_bursts_of(fleet)->outlines.probes = 0;
+}
+
 void gs_outlines_work(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -217,13 +276,19 @@ void gs_outlines_work(gs_fleet_t *fleet)
         for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
             outlines_follow_heirs(fleet, label);
         }
+        (void)outlines_survey(fleet);
     }
     const bool is_calm = bursts->call.is_on || gs_fleet_since(fleet, bursts->news_ms) >= OUTLINES_PAUSE_MS;
-    const bool is_rehearsing =
-        bursts->phase == GS_BURST_TRAINING && gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_REHEARSES);
-    if (outlines->tries > 0 && is_calm && !is_rehearsing &&
-        gs_fleet_since(fleet, outlines->asked_ms) >= gs_gossip_stretch(fleet->gossip, OUTLINES_PAUSE_MS)) {
+    const uint32_t pause_ms = gs_gossip_stretch(fleet->gossip, OUTLINES_PAUSE_MS);
+    if (!is_calm || outlines_are_in_use(fleet) || gs_fleet_since(fleet, outlines->asked_ms) < pause_ms) {
+        return;
+    }
+    const uint32_t doublings = gs_min_u32(outlines->probes / OUTLINES_PROBES_PER_DOUBLING, OUTLINES_DOUBLINGS_MAX);
+    if (outlines->tries > 0) {
         outlines_ask(fleet);
+    } else if (outlines->lacking && !bursts->call.is_on &&
+               gs_fleet_since(fleet, outlines->probed_ms) >= pause_ms << doublings) {
+        outlines_probe(fleet);
     }
 }
 
@@ -239,16 +304,13 @@ static bool outlines_is_published(gs_tallies_t *tallies, uint32_t label)
 /* Write an outline for a message, and return whether this board has a newer one than the item. It makes its own afresh. */
 static bool outlines_write(const gs_fleet_t *fleet, const outlines_item_t *item, uint8_t *out)
 {
-    const gs_keep_t *keep = &fleet->keep;
     const gs_tally_t *tally = outlines_tally(fleet, item->label, item->board);
-    const gs_outline_t *held = gs_outlines_find(fleet, item->label, item->board);
+    const gs_outline_t *held = outlines_find(fleet, item->label, item->board);
     if (tally->is_local && tally->version > item->version &&
         outlines_is_published(&gs_bursts_of(fleet)->tallies, item->label)) {
-        const gs_outline_source_t source = {keep->features,           keep->labels, keep->held_out, keep->count,
-                                            fleet->config->row_bytes, item->label};
         const gs_outline_t head = {tally->key, tally->version, tally->board, tally->count, tally->withdrawals, 0, 0};
         memcpy(out, &head, sizeof head);
-        return gs_outline_make(&source, gs_bursts_of(fleet)->outlines.scratch, out + sizeof head) >=
+        return gs_outline_make(&fleet->keep, item->label, gs_bursts_of(fleet)->outlines.scratch, out + sizeof head) >=
                GS_OUTLINE_SAMPLES_MIN;
     }
     if (!held || held->version <= item->version) {
@@ -297,7 +359,7 @@ static bool outlines_take_one(gs_fleet_t *fleet, const gs_frame_t *frame, const 
     if (label >= fleet->config->model.classes) {
         return false;
     }
-    const gs_outline_t *held = gs_outlines_find(fleet, label, head.board);
+    const gs_outline_t *held = outlines_find(fleet, label, head.board);
     const uint32_t place = held ? held->place : outlines_find_free(fleet, label, 0);
     if (place < rehearsal->places && head.version > (held ? held->version : 0) &&
         outlines_is_valid(fleet, label, &head) && !outlines_are_in_use(fleet)) {

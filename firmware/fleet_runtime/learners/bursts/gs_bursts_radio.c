@@ -148,7 +148,7 @@ static void radio_send_notice(gs_fleet_t *fleet, uint16_t to, bool asks)
     gs_bursts_send(fleet, to, radio_notice_bytes(fleet->config));
 }
 
-static size_t radio_ask_for_notice(void *owner, uint16_t to)
+size_t gs_bursts_ask_for_notice(void *owner, uint16_t to)
 {
     gs_fleet_t *fleet = owner;
     radio_send_notice(fleet, to, true);
@@ -156,7 +156,7 @@ static size_t radio_ask_for_notice(void *owner, uint16_t to)
 }
 
 static const gs_topic_kind_t notices_topic = {
-    .tell = radio_ask_for_notice,
+    .tell = gs_bursts_ask_for_notice,
     .lead_ms = 100,
     .pace = {.first_ms = GS_BURST_TRIP_MS, .longest_ms = GS_HERE_MS, .repeats = 3},
     .check_ms = 600000,

@@ -150,6 +150,12 @@ uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher)
     return route && !gs_routes_are_links(fleet) ? route->hops : 1;
 }
 
+uint16_t gs_routes_next_hop(const gs_fleet_t *fleet, uint16_t teacher)
+{
+    const gs_route_t *route = routes_find(&gs_bursts_of(fleet)->routes, teacher);
+    return route ? route->via : teacher;
+}
+
 bool gs_routes_has_fresh(const gs_fleet_t *fleet, uint16_t teacher)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -203,14 +209,12 @@ uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND
 static size_t routes_send_part(gs_fleet_t *fleet, gs_frame_t part, uint8_t hops_left, const uint8_t *data, size_t len)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint16_t target = (uint16_t)(part.round >> 16);
-    const gs_route_t *route = routes_find(&bursts->routes, target);
     uint8_t *payload = bursts->radio.heard;
     payload[0] = hops_left;
     memcpy(payload + 1, data, len);
     part.type = GS_MESSAGE_RELAYED;
     part.src = fleet->id;
-    part.dst = route ? route->via : target;
+    part.dst = gs_routes_next_hop(fleet, (uint16_t)(part.round >> 16));
     part.payload = payload;
     part.len = (uint32_t)(1 + len);
     const size_t bytes = gs_wire_pack(&part, &fleet->key, bursts->radio.sealed);

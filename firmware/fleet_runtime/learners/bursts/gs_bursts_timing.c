@@ -6,9 +6,7 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define TIMING_LEAD_MS 2000u      /* from the call to the first round */
-#define TIMING_GIVEN_SAMPLES 256u /* that given weights count as */
-#define TIMING_NEWS_FACTOR 4u     /* Once a quarter of the samples are new, a burst is as long as if all were. */
+#define TIMING_LEAD_MS 2000u /* from the call to the first round */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
 static bool timing_can_split(const gs_fleet_t *fleet)
@@ -44,7 +42,7 @@ static uint32_t timing_air_ms(const gs_fleet_t *fleet)
 {
     uint16_t teachers[GS_AROUND_MAX];
     const uint32_t others = gs_routes_list_teachers(fleet, teachers);
-    if (others == 0) {
+    if (others == 0 || gs_bursts_of(fleet)->is_substitute) {
         return 0;
     }
     uint32_t hops = 0;
@@ -59,10 +57,10 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t all = bursts->tallies.census.samples;
-    const uint32_t news = all > bursts->learned_samples ? all - bursts->learned_samples : 0;
+    const uint32_t news = bursts->tallies.changed;
     const uint32_t air_ms = timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
-    const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, TIMING_NEWS_FACTOR * news)),
+    const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
                                       GS_BURST_SPLIT_MS_MAX / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
@@ -74,7 +72,7 @@ uint32_t gs_timing_split(const gs_fleet_t *fleet)
     const uint32_t round_ms = timing_at_least(timing_air_ms(fleet), timing_training_ms(fleet->config));
     const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
     /* Beside stand-ins, lessons get only part of each batch. */
-    const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? TIMING_GIVEN_SAMPLES : 0;
+    const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? GS_BURST_GIVEN_SAMPLES : 0;
     const uint32_t samples =
         gs_classes_rehearses_beside_new(fleet) ? UINT16_MAX : bursts->tallies.census.samples + given;
     return gs_min_u32(timing_split_for(fleet, samples), fitting);

@@ -7,7 +7,6 @@
 #define SPACING_PACE_MS_MIN 3600000u
 #define SPACING_PACE_MS_MAX 86400000u
 #define SPACING_MS_PER_AIR_MS 512u /* With this, the journal takes about 60 bytes of frames per second. */
-#define SPACING_SHRINKS_AFTER 16u  /* bursts with as many samples as now */
 
 /* The strain falls by 1 in this time, so in the long run there is one burst in it. Long bursts need a slower pace. */
 static uint32_t spacing_pace_ms(const gs_fleet_t *fleet)
@@ -32,6 +31,7 @@ void gs_spacing_watch(gs_fleet_t *fleet)
     }
     if (spacing->number != bursts->call.number) {
         spacing->number = bursts->call.number;
+        spacing->withdrawals = bursts->tallies.census.withdrawals;
         spacing->heard_ms = gs_fleet_now(fleet);
         spacing->strain = gs_min_u32(spacing->strain + 1, SPACING_STRAIN_MAX);
     }
@@ -49,7 +49,8 @@ bool gs_spacing_allows(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_spacing_t *spacing = &bursts->spacing;
-    const bool is_urgent = spacing->has_undone || bursts->tallies.census.basis != bursts->stored.result.basis;
+    const bool is_urgent = spacing->has_undone || spacing->withdrawals != bursts->tallies.census.withdrawals ||
+                           bursts->tallies.census.basis != bursts->stored.result.basis;
     if (is_urgent || spacing->strain < SPACING_FREE) {
         return true;
     }
@@ -66,20 +67,4 @@ bool gs_spacing_allows(gs_fleet_t *fleet)
                      pace_ms / 60000, 0);
     }
     return false;
-}
-
-/* Many bursts on the same samples would learn each of them by heart, even those with wrong labels. Smaller weights undo
-   that, but also what absent teachers and given weights have left. Running statistics must not be scaled. */
-bool gs_spacing_shrinks(const gs_fleet_t *fleet, const gs_plan_t *plan, uint32_t attending)
-{
-    static const uint8_t no_classes[GS_CLASS_SET_BYTES] = {0};
-    const gs_config_t *config = fleet->config;
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint32_t samples = bursts->tallies.census.samples;
-    if (config->bursts.has_means || config->init == GS_INIT_GIVEN || config->model.batchwise) {
-        return false;
-    }
-    return gs_maturity_samples(bursts->stored.result.maturity) / SPACING_SHRINKS_AFTER > samples &&
-           attending > samples / 2 && !gs_plan_has(plan, GS_PLAN_REHEARSES) &&
-           memcmp(plan->spared, no_classes, sizeof no_classes) == 0;
 }

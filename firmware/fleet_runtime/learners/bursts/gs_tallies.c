@@ -2,6 +2,7 @@
 
 #include "../../sensing/gs_signature.h"
 #include "gs_crc.h"
+#include "gs_node_internal.h"
 
 #define TALLY_CLAIMS_OF_TWIN 3u
 #define TALLY_STORE_BYTES 0x40000u /* The partition of the samples; each takes 16 bytes besides its features. */
@@ -181,6 +182,7 @@ static void tallies_take_census(gs_tallies_t *tallies)
         for (uint32_t slot = 0; slot < config->bursts.teachers; ++slot) {
             const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
             tallies->digests[label] += tally->crc;
+            census.lessons += tally->lessons;
             census.basis += config->bursts.has_means ? tally->withdrawals : 0u;
             census.withdrawals += config->bursts.has_means ? 0u : tally->withdrawals;
             if (tally_holder(tally)) {
@@ -197,21 +199,28 @@ static void tallies_take_census(gs_tallies_t *tallies)
     tallies->census = census;
 }
 
-/* The draft is about to replace a slot. A board that follows another one with its number has to take its own tally back
-   once or twice. If that goes on, the other one is still running. */
-static void tally_note_change(gs_tallies_t *tallies, const gs_tally_t *slot)
+/* The draft is about to replace a tally. In a full store only the version shows new samples, and with firmware up to 0.12.0
+   only the count. */
+static void tally_count_changes(gs_tallies_t *tallies, const gs_tally_t *before, gs_class_notes_t *notes)
+{
+    const gs_tally_t *draft = tallies->draft;
+    const uint32_t added = gs_min_u32(draft->version - before->version, draft->count);
+    const uint32_t kept = gs_min_u32(draft->count - added, before->count);
+    uint32_t changed = draft->count - kept;
+    if (before->withdrawals != draft->withdrawals && before->count > draft->count) {
+        changed = (uint32_t)before->count - draft->count;
+        notes->withdrawn = (uint16_t)gs_min_u32(notes->withdrawn + changed, UINT16_MAX);
+    }
+    tallies->changed = gs_min_u32(tallies->changed + changed, UINT16_MAX);
+}
+
+/* A board that follows another one with its number has to take its own tally back once or twice. If that goes on, the other
+   one is still running. */
+static void tally_count_claims(const gs_tallies_t *tallies, const gs_tally_t *before, gs_class_notes_t *notes)
 {
     gs_fleet_t *fleet = tallies->fleet;
     const gs_tally_t *draft = tallies->draft;
-    gs_class_notes_t *notes = &tallies->notes[gs_tallies_draft_label(tallies)];
-    if (slot->board != draft->board) {
-        return;
-    }
-    if (slot->withdrawals != draft->withdrawals && slot->count > draft->count) {
-        const uint32_t withdrawn = (uint32_t)notes->withdrawn + slot->count - draft->count;
-        notes->withdrawn = withdrawn < UINT16_MAX ? (uint16_t)withdrawn : UINT16_MAX;
-    }
-    if (slot->is_local && !draft->is_local && draft->board == fleet->id && draft->mark == 0) {
+    if (before->is_local && !draft->is_local && draft->board == fleet->id && draft->mark == 0) {
         notes->claims = (uint16_t)(notes->claims + (notes->claims < TALLY_CLAIMS_OF_TWIN));
         if (notes->claims == TALLY_CLAIMS_OF_TWIN) {
             fleet->twin_ms = gs_fleet_now(fleet);
@@ -224,12 +233,15 @@ bool gs_tallies_accept(gs_tallies_t *tallies, bool stores)
 {
     gs_fleet_t *fleet = tallies->fleet;
     const gs_tally_t *draft = tallies->draft;
-    gs_tally_t *slot = gs_tallies_slot_for(tallies, gs_tallies_label(tallies, draft->key), draft->board);
+    const uint32_t label = gs_tallies_draft_label(tallies);
+    gs_tally_t *slot = gs_tallies_slot_for(tallies, label, draft->board);
     if (!slot || (slot->board == draft->board && !gs_tally_is_newer(draft, slot->version, slot->crc))) {
         return false;
     }
+    const gs_tally_t *before = gs_tallies_of(tallies, label, draft->board);
+    tally_count_changes(tallies, before, &tallies->notes[label]);
     if (stores) {
-        tally_note_change(tallies, slot);
+        tally_count_claims(tallies, before, &tallies->notes[label]);
         tally_store(tallies, draft);
     }
     gs_fleet_enter(fleet);
@@ -265,18 +277,13 @@ void gs_tallies_publish(gs_tallies_t *tallies)
 
 /* --- this board's samples --------------------------------------------------------------------------------------- */
 
-static bool tally_counts(const gs_keep_t *keep, uint32_t place, uint32_t label)
-{
-    return keep->labels[place] == label && !keep->held_out[place];
-}
-
 static void tally_find_mean(gs_tally_t *tally, const gs_keep_t *keep, uint32_t label)
 {
     const size_t width = keep->config->row_bytes;
     for (size_t i = 0; i < width; ++i) {
         uint32_t sum = tally->count / 2u;
         for (uint32_t place = 0; place < keep->count; ++place) {
-            sum += tally_counts(keep, place, label) ? keep->features[place * width + i] : 0u;
+            sum += gs_keep_trains(keep, place, label) ? keep->features[place * width + i] : 0u;
         }
         tally->mean[i] = (uint8_t)(sum / tally->count);
     }
@@ -291,7 +298,7 @@ static void tally_choose_signatures(gs_tally_t *tally, const gs_keep_t *keep, ui
         for (uint32_t place = keep->count; tally->signatures < most && place-- > 0;) {
             const uint8_t *signature = keep->features + (place + 1) * width - GS_SIGNATURE_BYTES;
             bool is_wanted =
-                tally_counts(keep, place, label) &&
+                gs_keep_trains(keep, place, label) &&
                 (pass == 1 || tally->signatures == 0 || gs_signature_judge(signature, chosen, tally->signatures));
             for (uint32_t i = 0; is_wanted && i < tally->signatures; ++i) {
                 is_wanted = memcmp(chosen + i * GS_SIGNATURE_BYTES, signature, GS_SIGNATURE_BYTES) != 0;
@@ -309,13 +316,16 @@ const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label)
     const gs_keep_t *keep = &fleet->keep;
     const gs_tally_t *before = gs_tallies_draft_next(tallies, label, fleet->id);
     gs_tally_t *draft = tallies->draft;
+    uint32_t added = 0;
     draft->is_local = 1;
     for (uint32_t place = 0; place < keep->count; ++place) {
-        if (tally_counts(keep, place, label)) {
+        if (gs_keep_trains(keep, place, label)) {
             ++draft->count;
+            added += keep->numbers[place] > tallies->notes[label].newest;
             draft->lessons += keep->quiet[place] == GS_BY_NOBODY ? 0 : gs_crc32(label, &keep->numbers[place], 4);
         }
     }
+    draft->version = before->version + (added > 0 ? added : 1);
     if (draft->count < before->count && keep->count < fleet->config->shard_max) { /* A full store only makes room. */
         ++draft->withdrawals;
     }

@@ -17,7 +17,7 @@ typedef struct {
     uint8_t is_local; /* It was counted from the samples in this flash. 0 in messages. */
     uint8_t mark;     /* 0 or GS_TALLY_... */
     uint16_t board;
-    uint32_t version; /* 0: the slot is free */
+    uint32_t version; /* grows by the new samples, but at least by 1; 0: the slot is free */
     uint32_t lessons; /* a checksum of the labelled samples' numbers */
     uint16_t count;
     uint8_t withdrawals; /* how often the count has fallen, modulo 256 */
@@ -30,15 +30,17 @@ typedef struct {
     uint32_t digest;      /* changes with every tally */
     uint32_t basis;       /* changes when a class comes or goes, and with means when a lesson is withdrawn */
     uint32_t withdrawals; /* their sum, without means */
+    uint32_t lessons;     /* the sum of their checksums, which an undo restores */
     uint32_t samples;
     uint32_t classes; /* that have samples */
     uint64_t boards;  /* that have samples, as a roster */
     uint64_t shared;  /* the bits of that roster which stand for several of them */
 } gs_census_t;
 
-/* What a board has noticed of a class since its start. */
+/* What a board has noticed of a class. */
 typedef struct {
-    uint16_t withdrawn; /* samples, since the last result */
+    uint32_t newest;    /* This board's samples with greater numbers are not yet in its tally. */
+    uint16_t withdrawn; /* samples that the result has learned from; a start counts them again from the flash */
     uint16_t claims;    /* how often another flash has replaced this board's own tally */
 } gs_class_notes_t;
 
@@ -51,6 +53,7 @@ typedef struct {
     gs_class_notes_t *notes; /* [classes] */
     gs_tally_t *draft;       /* the tally that is being counted or checked */
     gs_census_t census;
+    uint32_t changed; /* samples that have come, gone or been replaced since the result last had all lessons */
 } gs_tallies_t;
 
 /* A roster is a set of boards, by their numbers modulo 64. */

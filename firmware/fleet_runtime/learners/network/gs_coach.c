@@ -199,6 +199,9 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
     coach->node = node;
     node->config.model.plan = &coach->plan;
     node->objective = gs_plan_has(plan, GS_PLAN_REHEARSES) ? coach_rehearse : NULL;
+    if (gs_plan_has(plan, GS_PLAN_REHEARSES) && gs_plan_has(plan, GS_PLAN_TEACHES) && plan->attendance <= 0.0f) {
+        gs_rehearsal_borrow_sample(&coach->rehearsal, node);
+    }
     node->listens = !gs_plan_has(plan, GS_PLAN_TEACHES) || node->n_train == 0;
     if (node->config.bursts.has_means) {
         node->objective = coach_objective;
@@ -207,8 +210,8 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
             coach_start_from_means(coach, node->w);
         }
     }
-    if (gs_plan_has(plan, GS_PLAN_FROM_GIVEN) && gs_rehearsal_has_given(&node->config)) {
-        memcpy(node->w, node->config.model.given, sizeof(float) * node->config.model.parameters);
+    if (gs_plan_has(plan, GS_PLAN_FROM_GIVEN)) {
+        gs_memory_first_weights(node);
     }
     if (gs_plan_has(plan, GS_PLAN_SHRINKS)) {
         for (uint32_t i = 0; i < node->config.model.parameters; ++i) {

@@ -279,7 +279,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
         return err;
     }
     fleet->node.config.convex = true; /* not by the image, which older firmware must be able to read */
-    const uint32_t first_crc = gs_answers_crc(fleet);
+    gs_network_of(fleet)->first_crc = gs_answers_crc(fleet);
     gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record};
     gs_network_of(fleet)->pacer = at[PACER];
     pacer_of(config)->place(fleet, &guest.owner);
@@ -293,7 +293,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     }
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
     gs_node_skip_numbers(&fleet->node, fleet->reserved);
-    gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL, first_crc);
+    gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL, gs_network_of(fleet)->first_crc);
     pacer_of(config)->open(fleet);
     (void)gs_notes_work(fleet);
     return GS_OK;

@@ -67,6 +67,7 @@ typedef struct {
     gs_coach_t coach;
     gs_undo_t undo;
     void *pacer;           /* its memory, zeroed at the start */
+    uint32_t first_crc;    /* of the initial weights */
     bool has_noted_coach;  /* The journal's chapter has the present means, or the former weights. */
     bool has_noted_absent; /* likewise for what is rehearsed */
 } gs_network_t;

@@ -1,21 +1,18 @@
 #include "gs_outline.h"
 
 typedef struct {
-    const gs_outline_source_t *source;
+    const gs_keep_t *keep;
+    uint32_t label;
+    uint32_t width;
     uint8_t *rows;
     int32_t *rest; /* [width]: what the rows leave of one sample */
     int32_t *sums; /* [width] */
     int32_t count;
 } outline_work_t;
 
-static bool outline_has_sample(const outline_work_t *work, uint32_t place)
-{
-    return work->source->labels[place] == work->source->label && !work->source->held_out[place];
-}
-
 static uint8_t *outline_row(const outline_work_t *work, uint32_t row)
 {
-    return work->rows + (size_t)row * work->source->width;
+    return work->rows + (size_t)row * work->width;
 }
 
 static int32_t outline_abs(int32_t value)
@@ -28,7 +25,7 @@ static int32_t outline_side(const outline_work_t *work, uint32_t row)
 {
     const uint8_t *axis = outline_row(work, row);
     int32_t product = 0;
-    for (uint32_t i = 0; i < work->source->width; ++i) {
+    for (uint32_t i = 0; i < work->width; ++i) {
         product += work->rest[i] * (axis[i] - GS_OUTLINE_ZERO);
     }
     return product < 0 ? -1 : 1;
@@ -37,8 +34,8 @@ static int32_t outline_side(const outline_work_t *work, uint32_t row)
 /* Subtract from a sample what the rows before `end` explain. */
 static void outline_find_rest(const outline_work_t *work, uint32_t place, uint32_t end)
 {
-    const uint32_t width = work->source->width;
-    const uint8_t *sample = work->source->features + (size_t)place * width;
+    const uint32_t width = work->width;
+    const uint8_t *sample = work->keep->features + (size_t)place * width;
     for (uint32_t i = 0; i < width; ++i) {
         work->rest[i] = sample[i] - (end > GS_OUTLINE_MEAN ? work->rows[i] : 0);
     }
@@ -54,16 +51,16 @@ static void outline_find_rest(const outline_work_t *work, uint32_t place, uint32
 static void outline_start_axis(const outline_work_t *work, uint32_t row)
 {
     int32_t longest = -1;
-    for (uint32_t place = 0; place < work->source->places; ++place) {
-        if (!outline_has_sample(work, place)) {
+    for (uint32_t place = 0; place < work->keep->count; ++place) {
+        if (!gs_keep_trains(work->keep, place, work->label)) {
             continue;
         }
         outline_find_rest(work, place, row);
         int32_t length = 0;
-        for (uint32_t i = 0; i < work->source->width; ++i) {
+        for (uint32_t i = 0; i < work->width; ++i) {
             length += outline_abs(work->rest[i]);
         }
-        for (uint32_t i = 0; length > longest && i < work->source->width; ++i) {
+        for (uint32_t i = 0; length > longest && i < work->width; ++i) {
             outline_row(work, row)[i] = gs_outline_byte(GS_OUTLINE_ZERO + work->rest[i]);
         }
         longest = length > longest ? length : longest;
@@ -73,13 +70,13 @@ static void outline_start_axis(const outline_work_t *work, uint32_t row)
 /* Make a row the mean of the rests. For an axis, each is first turned to its side, and for the spread made positive. */
 static void outline_average(const outline_work_t *work, uint32_t row)
 {
-    const uint32_t width = work->source->width;
+    const uint32_t width = work->width;
     const bool is_axis = row != GS_OUTLINE_MEAN && row != GS_OUTLINE_SPREAD;
     for (uint32_t i = 0; i < width; ++i) {
         work->sums[i] = work->count / 2 + (is_axis ? GS_OUTLINE_ZERO * work->count : 0);
     }
-    for (uint32_t place = 0; place < work->source->places; ++place) {
-        if (outline_has_sample(work, place)) {
+    for (uint32_t place = 0; place < work->keep->count; ++place) {
+        if (gs_keep_trains(work->keep, place, work->label)) {
             outline_find_rest(work, place, row);
             const int32_t side = is_axis ? outline_side(work, row) : 0;
             for (uint32_t i = 0; i < width; ++i) {
@@ -92,11 +89,13 @@ static void outline_average(const outline_work_t *work, uint32_t row)
     }
 }
 
-uint32_t gs_outline_make(const gs_outline_source_t *source, int32_t *scratch, uint8_t *rows)
+uint32_t gs_outline_make(const gs_keep_t *keep, uint32_t label, int32_t *scratch, uint8_t *rows)
 {
-    outline_work_t work = {.source = source, .rows = rows, .rest = scratch, .sums = scratch + source->width};
-    for (uint32_t place = 0; place < source->places; ++place) {
-        work.count += outline_has_sample(&work, place);
+    const uint32_t width = keep->config->row_bytes;
+    outline_work_t work = {
+        .keep = keep, .label = label, .width = width, .rows = rows, .rest = scratch, .sums = scratch + width};
+    for (uint32_t place = 0; place < keep->count; ++place) {
+        work.count += gs_keep_trains(keep, place, label);
     }
     if (work.count == 0) {
         return 0;

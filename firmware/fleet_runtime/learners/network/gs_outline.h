@@ -5,6 +5,7 @@
 #ifndef GS_OUTLINE_H
 #define GS_OUTLINE_H
 
+#include "../../store/gs_keep.h"
 #include "gs_node.h"
 
 #define GS_OUTLINE_ZERO 128 /* the byte of an axis that is 0 */
@@ -35,17 +36,7 @@ static inline uint8_t gs_outline_byte(int32_t value)
     return (uint8_t)(value < 0 ? 0 : value > UINT8_MAX ? UINT8_MAX : value);
 }
 
-/* The samples of a class among those of a board. */
-typedef struct {
-    const uint8_t *features;
-    const uint8_t *labels;
-    const uint8_t *held_out;
-    uint32_t places;
-    uint32_t width;
-    uint32_t label;
-} gs_outline_source_t;
-
 /* Write the rows of an outline, and return the number of its samples. `scratch` has two numbers for each feature. */
-uint32_t gs_outline_make(const gs_outline_source_t *source, int32_t *scratch, uint8_t *rows);
+uint32_t gs_outline_make(const gs_keep_t *keep, uint32_t label, int32_t *scratch, uint8_t *rows);
 
 #endif

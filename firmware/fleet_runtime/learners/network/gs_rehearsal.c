@@ -4,7 +4,6 @@
 #include "gs_node_internal.h"
 #include "gs_wire.h"
 
-#define REHEARSAL_PLACES_MAX 4u
 #define REHEARSAL_JUDGED_SHARE 0.5f
 #define REHEARSAL_CANDIDATES 3u /* for each stand-in, so that classes which few random rows have are rehearsed too */
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
@@ -33,7 +32,7 @@ uint32_t gs_rehearsal_places(const gs_config_t *config)
     }
     const uint32_t beside_weights = config->model.parameters / (config->model.classes * config->row_bytes);
     const uint32_t in_flash = GS_OUTLINES_BYTES_MAX / (config->model.classes * outline_bytes);
-    return gs_min_u32(gs_min_u32(beside_weights, in_flash), REHEARSAL_PLACES_MAX);
+    return gs_min_u32(gs_min_u32(beside_weights, in_flash), GS_REHEARSAL_PLACES_MAX);
 }
 
 size_t gs_rehearsal_absent_bytes(const gs_config_t *config)
@@ -50,6 +49,16 @@ size_t gs_rehearsal_bytes(const gs_config_t *config)
            ((size_t)config->batch + 1) * config->row_bytes + config->batch;
 }
 
+static size_t rehearsal_entry_bytes(const gs_rehearsal_t *rehearsal)
+{
+    return sizeof(uint32_t) + rehearsal->outline_bytes - sizeof(gs_outline_t);
+}
+
+static const uint8_t *rehearsal_entry(const gs_rehearsal_t *rehearsal, uint32_t index)
+{
+    return rehearsal->given + index * rehearsal_entry_bytes(rehearsal);
+}
+
 void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, void *memory)
 {
     const size_t floats = rehearsal_target_bytes(config) / sizeof(float);
@@ -60,44 +69,27 @@ void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, voi
     rehearsal->outputs = rehearsal->targets + floats;
     rehearsal->features = (uint8_t *)(rehearsal->outputs + floats);
     rehearsal->labels = rehearsal->features + ((size_t)config->batch + 1) * config->row_bytes;
-}
-
-/* --- the image's outlines --------------------------------------------------------------------------------------- */
-
-/* An entry of the block OUTLINES has the u32 label and the rows. */
-static size_t rehearsal_entry_bytes(const gs_config_t *config)
-{
-    return sizeof(uint32_t) + GS_OUTLINE_ROWS * (size_t)config->row_bytes;
-}
-
-/* Return an entry by its position, or NULL if it is beyond the last or invalid. */
-static const uint8_t *rehearsal_entry(const gs_config_t *config, uint32_t position)
-{
     size_t bytes;
-    const uint8_t *block = gs_config_block(config, GS_BLOCK_OUTLINES, &bytes);
-    if (!gs_rehearsal_has_given(config) || position >= bytes / rehearsal_entry_bytes(config)) {
-        return NULL;
+    rehearsal->given = gs_config_block(config, GS_BLOCK_OUTLINES, &bytes);
+    const size_t entries = gs_rehearsal_has_given(config) ? bytes / rehearsal_entry_bytes(rehearsal) : 0;
+    while (rehearsal->given_count < entries &&
+           gs_load_u32(rehearsal_entry(rehearsal, rehearsal->given_count)) < config->model.classes) {
+        ++rehearsal->given_count;
     }
-    const uint8_t *entry = block + position * rehearsal_entry_bytes(config);
-    return gs_load_u32(entry) < config->model.classes ? entry : NULL;
 }
 
-const uint8_t *gs_rehearsal_given_outline(const gs_config_t *config, uint32_t label)
+bool gs_rehearsal_has_given_outline(const gs_rehearsal_t *rehearsal, uint32_t label)
 {
-    const uint8_t *entry = rehearsal_entry(config, 0);
-    for (uint32_t next = 1; entry && gs_load_u32(entry) != label; ++next) {
-        entry = rehearsal_entry(config, next);
+    uint32_t index = 0;
+    while (index < rehearsal->given_count && gs_load_u32(rehearsal_entry(rehearsal, index)) != label) {
+        ++index;
     }
-    return entry ? entry + sizeof(uint32_t) : NULL;
+    return index < rehearsal->given_count;
 }
 
-uint32_t gs_rehearsal_given_samples(const gs_config_t *config)
+static uint32_t rehearsal_outlined_samples(const gs_rehearsal_t *rehearsal)
 {
-    uint32_t entries = 0;
-    while (rehearsal_entry(config, entries)) {
-        ++entries;
-    }
-    return entries * GS_REHEARSAL_GIVEN_SAMPLES;
+    return rehearsal->absent->outlined + rehearsal->given_count * GS_REHEARSAL_GIVEN_SAMPLES;
 }
 
 /* --- draws ------------------------------------------------------------------------------------------------------ */
@@ -120,7 +112,7 @@ static int32_t rehearsal_draw_noise(rehearsal_draws_t *draws, uint32_t i)
     return (int32_t)(draws->noise & 255);
 }
 
-/* --- the judge -------------------------------------------------------------------------------------------------- */
+/* --- distillation ----------------------------------------------------------------------------------------------- */
 
 /* Only a damaged journal has none where they are needed. */
 static const float *rehearsal_former(const gs_rehearsal_t *rehearsal, const gs_node_t *node)
@@ -129,7 +121,7 @@ static const float *rehearsal_former(const gs_rehearsal_t *rehearsal, const gs_n
 }
 
 /* Return the weights that give random stand-ins their targets. */
-static const float *rehearsal_judge(const gs_rehearsal_t *rehearsal, const gs_node_t *node)
+static const float *rehearsal_distillation_weights(const gs_rehearsal_t *rehearsal, const gs_node_t *node)
 {
     const gs_model_t *model = &node->config.model;
     const bool recalls_given = gs_plan_has(model->plan, GS_PLAN_RECALLS_GIVEN) && gs_rehearsal_has_given(&node->config);
@@ -157,7 +149,7 @@ static void rehearsal_softmax(float *values, uint32_t classes)
 typedef struct {
     const uint8_t *rows;
     uint32_t label;
-    const float *judge; /* may be NULL */
+    const float *distilled; /* the weights that soften its targets; may be NULL */
 } rehearsal_choice_t;
 
 /* Find the outline of an absent sample by its number. The teachers' samples come before the image's. */
@@ -166,12 +158,12 @@ static bool rehearsal_choose_outline(const gs_rehearsal_t *rehearsal, const gs_n
 {
     const gs_config_t *config = &node->config;
     if (number >= rehearsal->absent->outlined) {
-        const uint8_t *entry =
-            rehearsal_entry(config, (number - rehearsal->absent->outlined) / GS_REHEARSAL_GIVEN_SAMPLES);
-        if (entry) {
+        const uint32_t index = (number - rehearsal->absent->outlined) / GS_REHEARSAL_GIVEN_SAMPLES;
+        if (index < rehearsal->given_count) {
+            const uint8_t *entry = rehearsal_entry(rehearsal, index);
             *choice = (rehearsal_choice_t){entry + sizeof(uint32_t), gs_load_u32(entry), config->model.given};
         }
-        return entry != NULL;
+        return index < rehearsal->given_count;
     }
     for (uint32_t i = 0; i < config->model.classes * rehearsal->places; ++i) {
         const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, 0, i);
@@ -184,6 +176,19 @@ static bool rehearsal_choose_outline(const gs_rehearsal_t *rehearsal, const gs_n
         number -= outline->absent;
     }
     return false;
+}
+
+void gs_rehearsal_borrow_sample(gs_rehearsal_t *rehearsal, gs_node_t *node)
+{
+    rehearsal_draws_t draws = {.next = UINT32_MAX};
+    rehearsal_choice_t choice;
+    gs_rng_init(&draws.rng, node->config.seed, GS_STREAM_REHEARSAL, node->state->rounds_done, node->id);
+    const uint32_t number = rehearsal_draw(&draws, rehearsal_outlined_samples(rehearsal));
+    if (rehearsal_choose_outline(rehearsal, node, number, &choice)) {
+        const uint8_t held_out = 0;
+        rehearsal->borrowed_label = (uint8_t)choice.label;
+        (void)gs_node_take(node, choice.rows, &rehearsal->borrowed_label, &held_out, 1);
+    }
 }
 
 static void rehearsal_draw_outlined_row(rehearsal_draws_t *draws, const uint8_t *rows, uint32_t width, uint8_t *row)
@@ -211,12 +216,12 @@ static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_nod
     float *targets = rehearsal->targets + (size_t)place * classes;
     rehearsal_draw_outlined_row(draws, choice->rows, node->config.row_bytes, row);
     rehearsal->labels[place] = (uint8_t)choice->label;
-    if (!choice->judge) {
+    if (!choice->distilled) {
         memset(targets, 0, sizeof(float) * classes);
         targets[choice->label] = 1.0f;
         return;
     }
-    memcpy(targets, rehearsal_logits(node, choice->judge, row), sizeof(float) * classes);
+    memcpy(targets, rehearsal_logits(node, choice->distilled, row), sizeof(float) * classes);
     rehearsal_softmax(targets, classes);
     for (uint32_t label = 0; label < classes; ++label) {
         targets[label] = REHEARSAL_JUDGED_SHARE * targets[label];
@@ -251,12 +256,12 @@ static void rehearsal_draw_row(rehearsal_draws_t *draws, const uint8_t *sample, 
     }
 }
 
-/* Write the judge's probabilities of a row, among the spared classes. Returns false if it answers with another
+/* Write the earlier weights' probabilities of a row, among the spared classes. Returns false if they answer with another
    class, since that answer may have been withdrawn. */
 static bool rehearsal_ask(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *probabilities)
 {
     const gs_model_t *model = &node->config.model;
-    const float *logits = rehearsal_logits(node, rehearsal_judge(rehearsal, node), row);
+    const float *logits = rehearsal_logits(node, rehearsal_distillation_weights(rehearsal, node), row);
     uint32_t best = 0;
     for (uint32_t label = 0; label < model->classes; ++label) {
         best = logits[label] > logits[best] ? label : best;
@@ -266,7 +271,7 @@ static bool rehearsal_ask(const gs_rehearsal_t *rehearsal, gs_node_t *node, cons
     return gs_set_has(model->plan->spared, best);
 }
 
-/* The judge rules a new class out everywhere, even where it truly lies. So the classes that are not rehearsed keep
+/* Earlier weights rule a new class out everywhere, even where it truly lies. So the classes that are not rehearsed keep
    a part of the probability that the present weights give them. */
 static void rehearsal_give_leeway(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
 {
@@ -342,8 +347,7 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
     gs_rng_init(&draws.rng, config->seed, GS_STREAM_REHEARSAL, node->round, node->id);
     const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
-    const uint32_t absent =
-        rehearsal->absent->outlined + gs_rehearsal_given_samples(config) + rehearsal->absent->others;
+    const uint32_t absent = rehearsal_outlined_samples(rehearsal) + rehearsal->absent->others;
     memset(rehearsal->targets, 0, rehearsal_target_bytes(config));
     for (uint32_t place = 0; place < batch->count; ++place) {
         const size_t row = gs_batch_row(batch, place);

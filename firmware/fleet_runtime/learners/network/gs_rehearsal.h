@@ -8,6 +8,7 @@
 
 #include "gs_outline.h"
 
+#define GS_REHEARSAL_PLACES_MAX 4u
 #define GS_REHEARSAL_GIVEN_SAMPLES \
     16u /* Given weights count as an absent teacher with so many samples of each class. */
 
@@ -23,6 +24,9 @@ typedef struct {
     gs_absent_t *absent; /* NULL: this image never rehearses */
     uint32_t places;     /* for outlines, in each class */
     size_t outline_bytes;
+    const uint8_t *given; /* the image's outlines; each has its u32 label and its rows */
+    uint32_t given_count;
+    uint8_t borrowed_label; /* See gs_rehearsal_borrow_sample. */
     /* Room for one batch. */
     float *targets;    /* [batch][classes] */
     float *outputs;    /* likewise */
@@ -52,11 +56,11 @@ static inline bool gs_rehearsal_has_given(const gs_config_t *config)
     return config->init == GS_INIT_GIVEN && config->model.given_count == config->model.parameters;
 }
 
-/* Return the rows of the image's outline of a class, or NULL. Each stands for GS_REHEARSAL_GIVEN_SAMPLES in every round. */
-const uint8_t *gs_rehearsal_given_outline(const gs_config_t *config, uint32_t label);
+/* Whether the image has an outline of a class, which stands for GS_REHEARSAL_GIVEN_SAMPLES in every round. */
+bool gs_rehearsal_has_given_outline(const gs_rehearsal_t *rehearsal, uint32_t label);
 
-/* Return the samples that all of those stand for. */
-uint32_t gs_rehearsal_given_samples(const gs_config_t *config);
+/* Before a round without any real sample: make the mean of a random outline the node's only one, to fill its batches. */
+void gs_rehearsal_borrow_sample(gs_rehearsal_t *rehearsal, gs_node_t *node);
 
 /* Write the node's gradient for a batch in which stand-ins replace all but the plan's share `attendance` of the samples.
    Returns the loss. */

@@ -1,0 +1,107 @@
+/* The memory of a network in bursts, and its records in flash (SPEC.md 16.6). */
+#include "../../gs_seal.h"
+#include "gs_bursts.h"
+
+enum {
+    BURSTS_STATE,
+    BURSTS_TALLIES,
+    BURSTS_SOURCES,
+    BURSTS_COACH,
+    BURSTS_FRAMES,
+    BURSTS_SCRATCH,
+    BURSTS_LOG,
+    BURSTS_PARTS
+};
+
+/* Of the longest record. */
+static size_t bursts_record_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t outline_bytes = gs_rehearsal_places(config) ? gs_outline_bytes(config) : 0;
+    return outline_bytes > gs_tally_bytes(config, learning) ? outline_bytes : gs_tally_bytes(config, learning);
+}
+
+static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
+{
+    parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
+    parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
+    parts[BURSTS_SOURCES] = sizeof(gs_source_t) * config->model.classes;
+    parts[BURSTS_COACH] = gs_coach_bytes(config);
+    parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
+    parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;
+    parts[BURSTS_LOG] = bursts_record_bytes(config, learning);
+    return gs_parts_align(parts, BURSTS_PARTS);
+}
+
+size_t gs_bursts_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    size_t parts[BURSTS_PARTS];
+    size_t names_bytes;
+    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
+    const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
+                          gs_bursts_message_bytes(config, learning) <= gs_bursts_room(config);
+    return is_taken ? bursts_list_parts(config, learning, parts) : 0;
+}
+
+void gs_bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_radio_t *radio = &bursts->radio;
+    size_t parts[BURSTS_PARTS];
+    void *at[BURSTS_PARTS];
+    (void)bursts_list_parts(fleet->config, &fleet->learning, parts);
+    gs_parts_place(parts, BURSTS_PARTS, bursts, at);
+    gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
+    gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
+    gs_seal_derive_key(fleet, radio->key);
+    radio->message = at[BURSTS_FRAMES];
+    radio->sealed = radio->message + fleet->config->mtu;
+    radio->heard = radio->sealed + fleet->config->mtu;
+    bursts->sources = at[BURSTS_SOURCES];
+    bursts->outlines.scratch = at[BURSTS_SCRATCH];
+    log->room = at[BURSTS_LOG];
+    log->room_bytes = bursts_record_bytes(fleet->config, &fleet->learning);
+    bursts->phase = GS_BURST_SAVING;
+}
+
+/* The stored record alone decides whether withdrawals are pending. The classes' counts only say how large they are. */
+static void bursts_settle_withdrawals(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    for (uint32_t label = 0; !gs_bursts_has_withdrawals(bursts) && label < fleet->config->model.classes; ++label) {
+        bursts->tallies.notes[label].withdrawn = 0;
+    }
+}
+
+void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (kind == GS_RECORD_BURSTS && len == sizeof bursts->stored) {
+        memcpy(&bursts->stored, data, len);
+        bursts_settle_withdrawals(fleet);
+    } else if (kind == GS_RECORD_TALLY && gs_tallies_read(&bursts->tallies, data, len)) {
+        (void)gs_tallies_accept(&bursts->tallies, false);
+    } else if (kind == GS_RECORD_OUTLINE) {
+        gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
+    }
+}
+
+bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (kind == GS_RECORD_BURSTS) {
+        return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
+    }
+    if (kind == GS_RECORD_ORDER) {
+        return gs_growth_is_order(fleet, data, len);
+    }
+    if (kind == GS_RECORD_OUTLINE) {
+        return gs_outlines_need_record(fleet, data, len);
+    }
+    return kind == GS_RECORD_TALLY && gs_tallies_has(&bursts->tallies, data, len);
+}
+
+void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record)
+{
+    gs_network_store(fleet, GS_RECORD_BURSTS, &gs_bursts_of(fleet)->stored, record, sizeof *record);
+    bursts_settle_withdrawals(fleet);
+}
