@@ -6,7 +6,7 @@ import pytest
 from gossamer.fleet._building.burst_length import burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.spec.constants import Trouble
-from tests.fleet.school import School, table_of
+from tests.fleet.school import GivenSchool, School, table_of
 
 LOW, HIGH = [0, 1, 2, 3, 4], [5, 6, 7, 8, 9]
 long = pytest.mark.long
@@ -28,6 +28,51 @@ def test_a_burst_has_twenty_rounds_for_each_64_samples_unless_the_file_states_th
         school.house.run(30_000)
         assert school.house.costs(0).rounds == rounds
         assert burst_length(school.house.fleet, air_ms(school.house.fleet), rows, 1).all_rounds == rounds
+
+
+@pytest.mark.long(after=2)
+@pytest.mark.parametrize(("first", "later", "rounds"), [(350, 140, 160), (500, 200, 160), (500, 3, 100), (70, 9, 40)])
+def test_a_later_burst_is_as_long_as_its_new_rows_need_also_in_a_full_store(first, later, rounds, tmp_path):
+    """The store has 500 places. A few new rows get the shortest period, which fits five rounds."""
+    with School(tmp_path, table_of("digits"), 1) as school:
+        for rows in first, later:
+            before = school.house.costs(0).rounds
+            school.teach(0, school.pick(rows))
+            school.house.run(30_000)
+        assert school.house.costs(0).rounds - before == rounds
+
+
+@long
+@pytest.mark.parametrize(("rows", "rounds"), [(3, 100), (400, 140)])
+def test_the_predicted_length_of_a_burst_counts_given_weights(rows, rounds, tmp_path):
+    with GivenSchool(tmp_path, 1) as school:
+        fleet = school.house.fleet
+        school.teach(0, school.pick(rows))
+        school.house.run(30_000)
+        assert school.house.costs(0).rounds == burst_length(fleet, air_ms(fleet), rows, 1).all_rounds == rounds
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("outlines", "stays", "classes", "rows", "named"),
+    [
+        ("false", False, [5], 10, ["1st", "2nd", "3rd"]),
+        ("false", False, [1], 40, ["1st", "3rd"]),
+        ("false", False, [1], 2, []),
+        ("false", True, [5], 10, []),
+        ("true", False, [5], 10, []),
+    ],
+)
+def test_boards_name_the_classes_that_only_random_rows_keep(outlines, stays, classes, rows, named, tmp_path):
+    with School(tmp_path, table_of("digits"), 3, options=[f"model.outlines={outlines}"]) as school:
+        school.teach(0, school.pick(60, [0, 1, 2]))
+        school.settle()
+        if not stays:
+            school.stop(0)
+        school.teach(1, school.pick(rows, classes))
+        school.house.run(150_000)
+        for board in 1, 2:
+            assert [line.split()[1] for line in school.house.logs[board] if "may be lost" in line] == named
 
 
 @long
@@ -143,8 +188,8 @@ def test_an_image_that_cannot_keep_the_weights_names_the_classes_that_go(tmp_pat
 
 
 @long
-@pytest.mark.parametrize(("each", "is_outlined"), [(20, True), (7, False)])
-def test_what_a_forgotten_board_taught_is_not_rehearsed(each, is_outlined, tmp_path):
+@pytest.mark.parametrize(("each", "is_outlined", "restarts"), [(20, True, False), (7, False, False), (7, False, True)])
+def test_what_a_forgotten_board_taught_is_not_rehearsed(each, is_outlined, restarts, tmp_path):
     """It has taught the digit 7 as a 1, of which the absent teacher has samples too."""
     with School(tmp_path, table_of("digits"), 3) as school:
         teach_and_leave(school, 0, [row for label in LOW for row in school.pick(each, [label])])
@@ -154,9 +199,12 @@ def test_what_a_forgotten_board_taught_is_not_rehearsed(each, is_outlined, tmp_p
         assert school.percent(2, [7]) < 50
         school.stop(1)
         school.house.say("forget", 2, school.numbers[1])
+        if restarts:
+            school.house.run(1000)
+            school.start(2)
         school.house.run(120_000)
         assert school.percent(2, [7]) >= 70 and school.percent(2, [0, 2, 3, 4]) >= 60
-        assert bool(school.said("the 2nd class may be lost")) != is_outlined
+        assert bool(school.said("the 2nd class may be lost, because lessons of it were withdrawn")) != is_outlined
         assert not is_outlined or school.percent(2, [1]) >= 70
 
 

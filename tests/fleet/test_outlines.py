@@ -10,7 +10,7 @@ from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.outlines import outline_of
 from gossamer.spec.constants import Trouble
 from tests.fleet.school import School, table_of
-from tests.fleet.sharing import House
+from tests.fleet.sharing import House, random_reach
 from tests.messages import mentions
 
 OUTLINE_RECORD = 37
@@ -53,6 +53,86 @@ def test_outlines_pass_from_board_to_board_but_not_those_of_few_samples(house):
     many, _ = [[house.teach(0, label) for _ in range(count)] for label, count in ((0, 8), (1, 7))]
     house.run(60_000)
     assert outlines(house, 2) == [(0, 8, rows_of(many))] and not outlines(house, 0)
+
+
+def paste(house, board, label, count):
+    for _ in range(count):
+        while house.say("add", board, label, house.make(label).hex()) != ["0"]:
+            house.run(100)
+    house.run(100)
+
+
+@pytest.mark.parametrize(
+    ("first", "later", "count"), [(8, 8, 16), (8, 3, 8), (30, 9, 30), (30, 10, 40), (120, 32, 152)]
+)
+def test_an_outline_is_renewed_when_its_class_has_grown_enough(house, first, later, count):
+    house.on(0, 1)
+    for lessons in first, later:
+        paste(house, 0, 0, lessons)
+        house.run(40_000)
+    assert outlines(house, 1)[-1][1] == count
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_outline_is_renewed_in_a_full_store(house, restarts):
+    house.build("fleet.keep=24")
+    house.on(0, 1)
+    for _ in range(2):
+        paste(house, 0, 0, 24)
+        if restarts:
+            house.on(0)
+        house.run(40_000)
+        assert outlines(house, 1)[-1][2][:12] == rows_of(house.samples(0)[0])[:12]  # The mean ignores their order.
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("layout", ["room", "corridor", "rooms"])
+def test_all_of_eight_boards_get_the_outline_of_a_single_class(layout, seed, tmp_path):
+    """No burst follows, so the fleet falls silent at once."""
+    with School(tmp_path, table_of("wine"), 8, seed) as school:
+        corridor = [{board - 1, board + 1} for board in range(8)]
+        school.house.confine({"room": [], "corridor": corridor, "rooms": random_reach(school.draw, 8)}[layout])
+        school.house.run(20_000)
+        school.teach(0, school.pick(12 + 9 * seed, [seed]))
+        school.house.run(300_000)
+        assert all(outlines(school.house, board) for board in range(1, 8))
+
+
+@pytest.mark.long
+def test_the_search_for_an_outline_that_nobody_has_slows_down_but_goes_on(house):
+    house.build("model.outlines=false")
+    house.on(0)
+    house.build()
+    house.on(1, 2, 3)
+    for label in range(4):
+        paste(house, 0, label, 9)
+    house.run(3_600_000)
+    before = house.costs(1)
+    house.run(3_600_000)
+    assert 24 * (house.costs(1).sent_bytes - before.sent_bytes) < 1_000_000
+    house.say("nonce", 0)
+    house.on(0)
+    house.run(120_000)
+    assert [len(outlines(house, board)) for board in (1, 2, 3)] == [4] * 3
+
+
+@pytest.mark.long
+def test_an_outline_whose_samples_were_replaced_is_not_rehearsed(tmp_path):
+    """Its teacher declines outlines from then on, so it is never renewed."""
+    with School(tmp_path, table_of("digits"), 2, classes=[0, 1], options=["fleet.keep=40"]) as school:
+        school.teach(0, school.pick(40))
+        school.settle()
+        school.options.append("model.outlines=false")
+        school.build([0, 1])
+        school.start(0)
+        for row in school.pick(160):
+            school.teach(0, [row], as_class=1 - school.table.labels[row])
+        school.settle()
+        school.stop(0)
+        school.teach(1, school.pick(1, [0]), as_class=1)
+        school.settle()
+        assert school.percent(1) <= 10
 
 
 def test_a_board_that_declines_outlines_gives_and_takes_none_but_learns_with_the_others(house):

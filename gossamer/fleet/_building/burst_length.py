@@ -8,6 +8,7 @@ from typing import NamedTuple
 from gossamer.experiment import Fleet
 from gossamer.spec.constants import (
     BURST_DEFAULT_STEPS,
+    BURST_GIVEN_SAMPLES,
     BURST_PERIOD_MS,
     BURST_PRODUCTS_PER_MS,
     BURST_ROUND_MS_MIN,
@@ -50,5 +51,8 @@ def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Burs
     wanted = 1 if is_fixed else math.ceil(samples / BURST_SAMPLES_PER_SPLIT)
     split = max(1, min(wanted, BURST_SPLIT_MAX, BURST_SPLIT_MS_MAX // round_ms))
     period_ms = max(split * round_ms if split > 1 else all_air_ms, BURST_PERIOD_MS if teachers > 1 else BURST_SOLO_MS)
+    if rules.model.weights and not is_fixed:  # Given weights add rounds, as far as those fit the caller's period.
+        wanted = math.ceil((samples + BURST_GIVEN_SAMPLES) / BURST_SAMPLES_PER_SPLIT)
+        split = max(1, min(wanted, BURST_SPLIT_MAX, period_ms // round_ms))
     steps = bursts.rounds + BURST_SHARING_ROUNDS
     return BurstLength(steps * split - BURST_SHARING_ROUNDS // 2 * (split + 1), steps * split, steps * period_ms)

@@ -230,8 +230,8 @@ typedef struct {
     gs_spacing_t spacing;
     gs_known_t known;
     gs_outlines_t outlines;
-    gs_source_t *sources; /* [classes], as of the last gs_classes_count */
-    gs_source_t total;
+    gs_sources_t *sources; /* [classes], as of the last gs_classes_count */
+    gs_sources_t total;
 
     /* This board's samples. */
     uint8_t classes[GS_CLASS_SET_BYTES];

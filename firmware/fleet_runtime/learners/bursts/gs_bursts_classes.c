@@ -25,7 +25,7 @@ static bool classes_has_weights(const gs_fleet_t *fleet)
 /* --- the table of sources --------------------------------------------------------------------------------------- */
 
 /* List the teachers of a class, and give each of its outlines the samples that it stands for. */
-static void classes_list_shares(gs_fleet_t *fleet, uint32_t label, uint64_t members, gs_share_t *shares)
+static void classes_list_shares(gs_fleet_t *fleet, uint32_t label, uint64_t members, gs_teacher_share_t *shares)
 {
     const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
     gs_network_t *network = gs_network_of(fleet);
@@ -34,16 +34,16 @@ static void classes_list_shares(gs_fleet_t *fleet, uint32_t label, uint64_t memb
     for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot, ++shares) {
         const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
         const gs_outline_t *outline = gs_outlines_of(fleet, label, tally);
-        *shares = (gs_share_t){.samples = (uint16_t)gs_tallies_weight(tallies, tally),
-                               .is_present = gs_attendance_has_holder(fleet, tally, members),
-                               .has_outline = outline != NULL};
+        *shares = (gs_teacher_share_t){.samples = (uint16_t)gs_tallies_weight(tallies, tally),
+                                       .is_present = gs_attendance_has_holder(fleet, tally, members),
+                                       .has_outline = outline != NULL};
         if (outline && !shares->is_present) {
             absent[outline->place] = shares->samples;
         }
     }
-    *shares = (gs_share_t){.samples = gs_growth_is_given_class(fleet, label) ? GS_REHEARSAL_GIVEN_SAMPLES : 0,
-                           .has_outline = gs_rehearsal_has_given_outline(rehearsal, label),
-                           .is_given = true};
+    *shares = (gs_teacher_share_t){.samples = gs_growth_is_given_class(fleet, label) ? GS_REHEARSAL_GIVEN_SAMPLES : 0,
+                                   .has_outline = gs_rehearsal_has_given_outline(rehearsal, label),
+                                   .is_given = true};
     for (uint32_t place = 0; place < rehearsal->places; ++place) {
         gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
         network->has_noted_absent &= outline->absent == absent[place];
@@ -54,8 +54,8 @@ static void classes_list_shares(gs_fleet_t *fleet, uint32_t label, uint64_t memb
 void gs_classes_count(gs_fleet_t *fleet, uint64_t members)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_share_t shares[GS_TALLY_TEACHERS_MAX + 1];
-    bursts->total = (gs_source_t){0};
+    gs_teacher_share_t shares[GS_TALLY_TEACHERS_MAX + 1];
+    bursts->total = (gs_sources_t){0};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         classes_list_shares(fleet, label, members, shares);
         bursts->sources[label] = gs_sources_count(shares, fleet->config->bursts.teachers + 1,
@@ -84,7 +84,7 @@ static bool classes_is_in_burst(const gs_fleet_t *fleet, uint32_t label)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     return gs_set_has(bursts->call.classes, label) ||
-           (gs_source_outlined_of_boards(&bursts->sources[label]) > 0 && classes_can_rehearse(fleet));
+           (gs_sources_outlined_of_boards(&bursts->sources[label]) > 0 && classes_can_rehearse(fleet));
 }
 
 bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
@@ -100,7 +100,7 @@ bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
 
 bool gs_classes_can_substitute(const gs_fleet_t *fleet)
 {
-    const gs_source_t *total = &gs_bursts_of(fleet)->total;
+    const gs_sources_t *total = &gs_bursts_of(fleet)->total;
     return classes_can_rehearse(fleet) && total->outlined >= total->in_weights;
 }
 
@@ -112,10 +112,10 @@ static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan)
     const bool recalls_given = classes_recalls_given(fleet);
     /* Outlines have labels, so they do without the former weights as soon as a single sample was withdrawn. */
     const bool can_distil = classes_has_result(fleet) && !gs_bursts_has_withdrawals(bursts);
-    gs_absent_t absent = {.outlined = gs_source_outlined_of_boards(&bursts->total)};
+    gs_absent_t absent = {.outlined = gs_sources_outlined_of_boards(&bursts->total)};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const gs_source_t *source = &bursts->sources[label];
-        if (gs_source_outlined_of_boards(source) > 0 && can_distil &&
+        const gs_sources_t *source = &bursts->sources[label];
+        if (gs_sources_outlined_of_boards(source) > 0 && can_distil &&
             (!bursts->known.is_exact || gs_set_has(bursts->known.classes, label))) {
             gs_set_add(absent.judged, label);
         }
@@ -139,9 +139,9 @@ static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan)
 static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_source_t *total = &bursts->total;
+    const gs_sources_t *total = &bursts->total;
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const gs_source_t *source = &bursts->sources[label];
+        const gs_sources_t *source = &bursts->sources[label];
         if (source->present + source->outlined + source->in_weights > 0 && !gs_set_has(bursts->call.classes, label)) {
             gs_set_add(plan->spared, label);
         }
@@ -157,7 +157,7 @@ static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
 static uint32_t classes_choose_start(const gs_fleet_t *fleet, const gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_source_t *total = &bursts->total;
+    const gs_sources_t *total = &bursts->total;
     const uint32_t samples = total->present + total->away;
     const bool can_relearn =
         gs_rehearsal_has_given(fleet->config) && total->away == 0 && samples <= CLASSES_RELEARNED_MAX;
@@ -202,12 +202,12 @@ static void classes_know(gs_fleet_t *fleet, bool knows_samples)
 static void classes_name_endangered(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_source_t *total = &bursts->total;
+    const gs_sources_t *total = &bursts->total;
     const uint32_t news = gs_min_u32(bursts->tallies.changed, total->present);
     const bool changes_much = gs_classes_rehearses_beside_new(fleet) ||
                               GS_BURST_NEWS_FACTOR * news >= total->present + total->outlined + total->in_weights;
     for (uint32_t label = 0; classes_has_weights(fleet) && label < fleet->config->model.classes; ++label) {
-        const gs_source_t *source = &bursts->sources[label];
+        const gs_sources_t *source = &bursts->sources[label];
         if (source->is_tainted && !classes_recalls_given(fleet) && !classes_is_in_burst(fleet, label)) {
             gs_owner_log(fleet,
                          "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "

@@ -24,7 +24,7 @@ static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *
 {
     parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
     parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
-    parts[BURSTS_SOURCES] = sizeof(gs_source_t) * config->model.classes;
+    parts[BURSTS_SOURCES] = sizeof(gs_sources_t) * config->model.classes;
     parts[BURSTS_COACH] = gs_coach_bytes(config);
     parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
     parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;

@@ -3,7 +3,7 @@
 #define SOURCES_TAINTED_RATIO 8u /* Up to one withdrawn sample in so many hardly shows in random rows. */
 #define SOURCES_FRAGILE_RATIO 4u /* One present sample for so many absent ones keeps a class. */
 
-static void sources_add(gs_source_t *sum, gs_share_t share)
+static void sources_add(gs_sources_t *sum, gs_teacher_share_t share)
 {
     if (share.is_present) {
         sum->present += share.samples;
@@ -19,9 +19,10 @@ static void sources_add(gs_source_t *sum, gs_share_t share)
     }
 }
 
-gs_source_t gs_sources_count(const gs_share_t *shares, uint32_t teachers, uint32_t withdrawn, gs_source_t *total)
+gs_sources_t gs_sources_count(const gs_teacher_share_t *shares, uint32_t teachers, uint32_t withdrawn,
+                              gs_sources_t *total)
 {
-    gs_source_t row = {0};
+    gs_sources_t row = {0};
     for (uint32_t teacher = 0; teacher < teachers; ++teacher) {
         sources_add(&row, shares[teacher]);
         sources_add(total, shares[teacher]);

@@ -12,7 +12,7 @@ typedef struct {
     bool is_present : 1;
     bool has_outline : 1;
     bool is_given : 1;
-} gs_share_t;
+} gs_teacher_share_t;
 
 /* A row of the table, or the sum of all rows. Each sample is in one of the first three counts. */
 typedef struct {
@@ -23,14 +23,15 @@ typedef struct {
     uint32_t away;       /* the samples of absent boards, with or without an outline */
     bool is_tainted;     /* So much was withdrawn that trained weights no longer stand for `in_weights`. */
     bool is_fragile;     /* Hardly anything but the weights remembers the class. */
-} gs_source_t;
+} gs_sources_t;
 
-static inline uint32_t gs_source_outlined_of_boards(const gs_source_t *source)
+static inline uint32_t gs_sources_outlined_of_boards(const gs_sources_t *source)
 {
     return source->away - source->of_boards;
 }
 
 /* Return the row of a class, and add its counts to `total`. The weights have also learned from `withdrawn` samples. */
-gs_source_t gs_sources_count(const gs_share_t *shares, uint32_t teachers, uint32_t withdrawn, gs_source_t *total);
+gs_sources_t gs_sources_count(const gs_teacher_share_t *shares, uint32_t teachers, uint32_t withdrawn,
+                              gs_sources_t *total);
 
 #endif
