@@ -99,8 +99,9 @@ class School:
 
     def answers(self, board, rows):
         """Return the classes that an application gets."""
-        labels = (self.house.show(board, row.tobytes()).label for row in rows)
-        return np.array([self.classes[label] if label < len(self.classes) else UNKNOWN for label in labels])
+        guesses = (self.house.show(board, row.tobytes()) for row in rows)
+        names = dict(enumerate(self.classes))
+        return np.array([names.get(guess.label, UNKNOWN) if guess.round else UNKNOWN for guess in guesses])
 
     def mistakes(self, board, count):
         """Return unused rows of taught classes that a board gets wrong."""

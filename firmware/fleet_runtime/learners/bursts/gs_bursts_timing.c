@@ -73,8 +73,8 @@ uint32_t gs_timing_split(const gs_fleet_t *fleet)
     const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
     /* Beside stand-ins, lessons get only part of each batch. */
     const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? GS_BURST_GIVEN_SAMPLES : 0;
-    const uint32_t samples =
-        gs_classes_rehearses_beside_new(fleet) ? UINT16_MAX : bursts->tallies.census.samples + given;
+    const bool is_hard = bursts->is_substitute ? gs_bursts_has_lessons(fleet) : gs_classes_rehearses_beside_new(fleet);
+    const uint32_t samples = is_hard ? UINT16_MAX : bursts->tallies.census.samples + given;
     return gs_min_u32(timing_split_for(fleet, samples), fitting);
 }
 
