@@ -99,7 +99,7 @@ class Life:
         """The lessons that count are those which the store has kept."""
         school, board = self.school, self.school.running()[0]
         rows = range(len(school.table.labels))
-        for _ in range(3 * KEEP // 80):
+        for _ in range(6 * KEEP // 80):  # Lessons replace random samples, so it takes this many to replace all.
             school.teach(board, school.pick(80))
             school.unused = self.draw.sample(rows, len(rows))
         kept = {features for _, features in school.house.samples(board)[0]}
