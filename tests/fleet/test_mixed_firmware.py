@@ -45,6 +45,8 @@ def is_intact(record: bytes) -> bool:
 
 
 BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
+BEFORE_OUTLINES = "dfd4dec9"  # This is 0.11.1.
+BEFORE_SUBSTITUTES = "d831f449"  # This is 0.12.0.
 
 
 @pytest.fixture(
@@ -59,8 +61,11 @@ BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
     ],
 )
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("released")
-    with archive_of(request.param, "firmware") as archive:
+    return build_released(request.param, tmp_path_factory.mktemp("released"), APP)
+
+
+def build_released(commit: str, folder: Path, app: Path) -> Path:
+    with archive_of(commit, "firmware") as archive:
         unpack(archive, folder)
     firmware = folder / "firmware"
     portable = firmware / "port/esp_idf/components/gossamer_node/portable"
@@ -68,7 +73,7 @@ def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     rooms = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
     flags = ["-O0", "-D_DEFAULT_SOURCE", "-pthread", f"-I{portable}", *(f"-I{firmware / room}" for room in rooms)]
     sources = [path for path in sources if not path.name.startswith("gs_q8")]
-    return executable("released", [*sources, firmware / "port/bare/gs_flash.c", portable / "gs_identity.c", APP], flags)
+    return executable("released", [*sources, firmware / "port/bare/gs_flash.c", portable / "gs_identity.c", app], flags)
 
 
 class Mixed(Air):
@@ -255,6 +260,44 @@ class TestBesideTheLastFirmwareWithoutRelays:
             air.restart(0)
             air.wait(2)
             assert air.heres[0].samples == before.samples >= 6
+
+
+@pytest.mark.parametrize("commit", [BEFORE_SUBSTITUTES, pytest.param(BEFORE_OUTLINES, marks=pytest.mark.slow)])
+def test_an_upgraded_board_carries_out_the_undo_of_an_older_one_from_outlines(commit: str, tmp_path: Path) -> None:
+    def press(board: int, keys: bytes) -> None:
+        for key in keys:
+            air.type_keys(air.boards[board], bytes([key]))
+            air.wait(1)
+        air.wait(70)
+
+    def answers() -> list[str]:
+        for board in air.boards[1:]:
+            air.type_keys(board, b"?")
+        return [event.text[-1] for event in air.run(air.ms + 1000) if event.kind == Line.TEXT]
+
+    def upgrade(board: int) -> None:
+        air.old.remove(board)
+        air.restart(board)
+        air.wait(70)
+
+    app = Path(__file__).with_name("keyed_app.c")
+    older = build_released(commit, tmp_path, app)
+    file = write_fleet(tmp_path / "fleet", 20, (), boards=3)
+    file.write_text(file.read_text().replace('background = "quiet"', ""))
+    with Mixed(older, {0, 1, 2}, file, tmp_path / "run", "model.bursts=true") as air:
+        air.programs, air.step_ms = (build_board(app), older), 250
+        air.wait(5)
+        press(0, b"01" * 8)
+        upgrade(2)
+        upgrade(0)
+        air.stop(air.boards[0])
+        press(1, b"w" * 24)
+        assert answers() == ["1", "1"]
+        press(1, b"u" * 24)
+        assert answers() == ["0", "0"]
+        assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
+    assert bool(notes_of(air.boards[1].folder, Note.ABSENT)) == (commit == BEFORE_SUBSTITUTES)
+    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
 
 
 def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released: Path, tmp_path: Path) -> None:
