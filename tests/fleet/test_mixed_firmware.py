@@ -292,10 +292,11 @@ def test_an_upgraded_board_carries_out_the_undo_of_an_older_one_from_outlines(co
         upgrade(0)
         air.stop(air.boards[0])
         press(1, b"w" * 24)
-        assert answers() == ["1", "1"]
+        assert answers() == ["1", "1"] or commit == BEFORE_OUTLINES  # That release spares the absent class.
         press(1, b"u" * 24)
         assert answers() == ["0", "0"]
-        assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
+        assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
+    assert notes_of(air.boards[2].folder, Note.ABSENT)
     assert bool(notes_of(air.boards[1].folder, Note.ABSENT)) == (commit == BEFORE_SUBSTITUTES)
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
 

@@ -230,7 +230,7 @@ typedef struct {
     gs_spacing_t spacing;
     gs_known_t known;
     gs_outlines_t outlines;
-    gs_sources_t *sources; /* [classes], as of the last gs_classes_count */
+    gs_sources_t *sources; /* [classes], as of the last gs_classes_count; means need only the total */
     gs_sources_t total;
 
     /* This board's samples. */

@@ -58,8 +58,11 @@ void gs_classes_count(gs_fleet_t *fleet, uint64_t members)
     bursts->total = (gs_sources_t){0};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         classes_list_shares(fleet, label, members, shares);
-        bursts->sources[label] = gs_sources_count(shares, fleet->config->bursts.teachers + 1,
+        const gs_sources_t row = gs_sources_count(shares, fleet->config->bursts.teachers + 1,
                                                   bursts->tallies.notes[label].withdrawn, &bursts->total);
+        if (!fleet->config->bursts.has_means) {
+            bursts->sources[label] = row;
+        }
     }
 }
 
@@ -84,7 +87,7 @@ static bool classes_is_in_burst(const gs_fleet_t *fleet, uint32_t label)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     return gs_set_has(bursts->call.classes, label) ||
-           (gs_sources_outlined_of_boards(&bursts->sources[label]) > 0 && classes_can_rehearse(fleet));
+           (classes_can_rehearse(fleet) && gs_sources_outlined_of_boards(&bursts->sources[label]) > 0);
 }
 
 bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
@@ -141,8 +144,8 @@ static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_sources_t *total = &bursts->total;
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const gs_sources_t *source = &bursts->sources[label];
-        if (source->present + source->outlined + source->in_weights > 0 && !gs_set_has(bursts->call.classes, label)) {
+        if ((gs_growth_is_given_class(fleet, label) || classes_has_samples(fleet, label)) &&
+            !gs_set_has(bursts->call.classes, label)) {
             gs_set_add(plan->spared, label);
         }
     }

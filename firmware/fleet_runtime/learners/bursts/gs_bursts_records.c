@@ -13,18 +13,20 @@ enum {
     BURSTS_PARTS
 };
 
-/* Of the longest record. */
+/* Of the longest record, or 0 if that fits the store's buffer. */
 static size_t bursts_record_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     const size_t outline_bytes = gs_rehearsal_places(config) ? gs_outline_bytes(config) : 0;
-    return outline_bytes > gs_tally_bytes(config, learning) ? outline_bytes : gs_tally_bytes(config, learning);
+    const size_t tally_bytes = gs_tally_bytes(config, learning);
+    const size_t bytes = outline_bytes > tally_bytes ? outline_bytes : tally_bytes;
+    return bytes > GS_KEEP_NOTE_BYTES ? bytes : 0;
 }
 
 static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
 {
     parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
     parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
-    parts[BURSTS_SOURCES] = sizeof(gs_sources_t) * config->model.classes;
+    parts[BURSTS_SOURCES] = config->bursts.has_means ? 0 : sizeof(gs_sources_t) * config->model.classes;
     parts[BURSTS_COACH] = gs_coach_bytes(config);
     parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
     parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;
