@@ -65,10 +65,13 @@ def paste(house, board, label, count):
 @pytest.mark.parametrize(
     ("first", "later", "count"), [(8, 8, 16), (8, 3, 8), (30, 9, 30), (30, 10, 40), (120, 32, 152)]
 )
-def test_an_outline_is_renewed_when_its_class_has_grown_enough(house, first, later, count):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_outline_is_renewed_when_its_class_has_grown_enough(house, first, later, count, restarts):
     house.on(0, 1)
     for lessons in first, later:
         paste(house, 0, 0, lessons)
+        if restarts:
+            house.on(0)
         house.run(40_000)
     assert outlines(house, 1)[-1][1] == count
 

@@ -325,6 +325,10 @@ const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label)
             draft->lessons += keep->quiet[place] == GS_BY_NOBODY ? 0 : gs_crc32(label, &keep->numbers[place], 4);
         }
     }
+    /* After a start, all samples look new. Unless the store is full, the count tells how many are. */
+    if (tallies->notes[label].newest == 0 && before->is_local && keep->count < fleet->config->shard_max) {
+        added -= gs_min_u32(added, before->count);
+    }
     draft->version = before->version + (added > 0 ? added : 1);
     if (draft->count < before->count && keep->count < fleet->config->shard_max) { /* A full store only makes room. */
         ++draft->withdrawals;
