@@ -63,8 +63,8 @@ void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, voi
 {
     const size_t floats = rehearsal_target_bytes(config) / sizeof(float);
     rehearsal->absent = memory;
-    rehearsal->places = gs_rehearsal_places(config);
-    rehearsal->outline_bytes = gs_outline_bytes(config);
+    rehearsal->places = (uint8_t)gs_rehearsal_places(config);
+    rehearsal->outline_bytes = (uint32_t)gs_outline_bytes(config);
     rehearsal->targets = (float *)(void *)((uint8_t *)memory + gs_rehearsal_absent_bytes(config));
     rehearsal->outputs = rehearsal->targets + floats;
     rehearsal->features = (uint8_t *)(rehearsal->outputs + floats);
@@ -72,7 +72,7 @@ void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, voi
     size_t bytes;
     rehearsal->given = gs_config_block(config, GS_BLOCK_OUTLINES, &bytes);
     const size_t entries = gs_rehearsal_has_given(config) ? bytes / rehearsal_entry_bytes(rehearsal) : 0;
-    while (rehearsal->given_count < entries &&
+    while (rehearsal->given_count < gs_min_u32((uint32_t)entries, config->model.classes) &&
            gs_load_u32(rehearsal_entry(rehearsal, rehearsal->given_count)) < config->model.classes) {
         ++rehearsal->given_count;
     }

@@ -20,12 +20,12 @@ typedef struct {
 } gs_absent_t;
 
 typedef struct {
-    const float *former; /* the weights from before the burst; the owner sets this */
-    gs_absent_t *absent; /* NULL: this image never rehearses */
-    uint32_t places;     /* for outlines, in each class */
-    size_t outline_bytes;
+    const float *former;  /* the weights from before the burst; the owner sets this */
+    gs_absent_t *absent;  /* NULL: this image never rehearses */
     const uint8_t *given; /* the image's outlines; each has its u32 label and its rows */
-    uint32_t given_count;
+    uint32_t outline_bytes;
+    uint16_t given_count;
+    uint8_t places;         /* for outlines, in each class */
     uint8_t borrowed_label; /* See gs_rehearsal_borrow_sample. */
     /* Room for one batch. */
     float *targets;    /* [batch][classes] */
