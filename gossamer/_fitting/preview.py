@@ -70,6 +70,7 @@ def preview(fleet: Fleet, boards: Sequence[Rows], tests: Rows) -> Preview:
     scores["together"] = common_scores(job, {0: weights})[0]
     known_share = 1 - float(is_unknown[is_test].mean())
     scores = {name: score * known_share for name, score in scores.items()}
+    scores["constant"] = float(np.bincount(y[is_test]).max() / is_test.sum())
     scores["forest"] = float(forest.score(x[is_test], names[y[is_test]]))
     rows = frozenset(map(row_checksum, x[~is_test], names[y[~is_test]]))
     given = replace(Given.of_fleet(fleet, scaling, weights), rows=rows, is_from_tables=True)

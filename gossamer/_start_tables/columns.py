@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._start_tables.samples import Samples
+from gossamer._start_tables.clocks import (
+    ROWS_MIN,
+    clock_doubt,
+    is_clock,
+    is_row_number,
+    is_sensor_name,
+    is_shuffled_clock,
+)
+from gossamer._start_tables.samples import Samples, listed
 from gossamer._system import quoted
 
 _NUMBER: Final = r"[ _.-]?(id|name|no|nr|num|number|index)\.?"
@@ -23,25 +31,15 @@ _ID_NAME: Final = re.compile(
     rf"(.*[ _])?id|(?-i:.*[a-z]I[dD])|(session|recording|trial|take|run|experiment|repetition|file)({_NUMBER})?",
     re.IGNORECASE,
 )
-_COUNTER_NAME: Final = re.compile(r"(.*[ _])?(index|idx|no|nr|number|counter)\.?|#|row|sample|seq", re.IGNORECASE)
-_TIME_NAME: Final = re.compile(
-    r"((unix|epoch|up|date)?[ _]?time(stamp)?|elapsed|millis|micros|seconds|zeit|tiempo|temps)([ _(\[].*)?"
-    r"|.*[ _]timestamp|t|ts|ms|t_m?s|epoch|date",
-    re.IGNORECASE,
-)
-_UNNAMED: Final = re.compile(r"column_\d+")
-_ROWS_MIN: Final = 10  # Fewer may show any pattern by chance.
-_NAMED_ONE_WAY: Final = 0.9  # A board's clock starts again with each recording.
-_ONE_WAY: Final = 0.97
-_EVEN_SHARE: Final = 0.8
-_EVEN_TOLERANCE: Final = 0.2
 _COPY_SHARE: Final = 0.98  # A copy of the class may have a few slips.
-_UNIX_TIME_MIN: Final = 1e9
 
 _CLOCK: Final = "looks like a clock or a counter"
+_SHUFFLED_CLOCK: Final = "looks like the clock of shuffled rows"
 _ID: Final = "looks like an ID"
 _OWNER: Final = "names a person or a device"
 _COPY: Final = "is a copy of the class"
+_CONSTANT: Final = "is constant within each class"
+_HARM: Final = "or the accuracy will look better than it is"
 
 
 def without_unmeasurable(samples: Samples, kept: Container[str], doubts: Mapping[str, str]) -> Samples:
@@ -53,17 +51,13 @@ def without_unmeasurable(samples: Samples, kept: Container[str], doubts: Mapping
         notes = [f"{name} {why}, but stays, because there are no other features" for name, why in dropped.items()]
         return replace(samples, notes=(*samples.notes, *notes))
     notes = [f"{name} {why}, and is left out; --column {quoted('+' + name)} keeps it" for name, why in dropped.items()]
-    notes += [
-        f"{name} never falls from one row to the next; if it is a time or a counter, add --column "
-        f"{quoted('-' + name)}, or the accuracy will look better than it is"
-        for place, name in enumerate(samples.features)
-        if not reasons[name] and name not in kept and _rises(_steps(samples, place), 1)
-    ]
+    notes += _leak_notes(samples, [name for name, why in reasons.items() if not why and name not in kept])
     settled = {doubts.get(name) or doubts.get(name.removeprefix("column_")) for name in dropped}
     return replace(
         samples,
         x=samples.x[:, [name not in dropped for name in samples.features]],
         features=tuple(name for name in samples.features if name not in dropped),
+        left_out=tuple(dropped),
         is_log=samples.is_log or _CLOCK in reasons.values(),
         notes=(*(note for note in samples.notes if note not in settled), *notes),
     )
@@ -77,62 +71,43 @@ def _reason(samples: Samples, place: int) -> str | None:
         return _OWNER
     if is_whole and _ID_NAME.fullmatch(name):
         return _ID
-    if any(_is_clock(name, values, _steps(samples, place, by_group)) for by_group in (True, False)):
+    if is_clock(samples, place):
         return _CLOCK
-    if is_whole and _is_row_number(samples, place):
+    if is_shuffled_clock(samples, place):
+        return _SHUFFLED_CLOCK
+    if is_whole and is_row_number(samples, place):
         return _ID
-    return _COPY if _is_copy(values, samples.y) else None
+    levels = _class_levels(values, samples.y)
+    if levels == len(np.unique(samples.y)):
+        return _COPY
+    return _CONSTANT if levels > 2 and not is_sensor_name(name) else None  # Two levels may be those of a switch.
 
 
-def _steps(samples: Samples, place: int, by_group: bool = True) -> NDArray[np.float64]:
-    """Return the changes of a column from one row to the next, of its group or of all, without those that are 0."""
-    rows = np.flatnonzero(~samples.is_test)
-    if by_group:
-        rows = rows[np.argsort(samples.groups[rows], kind="stable")]
-    steps: NDArray[np.float64] = np.diff(samples.x[rows, place].astype(np.float64))
-    if by_group:
-        steps = steps[np.diff(samples.groups[rows]) == 0]
-    return steps[np.flatnonzero(steps)]
+def _leak_notes(samples: Samples, names: Container[str]) -> Iterator[str]:
+    """Point out those of the named features that may give the class away, but may also be real."""
+    constant = []
+    for column, name in enumerate(samples.features):
+        if name not in names:
+            continue
+        if _class_levels(samples.x[:, column], samples.y) > 1:
+            constant.append(name)
+        elif doubt := clock_doubt(samples, column):
+            yield f"{name} {doubt}; if it is a time or a counter, add --column {quoted('-' + name)}, {_HARM}"
+    if constant:
+        subject = constant[0] if len(constant) == 1 else f"each of {listed(constant)}"
+        option = quoted("-" + constant[0]) if len(constant) == 1 else "-NAME"
+        yield f"{subject} {_CONSTANT}; if no board measures it, add --column {option}, {_HARM}"
 
 
-def _rises(steps: NDArray[np.float64], share: float) -> bool:
-    return len(steps) >= _ROWS_MIN and bool(np.mean(steps > 0) >= share)
-
-
-def _is_clock(name: str, values: NDArray[np.float32], steps: NDArray[np.float64]) -> bool:
-    """Tell a clock or a counter from a feature by which the table is sorted. That has a name, and uneven steps."""
-    if _TIME_NAME.fullmatch(name):
-        return bool(max(np.sum(steps > 0), np.sum(steps < 0)) >= _NAMED_ONE_WAY * len(steps))
-    if values.min() >= _UNIX_TIME_MIN and (steps > 0).all():
-        return True  # As a float32, such a time changes only every two minutes.
-    if len(steps) < _ROWS_MIN:
-        return False
-    usual = np.median(steps)
-    is_even = np.mean(np.abs(steps - usual) <= _EVEN_TOLERANCE * abs(usual)) >= _EVEN_SHARE
-    if is_even and (_rises(steps, _NAMED_ONE_WAY) or _rises(-steps, _ONE_WAY)):
-        return True
-    return _rises(steps, _ONE_WAY) and bool(_UNNAMED.fullmatch(name) or _COUNTER_NAME.fullmatch(name))
-
-
-def _is_row_number(samples: Samples, place: int) -> bool:
-    """Tell whether a column of integers numbers the rows of each group, in any order."""
-    values = samples.x[:, place]
-    is_dense = place == 0 and len(values) >= _ROWS_MIN and values.min() >= 0 and values.max() <= 2 * len(values)
-    if not (is_dense or _COUNTER_NAME.fullmatch(samples.features[place])):
-        return False
-    pairs = np.column_stack([samples.groups, values])[~samples.is_test]
-    return len(np.unique(pairs, axis=0)) == len(pairs)
-
-
-def _is_copy(values: NDArray[np.float32], y: NDArray[np.uint8]) -> bool:
-    """Tell whether each class has one value of its own in a column."""
+def _class_levels(values: NDArray[np.float32], y: NDArray[np.uint8]) -> int:
+    """Count the distinct values of a column that is constant within each class. Return 0 for any other column."""
     held, numbers = np.unique(values, return_inverse=True)
     classes = np.unique(y)
-    if len(values) < max(_ROWS_MIN, 2 * len(classes)) or not len(classes) <= len(held) <= 2 * len(classes):
-        return False
+    if len(values) < max(ROWS_MIN, 2 * len(classes)) or len(held) > 2 * len(classes):
+        return 0
     counts = np.array([np.bincount(numbers[y == label], minlength=len(held)) for label in classes])
-    is_own = len(set(counts.argmax(axis=1))) == len(classes)
-    return is_own and bool((counts.max(axis=1) >= _COPY_SHARE * counts.sum(axis=1)).all())
+    is_constant = (counts.max(axis=1) >= _COPY_SHARE * counts.sum(axis=1)).all()
+    return len(set(counts.argmax(axis=1))) if is_constant else 0
 
 
 def _class_indicators(samples: Samples) -> list[str]:
@@ -143,4 +118,4 @@ def _class_indicators(samples: Samples) -> list[str]:
         if np.array_equal(values, samples.y == label):
             found[name] = label
     is_complete = len(set(found.values())) >= len(np.unique(samples.y)) - 1
-    return list(found) if is_complete and len(samples.y) >= _ROWS_MIN else []
+    return list(found) if is_complete and len(samples.y) >= ROWS_MIN else []

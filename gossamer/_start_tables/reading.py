@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -10,9 +9,12 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer._start_tables.clocks import is_sensor_name
 from gossamer._start_tables.columns import OWNER_NAME, without_unmeasurable
 from gossamer._start_tables.finding import find_tables, labels_beside
+from gossamer._start_tables.labels import label_guesses, remark_columns
 from gossamer._start_tables.samples import Samples, listed
+from gossamer._start_tables.sources import with_file_sources
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import DataSection, complete_data
 from gossamer.models import Dataset
@@ -24,14 +26,12 @@ from gossamer.models.files import (
     bare,
     first_cells,
     folded,
-    is_moment,
     is_number,
     meant,
     read_noting,
 )
 from gossamer.spec import ROW_FEATURES_MAX
 
-_CLASS_NAME: Final = re.compile(r"class(es)?|labels|target|category", re.IGNORECASE)
 _CLASSES_MAX: Final = 255
 _OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
 _OPTIONS: Final = {"label": "--label", "features": "--column", "test_file": "the test files"}
@@ -51,7 +51,7 @@ _REMEDIES: Final = replace(
 
 @dataclass(frozen=True)
 class _Tables:
-    """The files, and for each column that the user has named, whether it is wanted."""
+    """The files, and whether each column is wanted, where that is not left to the reader."""
 
     files: Sequence[Path]
     tests: Sequence[Path]
@@ -90,12 +90,13 @@ def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str]
     """
     files, tests = find_tables(given)
     head = first_cells(files[0]) if DataSection(file=(files[0].name,)).kind in ("csv", None) else {}
-    tables = _Tables(files, tests, _choices(columns, list(head)))
+    choices = _choices(columns, list(head))
+    tables = _Tables(files, tests, _choices_by_name(head) | choices)
     notes = [f"set aside for testing, because of the name: {listed([file.name for file in tests])}"] if tests else []
     owners = [name for name in head if OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
-    owner = next((name for name in owners if name not in tables.choices and _is_filled(head[name])), None)
-    open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *tables.choices)}
-    guesses = [label] if label or labels_beside(files[0]) else _label_guesses(open_cells, bool(owners))
+    owner = next((name for name in owners if name not in choices and _is_filled(head[name])), None)
+    open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *choices)}
+    guesses = [label] if label or labels_beside(files[0]) else label_guesses(open_cells, bool(owners))
     guess, data, dataset, findings = _read_with_guess(tables, guesses, owner)
     if guess != label:
         notes.append(f"the classes are taken from column {guess!r}; --label names another")
@@ -105,13 +106,12 @@ def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str]
         data, dataset = tables.read(guess, None, findings)
     elif owner:
         notes.append(f"column {owner!r} names a person or a device, so it chooses the boards and is no feature")
-    if unknown := tables.choices.keys() - {bare(column.name) for column in dataset.columns}:
+    if unknown := choices.keys() - {bare(column.name) for column in dataset.columns}:
         raise RunError(f"the tables have no column {min(unknown)!r}", "--column")
     samples = _as_samples(data, dataset, files, notes)
-    samples = without_unmeasurable(samples, set(map(_feature_name, tables.choices)), findings.doubts)
-    if findings.has_named_classes and data.group is None:
-        source = listed([file.name for file in files])
-        samples = replace(samples, groups=np.zeros_like(samples.groups), source=source)
+    samples = without_unmeasurable(samples, set(map(_feature_name, choices)), findings.doubts)
+    if data.group is None:
+        samples = with_file_sources(samples, files, data.groups_of_files)
     return _checked(samples, str(files[0]))
 
 
@@ -125,6 +125,12 @@ def _choices(columns: Sequence[str], names: Sequence[str]) -> dict[str, bool]:
             raise RunError(f"the tables have no column {name!r}", "--column", meant(name, names))
         choices[known.get(folded(name), name)] = not text.startswith("-")
     return choices
+
+
+def _choices_by_name(head: Mapping[str, Sequence[str]]) -> dict[str, bool]:
+    """Keep the reader from taking remarks for the classes, or a sensor's sweep for a row counter."""
+    sensors = [name for name, cells in head.items() if is_sensor_name(name) and all(map(is_number, cells))]
+    return dict.fromkeys(sensors, True) | dict.fromkeys(remark_columns(head), False)
 
 
 def _feature_name(column: str) -> str:
@@ -141,39 +147,24 @@ def _has_few_owners(dataset: Dataset) -> bool:
     return 1 < len(np.unique(owners)) <= len(owners) / _OWNER_ROWS_MIN
 
 
-def _label_guesses(head: Mapping[str, Sequence[str]], has_owners: bool) -> list[str | None]:
-    """Return the columns to try for the classes, in order. None leaves the choice to the reader."""
-    if not head or "label" in map(str.casefold, head):
-        return [None]
-    if named := next(filter(_CLASS_NAME.fullmatch, head), None):
-        return [named]
-    texts = [
-        name
-        for name, cells in head.items()
-        if cells and _is_filled(cells[:1]) and not any(is_number(cell) or is_moment(cell) for cell in cells)
-    ]
-    last = texts[-1] if texts else list(head)[-1]
-    # The reader would take a text column of persons for the classes.
-    return [last] if has_owners else [None, last]
-
-
 def _read_with_guess(
     tables: _Tables, guesses: Sequence[str | None], owner: str | None
 ) -> tuple[str | None, DataSection, Dataset, Findings]:
-    """Read with the first guess at the column of the classes, or with the second if the reader finds none."""
-    findings = tables.findings()
-    try:
-        return guesses[0], *tables.read(guesses[0], owner, findings), findings
-    except ExperimentError:
-        if len(guesses) == 1 or "label" not in findings.missing_columns:
-            raise
-    findings = tables.findings()
-    try:
-        return guesses[1], *tables.read(guesses[1], owner, findings), findings
-    except ExperimentError as error:
-        what = f"has no column 'label', so its last column, {guesses[1]!r}, was tried"
-        fix = f"if each file holds one class, add --label {FILENAME}" if len(tables.files) > 1 else None
-        raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *error.problems]) from None
+    """Read with the first guess at the column of the classes that works. Raises the error of the likeliest."""
+    errors: dict[str, ExperimentError] = {}
+    for guess in guesses:
+        findings = tables.findings()
+        try:
+            return guess, *tables.read(guess, owner, findings), findings
+        except ExperimentError as error:
+            if len(guesses) == 1 or (guess is None and "label" not in findings.missing_columns):
+                raise
+            if guess is not None:
+                errors[guess] = error
+    likeliest = next(iter(errors))
+    what = f"has no column 'label', so the last column that may hold classes, {likeliest!r}, was tried"
+    fix = f"if each file holds one class, add --label {FILENAME}" if len(tables.files) > 1 else None
+    raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *errors[likeliest].problems])
 
 
 def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], notes: Sequence[str]) -> Samples:
@@ -187,17 +178,10 @@ def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], note
         np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
         tuple(_feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
         dataset.class_names,
-        f"each {data.group}" if data.group else listed(_sources(files, data.groups_of_files)),
+        f"each {data.group}" if data.group else listed([file.name for file in files]),
         dataset.is_log,
         (*notes, *read),
     )
-
-
-def _sources(files: Sequence[Path], groups: Sequence[int]) -> tuple[str, ...]:
-    """Name each group after its first file, and after that file's folder if the files are in several."""
-    parts = 2 if len({file.parent for file in files}) > 1 else 1
-    first = {group: file for group, file in reversed(list(zip(groups, files, strict=True)))}
-    return tuple("/".join(first[group].parts[-parts:]) for group in sorted(first))
 
 
 def _checked(samples: Samples, where: str) -> Samples:

@@ -26,6 +26,7 @@ class Samples:
     source: str  # It names the groups, as in "a.csv, b.csv".
     is_log: bool = False
     notes: tuple[str, ...] = ()
+    left_out: tuple[str, ...] = ()  # The columns of numbers that were guessed to be no features.
 
 
 def listed(names: Sequence[str]) -> str:

@@ -52,6 +52,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     for name, meaning in _SCORES.items():
         if name in found.scores:
             print(f"  {found.scores[name]:6.1%}  {meaning}")
+    _warn_of_no_gain(found, tables)
     _offer_forest(found, fleet_file.parent, len(tables.tests))
     write_min_accuracy(fleet_file.parent, max(0, found.scores["together"] - _MARGIN))
     write_reach(fleet_file, found.reach)
@@ -59,6 +60,23 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
         write_weights(fleet_file, found.together.dumps())
         write_learned_rows(fleet, found.together)
         print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+
+
+def _warn_of_no_gain(found: Preview, tables: BoardTables) -> None:
+    """Warn if the boards do not beat the constant answer, and name the likeliest cause."""
+    from gossamer.fleet import beats_constant
+
+    tests = len(tables.tests)
+    constant = found.scores["constant"]
+    if constant == 1:
+        print("warning: all test rows have the same class, so the accuracy says little; test on rows of every class")
+        return
+    if beats_constant(found.scores["together"], constant, tests):
+        return
+    fix = "check that the features can tell the classes apart, and that --label names the right column"
+    if left_out := tables.samples.left_out:
+        fix = f"if a board measures {listed(left_out)}, add --column +NAME for each; otherwise {fix}"
+    print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
 
 
 def _offer_forest(found: Preview, folder: Path, tests: int) -> None:

@@ -9,6 +9,7 @@ from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection,
 from gossamer.experiment._data import (
     CLASS_PARTITIONS,
     COSTS_CORRECTED,
+    FOLDERS_CORRECTED,
     FREE_CORRECTED,
     HEADERS_CORRECTED,
     HEALS_NAMED,

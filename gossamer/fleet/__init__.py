@@ -76,6 +76,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.folders import in_order, is_held_out
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
     from gossamer.fleet._traces.rows import NOBODY, PINS
+    from gossamer.fleet._trying.baseline import beats_constant
     from gossamer.fleet._trying.energy import Draw, Meter
     from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._trying.events import LIMITS, rate_bound

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 import zlib
 from array import array
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import compress
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -23,18 +25,22 @@ from gossamer.models.files._monitor import Capture, as_capture
 from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
 from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_column, label_names
 from gossamer.models.files._sheet import Row, Sheet, find_sheet, plain_sheet
-from gossamer.models.files._text import Text, find_text
+from gossamer.models.files._text import UTF16_MARKS, Text, find_text
 from gossamer.words import counted, from_cell
 
 _START_BYTES: Final = 1 << 20
 _CUT_ROWS_MIN: Final = 5  # Fewer rows do not show which width is the right one.
+_GARBLED_MAX: Final = 0.05  # A larger share of bad rows is a fault of the format rather than of the transmission.
+_MESSAGES_MAX: Final = 0.2  # The same for lines without a number, of which a board prints a dozen when it restarts.
+_GARBLED_ROWS_MIN: Final = 10  # A table of so many rows may always have one bad row.
+_NOT_WINDOWS_TEXT: Final = re.compile(rb"[\x81\x8d\x8f\x90\x9d]")  # Windows-1252 has a letter for every other byte.
 _TRUTHS: Final = {"true": "1", "false": "0"}
 
 
 def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     """Read a table with commas, semicolons, tabs, bars or spaces between its cells. Raises: UnreadableError."""
     data, reading, labels = request.data, request.reading, request.labels
-    text = find_text(lambda: io.BytesIO(content), findings)
+    text = _text_of(content, findings)
     if all(chunk.isspace() for chunk in text.chunks()):
         findings.say("is empty", "write the column names in the first line, and one sample in each further line")
         raise UnreadableError
@@ -58,8 +64,10 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         columns = Columns.of(sheet.names, data, findings, words, every=reading == 1, labels=labels, dates=dates)
         mark = "." if reading == 1 else _mark(sheet, columns, data, findings)
         table = _Table(sheet, columns, mark, findings)
-        for line, cells in _whole_rows(sheet, capture is not None, findings, len(data.files) > 1):
+        where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
+        for line, cells in _whole_rows(sheet, capture is not None, findings, where):
             table.add(cells, line)
+        table.settle_faults(where, may_drop=not data.label_files)  # Labels in another file match by position.
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
         raise UnreadableError from error
@@ -72,10 +80,25 @@ def first_cells(path: Path) -> dict[str, list[str]]:
     with suppress(OSError, EOFError, zlib.error, UnreadableError, csv.Error):
         with open_unpacked(path) as stream:
             start = stream.read(_START_BYTES)
-        text = find_text(lambda: io.BytesIO(start), Findings(str(path)), is_noisy=len(start) == _START_BYTES)
+        text = _text_of(start, Findings(str(path)), is_noisy=len(start) == _START_BYTES)
         if not all(chunk.isspace() for chunk in text.chunks()):
             return {name: cells for name, cells in _open(text, frozenset(), READING)[0].head.items() if name}
     return {}
+
+
+def _text_of(content: bytes, findings: Findings, is_noisy: bool = False) -> Text:
+    """Find the encoding, in spite of a few lines of a serial port's noise. Raises: UnreadableError."""
+    if not content.isascii() and _NOT_WINDOWS_TEXT.search(content) and not content.startswith(UTF16_MARKS):
+        lines = content.decode("utf-8", "replace").split("\n")
+        undecoded = [line for line in lines if "\ufffd" in line]
+        if undecoded and _are_few(len(undecoded), len(lines)):
+            findings.note(f"is not UTF-8 text, in line {lines.index(undecoded[0]) + 1}: taken for noise")
+            is_noisy = True
+    return find_text(lambda: io.BytesIO(content), findings, is_noisy)
+
+
+def _are_few(garbled: int, rows: int) -> bool:
+    return rows >= _GARBLED_ROWS_MIN and garbled <= max(1, _GARBLED_MAX * rows)
 
 
 def _open(text: Text, wanted: frozenset[str], reading: int) -> tuple[Sheet, Capture | None]:
@@ -92,10 +115,9 @@ def _open(text: Text, wanted: frozenset[str], reading: int) -> tuple[Sheet, Capt
     return sheet, capture
 
 
-def _whole_rows(sheet: Sheet, is_capture: bool, findings: Findings, names_file: bool) -> Iterator[Row]:
+def _whole_rows(sheet: Sheet, is_capture: bool, findings: Findings, where: str) -> Iterator[Row]:
     """Yield the rows without a last one that was cut off, and without a few other messages in a monitor's capture."""
     width = len(sheet.names)
-    where = f"in {Path(findings.where).name}, " if names_file else ""
     odd: list[Row] = []  # These are yielded after all, and so reported, unless they turn out to be harmless.
     whole = 0
     for line, cells in sheet.rows():
@@ -142,6 +164,15 @@ def _mark(sheet: Sheet, columns: Columns, data: DataSection, findings: Findings)
     return sheet.mark(places, findings.remedies.option("decimal"), findings)
 
 
+class _Fault(NamedTuple):
+    """What is wrong in a row. `column` is empty if that is the number of its cells."""
+
+    row: int
+    column: str
+    what: str
+    hint: str
+
+
 class _Table:
     """Take up a table line by line: features as numbers, the rest as words."""
 
@@ -149,6 +180,8 @@ class _Table:
         self._findings, self._mark, self._columns = findings, mark, columns
         self._values = array("d")
         self._lines: list[int] = []
+        self._faults: list[_Fault] = []
+        self._messages = 0  # Rows of another width that have no number.
         findings.unit, findings.rows = "line", self._lines
         self._width = len(sheet.names)
         self._previous: Sequence[str] = ["0"] * self._width
@@ -163,7 +196,9 @@ class _Table:
             cells = cells[: self._width]  # a separator at the line's end
         if len(cells) != self._width:
             wrong = f"{len(cells)} cells, the table has {self._width} columns,"
-            self._findings.at("", [row], wrong, "write a cell for each column")
+            self._faults.append(_Fault(row, "", wrong, "write a cell for each column"))
+            if not any(map(is_number, cells)):
+                self._messages += 1
             # Zeros and the previous row's label stand in, which avoids further complaints about this row.
             cells = ["0" if place in self._features else cell for place, cell in enumerate(self._previous)]
         self._previous = cells
@@ -174,11 +209,36 @@ class _Table:
             word = cells[place].strip()
             self._words[name].append(None if word.lower() in MISSING else from_cell(word))
 
+    def settle_faults(self, where: str, may_drop: bool) -> None:
+        """Leave out the faulty rows with a note if they are few, and otherwise report each fault."""
+        rows = {fault.row for fault in self._faults}
+        count = len(self._lines)
+        are_few = self._messages <= _MESSAGES_MAX * count and _are_few(len(rows) - self._messages, count)
+        if not (may_drop and are_few):
+            for fault in self._faults:
+                self._findings.at(fault.column, [fault.row], fault.what, fault.hint)
+        elif rows:
+            first = self._faults[0]
+            why = (
+                f"whose {first.column} is not a number" if first.column else f"which does not have {self._width} cells"
+            )
+            line = self._lines[first.row]
+            self._findings.note(
+                f"left out {counted(len(rows), 'garbled line')}; the first is {where}line {line}, {why}"
+            )
+            self._keep([row not in rows for row in range(count)])
+
+    def _keep(self, is_kept: list[bool]) -> None:
+        self._values = array("d", np.reshape(self._values, (len(is_kept), -1))[is_kept].tobytes())
+        self._words = {name: list(compress(words, is_kept)) for name, words in self._words.items()}
+        self._lines = list(compress(self._lines, is_kept))
+        self._findings.rows = self._lines
+
     def _number(self, column: str, row: int, cell: str) -> float:
         value = number(cell, self._mark)
         if value is None:
             mend = f"write numbers{self._findings.remedies.or_name_features}"
-            self._findings.at(f"column {column!r}", [row], "not a number", mend)
+            self._faults.append(_Fault(row, f"column {column!r}", "not a number", mend))
             return 0.0
         return value
 

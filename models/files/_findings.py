@@ -27,7 +27,6 @@ class Findings:
     missing_columns: set[str] = field(default_factory=set)
     doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
     choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
-    has_named_classes: bool = False  # The classes were taken from the files' names.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
 

@@ -125,7 +125,7 @@ class Columns:
         for name, count in sorted(Counter(names).items()):
             if name and count > 1:
                 findings.say(f"column {name!r} appears {count} times", "give each column a unique name")
-        texts = [name for name in words if name not in dates]
+        texts = [name for name in words if name not in dates and findings.choices.get(name, True)]
 
         def column_of(option: str, asked: str | None) -> str | None:
             found = None if asked is None else find_column(asked, names)
@@ -196,7 +196,9 @@ def _reason(name: str, data: DataSection, words: Sequence[str], findings: Findin
     if data.features is not None:
         return "data.features does not name it"
     if name in findings.choices:
-        return "" if findings.choices[name] else "is not wanted"
+        if findings.choices[name]:
+            return ""
+        return "holds text" if name in words else "is not wanted"
     if NAMELESS.fullmatch(name):
         return "has no name, like the row index that pandas saves"
     return WORDS if name in words else ""

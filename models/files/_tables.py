@@ -14,7 +14,14 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
 from gossamer.models.files._check import is_test_part
-from gossamer.models.files._class_files import FILENAME, class_names, may_have_labels
+from gossamer.models.files._class_files import (
+    FILENAME,
+    FOLDERNAME,
+    class_names,
+    folder_classes,
+    may_have_labels,
+    naming_note,
+)
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
 from gossamer.models.files._labels import stray_rows
@@ -26,6 +33,7 @@ from gossamer.words import counted
 
 _INCOMPLETE_MAX: Final = 0.2  # A file with a larger share of incomplete rows is refused.
 _NAMED: Final = 3
+_NAMING_LABELS: Final = frozenset({"label", FILENAME, FOLDERNAME})  # Without such a column, names give the classes.
 
 
 @dataclass(frozen=True, eq=False)
@@ -40,13 +48,15 @@ def read_tables(
     contents: Sequence[bytes], data: DataSection, findings: Findings, reading: int, labels: Labels, inputs: int | None
 ) -> Raw:
     """Read and join the tables of [data], for a model with so many `inputs` if known. Raises: UnreadableError."""
-    is_asked = label_names(data) == (FILENAME,)
+    is_asked = label_names(data) in ((FILENAME,), (FOLDERNAME,))
     try:
         return _read(contents, data, findings, reading, labels, inputs)
     except UnreadableError:
-        if labels is not Labels.CLASSES or data.label_files or not findings.missing_columns & {"label", FILENAME}:
+        if labels is not Labels.CLASSES or data.label_files or not findings.missing_columns & _NAMING_LABELS:
             raise
-        names, again = class_names(data.files, is_asked), findings.anew()
+        is_by_folder = label_names(data) == (FOLDERNAME,)
+        names = folder_classes(data.files) if is_by_folder else class_names(data.files, is_asked, reading)
+        again = findings.anew()
         if names is None and is_asked:
             again.say("the files' names give only one class", "name each file, or its folder, after its class")
             findings.adopt(again)
@@ -61,8 +71,7 @@ def read_tables(
         raise
     if not is_asked and may_have_labels(raw):
         raise UnreadableError
-    again.note("the tables have no labels, so the classes are taken from the names of their files or folders")
-    again.has_named_classes = True
+    again.note(naming_note(names, data.files, findings.remedies.option("label")))
     findings.adopt(again)
     return raw
 

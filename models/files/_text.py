@@ -10,7 +10,7 @@ from typing import IO, Final
 
 from gossamer.models.files._findings import Findings, UnreadableError
 
-_UTF16: Final = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+UTF16_MARKS: Final = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 _CHUNK: Final = 1 << 20
 
 
@@ -39,7 +39,7 @@ def find_text(source: Callable[[], IO[bytes]], findings: Findings, is_noisy: boo
     A noisy text, such as the log of a serial port, may contain bytes of no encoding. Raises: UnreadableError.
     """
     with source() as stream:
-        encoding = "utf-16" if stream.read(2) in _UTF16 else "utf-8-sig"
+        encoding = "utf-16" if stream.read(2) in UTF16_MARKS else "utf-8-sig"
     line, is_ended = _scan(source, encoding, "replace" if is_noisy else "strict")
     if line is not None:
         encoding = "cp1252"

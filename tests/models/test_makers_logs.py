@@ -27,7 +27,7 @@ def lines(form: str = "{a},{b},{name}") -> list[str]:
 def reading_of(folder: Path, files: dict[str, list[str]], reading: int = READING, **options):
     for name, text in files.items():
         (folder / name).parent.mkdir(exist_ok=True)
-        (folder / name).write_text("\r\n".join(text), newline="")
+        (folder / name).write_text("\r\n".join(text), "latin-1", newline="")
     data, problems = complete_data(DataSection(file=tuple(files), scaling="none", **options), folder)
     assert not problems
     return read(data, reading)
@@ -79,9 +79,30 @@ def test_a_last_line_that_was_cut_off_is_named_and_left_out(tmp_path, last):
     assert any(mentions(note, "b.csv", "line 22") for note in dataset.notes)
 
 
-def test_a_short_line_elsewhere_is_still_an_error(tmp_path):
-    _, problems = reading_of(tmp_path, {"a.csv": ["x,y,label", *lines(), "1,2", "1,2,hall"]})
-    assert "line 62" in problems[0].what
+@pytest.mark.parametrize(
+    "garbled",
+    [["1,2"], ["1,2,ha3,4,hall"], ["1,2#?,porch"], ["\x81\xff\0,2,hall"], ["1,2"] * 3, ["rst:0x1 (POWERON)"] * 12],
+)
+def test_a_few_garbled_lines_are_named_and_left_out(tmp_path, garbled):
+    text = lines()
+    dataset, problems = reading_of(tmp_path, {"a.csv": ["x,y,label", *text[:20], *garbled, *text[20:], "1,,hall"]})
+    assert_all_rows(dataset, problems)
+    assert any(mentions(note, f"{len(garbled)} garbled", "line 22") for note in dataset.notes)
+    assert any(mentions(note, "lack a value", f"line {62 + len(garbled)}") for note in dataset.notes)
+
+
+@pytest.mark.parametrize("garbled", [["1,2"] * 4, ["1,high,hall"] * 4, ["no sensor"] * 16])
+def test_many_garbled_lines_are_an_error(tmp_path, garbled):
+    _, problems = reading_of(tmp_path, {"a.csv": ["x,y,label", *lines(), *garbled, "1,2,hall"]})
+    assert "lines 62, 63" in problems[0].what
+
+
+def test_a_run_that_began_with_places_as_classes_goes_on_with_them(tmp_path):
+    names = [f"{place}/{kind}_{take}.csv" for place in ("hall", "porch") for kind in ("air", "tea") for take in "12"]
+    files = dict.fromkeys(names, ["x,y", *lines("{a},{b}")])
+    assert reading_of(tmp_path, files, 7)[0].class_names == ("hall", "porch")
+    dataset, _ = reading_of(tmp_path, files)
+    assert dataset.class_names == ("air", "tea") and mentions(dataset.notes[0], "data.label", "foldername")
 
 
 @pytest.mark.parametrize(

@@ -256,7 +256,7 @@ def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
     printed = capsys.readouterr().out
     scores = {name: float(percent) for percent, name in re.findall(r"([\d.]+)%  (\w+):", printed)}
     assert scores["alone"] <= 66.7 and min(scores["together"], scores["pooled"]) >= 90  # Each board lacks a species.
-    assert scores["forest"] >= 90 and "behind the forest" not in printed
+    assert scores["forest"] >= 90 and "behind the forest" not in printed and "constant answer" not in printed
     assert "CC BY 4.0" in Path("mine/README.md").read_text()
     test = runpy.run_path("mine/tests/test_untaught.py")
     assert test["MIN_ACCURACY"] == pytest.approx(scores["together"] / 100 - 0.1, abs=0.006)

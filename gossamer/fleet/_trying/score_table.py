@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._trying.baseline import count_commonest, is_like_constant
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
 from gossamer.fleet._trying.scoring import SHORT_TRACE, count_unknown, follows_reports, has_events
@@ -38,6 +39,7 @@ def scored_time(scores: Sequence[Score]) -> str:
 def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
     lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_answers(fleet, scores)]
+    lines += _constant_warning(fleet, scores)
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         lines.append(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (called at once)
     return lines
@@ -134,6 +136,18 @@ def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
         fixes = ", or ".join([f"teach {unit} like them", *(fix for fix, value in settings.items() if value)])
         who = _boards(scores, _has_many_unknown)
         yield f"warning: {who} answered unknown to {share} of the {unit}, which count as misses; {fixes}"
+
+
+def _constant_warning(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
+    """Warn of boards that gain nothing over the constant answer, in a fleet that is scored by its windows."""
+    affected = list(filter(is_like_constant, scores))
+    if not affected or fleet.learner.learns_normal or has_events(fleet):
+        return
+    share = share_text(sum(map(count_commonest, affected)), sum(score.windows for score in affected))
+    yield (
+        f"warning: {_boards(scores, is_like_constant)} did no better than the constant answer ({share}), beyond "
+        f"chance; check that the {unit_of(fleet)} tell the classes apart, and teach more of each class"
+    )
 
 
 def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:

@@ -1,0 +1,164 @@
+"""The guesses about tables keep real sensors, name leaks, and tell boards from classes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossamer._start_tables import deal, read_tables
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet._trying.score_table import score_notes
+from gossamer.fleet.score import Confusion, Score
+from tests.messages import mentions
+
+ROW = np.arange(120)
+NOISE = np.random.default_rng(0).normal(size=120).round(3)
+SHUFFLED = np.random.default_rng(1).permutation(120)
+CLASSES = np.repeat(list("wxyz"), 30)
+
+
+@pytest.fixture(autouse=True)
+def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def write(name: str, header: str, *columns) -> Path:
+    path = Path(name)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    np.savetxt(path, np.column_stack(columns), "%s", ",", header=header, comments="")
+    return path
+
+
+def read_with(name: str, values):
+    header = "" if name == "column_1" else f"{name},noise,label"
+    return read_tables([write("table.csv", header, values, NOISE, CLASSES)], None)
+
+
+@pytest.mark.parametrize(
+    ("name", "values"),
+    [
+        ("A0", 80 - ROW // 3),
+        ("A0", 20 + ROW // 3),
+        ("A0", 4200 - 5 * ROW),
+        ("A0", ROW * 9 % 360),
+        ("column_1", 80 - ROW // 3),
+        ("T", 20 + ROW // 4 / 10),
+        ("waterTemp", 20 + ROW / 2),
+        ("servo_angle", ROW),
+        ("uv_index", ROW // 10),
+        ("time_of_flight", ROW**2),
+        ("index", 900 + 23 * SHUFFLED),
+    ],
+)
+def test_a_sensor_stays_a_feature(name, values):
+    assert read_with(name, values).features[0] == name
+
+
+@pytest.mark.parametrize(
+    ("name", "values"),
+    [
+        ("t", ROW**1.5),
+        ("column_1", ROW % 15 * 20),
+        ("column_1", 5000 - 20 * ROW),
+        ("sample", ROW // 5),
+        ("temp_time", ROW / 2),
+        ("when", 1_700_000_000 + 10 * ROW),
+        ("index", 900 + 3 * SHUFFLED),
+        ("time", SHUFFLED / 2 + NOISE / 100),
+        ("time", 1_700_000_000 + SHUFFLED),
+        ("timestamp", SHUFFLED**2),
+        ("total", np.repeat([38, 39, 38, 31], 30)),
+    ],
+)
+def test_a_clear_leak_is_left_out(name, values):
+    samples = read_with(name, values)
+    assert name not in samples.features and any(f"--column +{name}" in note for note in samples.notes)
+
+
+@pytest.mark.parametrize(
+    ("name", "values"),
+    [
+        ("time", SHUFFLED**1.5),
+        ("when", SHUFFLED / 2),
+        ("when", 1_700_000_000 + SHUFFLED**2),
+        ("when", ROW % 15 / 2),
+        ("when", 80 - ROW // 3),
+        ("door", np.repeat([0, 1, 1, 0], 30)),
+        ("celsius", np.repeat([18, 21, 18, 25], 30)),
+    ],
+)
+def test_a_possible_leak_stays_with_a_note(name, values):
+    samples = read_with(name, values)
+    (note,) = (note for note in samples.notes if "--column" in note)
+    assert name in samples.features and f"--column -{name}" in note
+
+
+@pytest.mark.parametrize(
+    ("header", "other", "classes"),
+    [
+        ("room,remarks", ["fine", "windy"] * 60, CLASSES),
+        ("room,Comment", ["fine", "windy"] * 60, ROW // 30),
+        ("room,unit", ["lux"] * 120, CLASSES),
+        ("room,photo", [f"p{row // 2 if row > 1 else -row - 1}" for row in ROW], CLASSES),
+    ],
+)
+def test_other_text_is_not_taken_for_the_class(header, other, classes):
+    samples = read_tables([write("table.csv", f"noise,{header}", NOISE, classes, other)], None)
+    assert samples.y.tolist() == (ROW // 30).tolist()
+
+
+def test_notes_are_the_classes_if_nothing_else_can_be():
+    assert read_tables([write("table.csv", "hz,note", NOISE, CLASSES)], None).classes == tuple("wxyz")
+
+
+@pytest.mark.parametrize(
+    ("form", "label", "boards"),
+    [
+        ("{place}/{kind}_{take}.csv", None, 2),
+        ("{place}/0{take}-{kind}.csv", None, 2),
+        ("{place}/{kind}/{take}.csv", None, 2),
+        ("room{number}/room{number}_{kind}{take}.csv", None, 2),
+        ("{place}/{kind}_{place}_{take}.csv", "filename", 2),
+        ("{kind}/{kind}_{place}_{take}.csv", None, 3),
+        ("{kind}/sample_{number}{take}.csv", None, 3),
+        ("{kind}/{place}_{take}.csv", "foldername", 3),
+    ],
+)
+def test_folders_are_boards_unless_they_are_classes(form, label, boards):
+    for rows, (number, kind, take) in zip(np.split(NOISE, 8), np.ndindex(2, 2, 2), strict=True):
+        name = form.format(place=["hall", "office"][number], number=number, kind=["air", "tea"][kind], take=take)
+        write(name, "a,b", rows, rows + 100 * kind)
+    tables = deal(read_tables([Path()], label))
+    samples = tables.samples
+    assert samples.classes == ("air", "tea") and np.array_equal(samples.y, samples.x[:, 1] > 50)
+    assert [set(samples.y[rows]) for rows in tables.boards] == [{0, 1}] * boards
+
+
+@pytest.mark.parametrize(("counts", "boards"), [((120, 0), 3), ((115, 3), 3), ((115, 117), 2), ((120, 40), 2)])
+def test_labelled_files_are_joined_only_if_each_is_of_one_class(counts, boards):
+    files = [write(f"{count}.csv", "a,label", NOISE, np.where(count > ROW, "x", "y")) for count in counts]
+    assert len(deal(read_tables(files, None)).boards) == boards
+
+
+def test_a_trial_names_the_boards_that_gain_nothing_over_the_constant_answer():
+    def score(common: int, rare: int, right: int) -> Score:
+        pairs = Counter({(0, 0): right - rare, (0, 1): common + rare - right, (1, 1): rare})
+        return Score(told=1, windows=common + rare, right=right, confusion=Confusion(windows=pairs))
+
+    Path("fleet.toml").write_text('name = "f"\n[fleet]\nclasses = ["x", "y"]\nfeatures = 1\nranges = [[0, 1]]\n')
+    # The standard error of 80 % on 100 rows is 4 points, so chance reaches 86.6 %.
+    scores = [score(80, 20, 87), score(80, 20, 86), score(80, 20, 50), score(9, 0, 5), score(9, 1, 10), Score()]
+    (warning,) = score_notes(load_fleet("fleet.toml"), scores)
+    assert mentions(warning, "boards 1, 2 did", "constant answer", "80.0%")
+
+
+@pytest.mark.long
+def test_a_new_project_that_learns_nothing_names_the_columns_that_it_lost(capsys):
+    write("table.csv", "switch,a,label", ROW // 30, ROW % 3, CLASSES)
+    assert main(["new", "mine", "--from", "arduino", "table.csv"]) == 0
+    (warning,) = (line for line in capsys.readouterr().out.splitlines() if "constant answer" in line)
+    assert mentions(warning, "warning", "25.0%", "switch", "--column")
