@@ -57,7 +57,7 @@ def without_unmeasurable(samples: Samples, kept: Container[str], doubts: Mapping
         samples,
         x=samples.x[:, [name not in dropped for name in samples.features]],
         features=tuple(name for name in samples.features if name not in dropped),
-        left_out=tuple(dropped),
+        class_copies=tuple(name for name, why in dropped.items() if why in (_COPY, _CONSTANT)),
         is_log=samples.is_log or _CLOCK in reasons.values(),
         notes=(*(note for note in samples.notes if note not in settled), *notes),
     )

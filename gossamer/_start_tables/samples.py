@@ -26,7 +26,7 @@ class Samples:
     source: str  # It names the groups, as in "a.csv, b.csv".
     is_log: bool = False
     notes: tuple[str, ...] = ()
-    left_out: tuple[str, ...] = ()  # The columns of numbers that were guessed to be no features.
+    class_copies: tuple[str, ...] = ()  # These columns were left out, but may be sensors without noise.
 
 
 def listed(names: Sequence[str]) -> str:

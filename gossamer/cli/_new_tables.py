@@ -74,8 +74,8 @@ def _warn_of_no_gain(found: Preview, tables: BoardTables) -> None:
     if beats_constant(found.scores["together"], constant, tests):
         return
     fix = "check that the features can tell the classes apart, and that --label names the right column"
-    if left_out := tables.samples.left_out:
-        fix = f"if a board measures {listed(left_out)}, add --column +NAME for each; otherwise {fix}"
+    if copies := tables.samples.class_copies:
+        fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
     print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
 
 
@@ -83,6 +83,10 @@ def _offer_forest(found: Preview, folder: Path, tests: int) -> None:
     """Save the forest, and say how to export it, if the boards are far behind."""
     import joblib
 
+    from gossamer.fleet import beats_constant
+
+    if not beats_constant(found.scores["forest"], found.scores["constant"], tests):
+        return
     lead = found.scores["forest"] - found.scores["together"]
     if lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS / tests):
         return
