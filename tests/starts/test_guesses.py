@@ -94,7 +94,19 @@ def test_a_clear_leak_is_left_out(name, values):
 def test_a_possible_leak_stays_with_a_note(name, values):
     samples = read_with(name, values)
     (note,) = (note for note in samples.notes if "--column" in note)
-    assert name in samples.features and f"--column -{name}" in note
+    assert name in samples.features and note.startswith(name) and f"--column -{name}" in note
+
+
+@pytest.mark.parametrize(("rows", "features"), [(9, "t x y a"), (10, "t a"), (11, "a")])
+def test_a_pattern_needs_ten_rows_or_steps(rows, features):
+    y = ROW[:rows] % 3
+    table = write("table.csv", "t,x,y,a,label", ROW[:rows] / 2, y == 0, y == 1, NOISE[:rows], y)
+    assert read_tables([table], None).features == tuple(features.split())
+
+
+def test_a_kept_column_of_persons_chooses_no_boards():
+    samples = read_tables([write("table.csv", "user,a,label", ROW % 2, NOISE, CLASSES)], None, ["+user"])
+    assert samples.features == ("user", "a") and not samples.groups.any()
 
 
 @pytest.mark.parametrize(
