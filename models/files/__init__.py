@@ -102,6 +102,8 @@ def read_noting(
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read as `read` does, for a caller that has its own remedies or examines the findings."""
     labels = _labels(data, task)
+    # A dropped row would shift the labels of another file, or change a private run's shards and sampling rate.
+    findings.may_drop_garbled = public is None and not data.label_files
     try:
         contents = read_bytes(data.files, data.sha256, findings)
         if room is not None and data.kind == "csv":

@@ -67,7 +67,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
         for line, cells in _whole_rows(sheet, capture is not None, findings, where):
             table.add(cells, line)
-        table.settle_faults(where, may_drop=not data.label_files)  # Labels in another file match by position.
+        table.settle_faults(where)
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
         raise UnreadableError from error
@@ -209,12 +209,12 @@ class _Table:
             word = cells[place].strip()
             self._words[name].append(None if word.lower() in MISSING else from_cell(word))
 
-    def settle_faults(self, where: str, may_drop: bool) -> None:
+    def settle_faults(self, where: str) -> None:
         """Leave out the faulty rows with a note if they are few, and otherwise report each fault."""
         rows = {fault.row for fault in self._faults}
         count = len(self._lines)
         are_few = self._messages <= _MESSAGES_MAX * count and _are_few(len(rows) - self._messages, count)
-        if not (may_drop and are_few):
+        if not (self._findings.may_drop_garbled and are_few):
             for fault in self._faults:
                 self._findings.at(fault.column, [fault.row], fault.what, fault.hint)
         elif rows:

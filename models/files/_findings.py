@@ -27,6 +27,7 @@ class Findings:
     missing_columns: set[str] = field(default_factory=set)
     doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
     choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
+    may_drop_garbled: bool = True  # Otherwise each garbled line is an error.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
 
@@ -53,7 +54,9 @@ class Findings:
 
     def anew(self) -> Findings:
         """Return empty findings for another try at the same files."""
-        return Findings(self.where, remedies=self.remedies, choices=self.choices)
+        return Findings(
+            self.where, remedies=self.remedies, choices=self.choices, may_drop_garbled=self.may_drop_garbled
+        )
 
     def adopt(self, other: Findings) -> None:
         """Replace everything by the findings of a better try."""

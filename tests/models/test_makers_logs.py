@@ -24,13 +24,13 @@ def lines(form: str = "{a},{b},{name}") -> list[str]:
     ]
 
 
-def reading_of(folder: Path, files: dict[str, list[str]], reading: int = READING, **options):
+def reading_of(folder: Path, files: dict[str, list[str]], reading: int = READING, public=None, **options):
     for name, text in files.items():
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text("\r\n".join(text), "latin-1", newline="")
     data, problems = complete_data(DataSection(file=tuple(files), scaling="none", **options), folder)
     assert not problems
-    return read(data, reading)
+    return read(data, reading, public=public)
 
 
 def assert_all_rows(dataset, problems) -> None:
@@ -95,6 +95,14 @@ def test_a_few_garbled_lines_are_named_and_left_out(tmp_path, garbled):
 def test_many_garbled_lines_are_an_error(tmp_path, garbled):
     _, problems = reading_of(tmp_path, {"a.csv": ["x,y,label", *lines(), *garbled, "1,2,hall"]})
     assert "lines 62, 63" in problems[0].what
+
+
+def test_a_garbled_line_is_an_error_in_a_private_run_or_beside_a_file_of_labels(tmp_path):
+    files = {"a.csv": ["x,y,label", *lines(), "1,2", "1,2,hall"]}
+    assert "line 62" in reading_of(tmp_path, files, public=lambda *_: np.arange(10))[1][0].what
+    (tmp_path / "y.csv").write_text("0\n1\n" * 31)
+    files = {"x.csv": [*lines("{a},{b}"), "1,#", "1,2"]}
+    assert "line 61" in reading_of(tmp_path, files, labels_file="y.csv")[1][0].what
 
 
 def test_a_run_that_began_with_places_as_classes_goes_on_with_them(tmp_path):
