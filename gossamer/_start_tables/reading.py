@@ -58,7 +58,7 @@ class _Tables:
     choices: Mapping[str, bool]
 
     def findings(self) -> Findings:
-        return Findings(str(self.files[0].absolute()), remedies=_REMEDIES, choices=self.choices)
+        return Findings(str(self.files[0].absolute()), remedies=_REMEDIES, choices=self.choices, is_new_project=True)
 
     def read(self, label: str | None, owner: str | None, findings: Findings) -> tuple[DataSection, Dataset]:
         """Raises GossamerError."""

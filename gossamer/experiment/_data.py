@@ -53,7 +53,7 @@ TESTS_DRAWN: Final = 7  # from this reading on, a limited test set is a random s
 LOGS_CORRECTED: Final = 7  # from this reading on, a monitor's timestamp hides no feature, and R's header is read
 HEALS_NAMED: Final = 7  # from this reading on, `heal` ends a fault only for the nodes that it names
 PRIVACY_CORRECTED: Final = 8  # from this reading on, a private run fits nothing to its shards, and samples at one rate
-FOLDERS_CORRECTED: Final = 8  # from this reading on, file names that recur across folders are the classes
+FOLDERS_CORRECTED: Final = 8  # from this reading on, label = "filename" also finds names that recur across folders
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 FORMAT_OPTIONS: Final = {name: one.options for name, one in FORMATS.items()}

@@ -11,7 +11,6 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import FOLDERS_CORRECTED, READING
 from gossamer.models.files._raw import WORDS, Raw
 
 FILENAME: Final = "filename"  # As `data.label`, it asks for this unless a column has that name.
@@ -29,14 +28,15 @@ _CODE_MAX: Final = 255
 _SHARED_MAX: Final = 16
 
 
-def class_names(paths: Sequence[str], is_asked: bool, reading: int = READING) -> list[str] | None:
+def class_names(paths: Sequence[str], is_asked: bool, finds_places: bool = True) -> list[str] | None:
     """Name the class of each file after the file or else its folder. Returns None if that gives only one class.
 
     Names that differ only in a number usually tell boards or recordings apart, so they count only if `is_asked`.
+    With `finds_places`, file names that recur across folders are the classes.
     """
     files = [_without_part(PurePath(PurePath(path).name.removesuffix(".gz")).stem) for path in paths]
     folders = [_without_part(PurePath(path).parent.name) for path in paths]
-    if reading >= FOLDERS_CORRECTED and (recurring := _recurring_names(files, folders, is_asked)):
+    if finds_places and (recurring := _recurring_names(files, folders, is_asked)):
         return recurring
     choices = [[_TAKE.sub("", name) for name in names] for names in (files, folders)]
     if all(choices[1]) and 1 < len(set(folders)) < len(set(files)):

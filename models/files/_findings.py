@@ -28,6 +28,7 @@ class Findings:
     doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
     choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
     may_drop_garbled: bool = True  # Otherwise each garbled line is an error.
+    is_new_project: bool = False  # No experiment file relies on how earlier releases read these tables.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
 
@@ -55,7 +56,11 @@ class Findings:
     def anew(self) -> Findings:
         """Return empty findings for another try at the same files."""
         return Findings(
-            self.where, remedies=self.remedies, choices=self.choices, may_drop_garbled=self.may_drop_garbled
+            self.where,
+            remedies=self.remedies,
+            choices=self.choices,
+            may_drop_garbled=self.may_drop_garbled,
+            is_new_project=self.is_new_project,
         )
 
     def adopt(self, other: Findings) -> None:

@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import DataSection
+from gossamer.experiment import FOLDERS_CORRECTED, DataSection
 from gossamer.models.files._check import is_test_part
 from gossamer.models.files._class_files import (
     FILENAME,
@@ -55,7 +55,9 @@ def read_tables(
         if labels is not Labels.CLASSES or data.label_files or not findings.missing_columns & _NAMING_LABELS:
             raise
         is_by_folder = label_names(data) == (FOLDERNAME,)
-        names = folder_classes(data.files) if is_by_folder else class_names(data.files, is_asked, reading)
+        # tea/ann.csv looks like hall/tea.csv, so an experiment keeps its folders as classes unless it asks.
+        finds_places = findings.is_new_project or (is_asked and reading >= FOLDERS_CORRECTED)
+        names = folder_classes(data.files) if is_by_folder else class_names(data.files, is_asked, finds_places)
         again = findings.anew()
         if names is None and is_asked:
             again.say("the files' names give only one class", "name each file, or its folder, after its class")

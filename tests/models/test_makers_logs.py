@@ -105,11 +105,13 @@ def test_a_garbled_line_is_an_error_in_a_private_run_or_beside_a_file_of_labels(
     assert "line 61" in reading_of(tmp_path, files, labels_file="y.csv")[1][0].what
 
 
-def test_a_run_that_began_with_places_as_classes_goes_on_with_them(tmp_path):
+def test_an_experiment_keeps_folders_as_classes_unless_a_new_run_asks_for_file_names(tmp_path):
     names = [f"{place}/{kind}_{take}.csv" for place in ("hall", "porch") for kind in ("air", "tea") for take in "12"]
     files = dict.fromkeys(names, ["x,y", *lines("{a},{b}")])
-    assert reading_of(tmp_path, files, 7)[0].class_names == ("hall", "porch")
     dataset, _ = reading_of(tmp_path, files)
+    assert dataset.class_names == ("hall", "porch") and mentions(dataset.notes[0], "data.label", "filename")
+    assert reading_of(tmp_path, files, 7, label="filename")[0].class_names == ("hall", "porch")
+    dataset, _ = reading_of(tmp_path, files, label="filename")
     assert dataset.class_names == ("air", "tea") and mentions(dataset.notes[0], "data.label", "foldername")
 
 
