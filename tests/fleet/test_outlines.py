@@ -88,6 +88,15 @@ def test_an_outline_is_renewed_in_a_full_store(house, restarts):
         assert outlines(house, 1)[-1][2][:12] == rows_of(house.samples(0)[0])[:12]  # The mean ignores their order.
 
 
+def test_an_outline_is_renewed_when_another_class_takes_half_of_its_places(house):
+    house.build("fleet.keep=24")
+    house.on(0, 1)
+    for label, lessons in (0, 24), (1, 12):
+        paste(house, 0, label, lessons)
+        house.run(60_000)
+    assert [count for _, count, _ in outlines(house, 1)][-2:] == [12, 12]
+
+
 @pytest.mark.long(after=1)
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("layout", ["room", "corridor", "rooms"])
