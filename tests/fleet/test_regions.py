@@ -257,3 +257,26 @@ def test_a_board_without_room_in_the_table_says_so_and_knows_its_place(site):
     site.run(200_000)
     assert site.knows(32, CELLAR, ATTIC) == [True, True] and site.knows(0, CELLAR, ATTIC) == [True, False]
     assert sum("over 32 boards" in line for line in site.logs[32]) == 1
+
+
+@pytest.mark.parametrize("model", ["bursts", "examples"])
+@pytest.mark.parametrize("caller", [1, 2])
+def test_forget_takes_a_place_that_an_interrupted_undo_has_left(site, model, caller):
+    site.begin(model)
+    for write in range(1, 7):
+        site.add(1, CELLAR)
+        site.settle()
+        site.say("cut", 1, write)
+        site.say("undo", 1)
+        site.settle()
+        site.say("cut", 1, 0)
+        site.on(1)
+        site.settle()
+        site.say("forget", caller, 1)
+        site.settle()
+        assert site.knows(0, CELLAR) == site.knows(1, CELLAR) == [False]
+
+
+def test_a_full_store_says_once_how_to_remove_outdated_rows(site):
+    site.begin(boards=1, options="keep = 12")
+    assert ["forget" in line for line in site.logs[0] if "store is full" in line] == [True]

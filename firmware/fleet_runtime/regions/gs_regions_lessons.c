@@ -165,13 +165,18 @@ void gs_regions_review(gs_fleet_t *fleet)
     regions->reviewed_samples = samples;
 }
 
-/* A running board has the last word on its region. If it was forgotten, the region goes when its samples do. */
+/* A running board has the last word on its region. If it was forgotten, the region goes when its samples do, or
+   at once if it has none, as after a power cut between their removal and the region's record. */
 void gs_regions_take(gs_fleet_t *fleet, const gs_region_t *region)
 {
     gs_region_t draft = fleet->regions->local;
     if (draft.version == 0 || gs_region_key(region) != gs_region_key(&draft) || region->version == UINT32_MAX) {
         (void)gs_regions_merge(fleet, region);
     } else if (region->version >= draft.version && memcmp(region, &draft, sizeof draft) != 0) {
+        const bool is_forgotten = region->count == 0 && regions_count_samples(fleet).samples == 0;
+        while (is_forgotten && draft.count > 0) {
+            regions_remove_box(&draft, fleet->regions->founders, 0);
+        }
         draft.version = region->version;
         regions_publish(fleet, &draft);
     }
