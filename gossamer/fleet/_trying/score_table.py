@@ -40,6 +40,8 @@ def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
     lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_answers(fleet, scores)]
     lines += _constant_warning(fleet, scores)
+    if fleet.own.unknown_below and any(score.accuracy >= 0 for score in scores):
+        lines.append('"held-out" is the accuracy that on_round reports, before fleet.unknown_below rejects any answer')
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         lines.append(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (called at once)
     return lines
