@@ -280,3 +280,16 @@ def test_forget_takes_a_place_that_an_interrupted_undo_has_left(site, model, cal
 def test_a_full_store_says_once_how_to_remove_outdated_rows(site):
     site.begin(boards=1, options="keep = 12")
     assert ["forget" in line for line in site.logs[0] if "store is full" in line] == [True]
+
+
+def test_a_lesson_that_forget_has_missed_keeps_its_place(site):
+    site.begin()
+    site.add(1, CELLAR)
+    site.settle()
+    site.say("group", 1, 1)
+    site.say("forget", 2, 1)
+    site.add(1, ATTIC, label=1)
+    site.settle()
+    site.say("group", 1, 0)
+    site.run(300_000)
+    assert site.state(1).samples == 1 and site.knows(0, CELLAR, ATTIC) == [False, True]
