@@ -43,7 +43,7 @@ def test_every_score_has_a_row_and_a_name() -> None:
     assert set(GRADIENT_SCORES) == {score for score, row in SCORES.items() if row.source is ScoreSource.STEPS}
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long(after=len(OF_HESSIAN) + 1)  # Both sources of scores have a quick case.
 @pytest.mark.parametrize(("score", "model"), CASES)
 def test_equal_in_numpy_native_and_host(score: str, model: dict[str, Any], tmp_path: Path) -> None:
     assert_equal_everywhere(scored(score, model), tmp_path)

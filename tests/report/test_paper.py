@@ -82,6 +82,22 @@ def test_figures_are_refused_before_any_run_without_matplotlib(
     assert mentions(capsys.readouterr().err, "[figures]") and not Path("runs").exists()
 
 
+def test_a_run_is_drawn_over_the_mean_bytes_of_a_node_with_a_band_from_worst_to_best() -> None:
+    pytest.importorskip("matplotlib")
+    run = gs.run(TABLES, set={"experiment.nodes": 4, "topology.kind": "star"}, show=False)
+    message_bytes, *_, hub_bytes = sorted(run.columns["bytes_sent"][0])
+    assert hub_bytes == 3 * message_bytes
+    (plot,) = run.figure("bytes").axes
+    (band,) = plot.collections
+    kilobytes, percent = plot.lines[0].get_data()
+    assert kilobytes == pytest.approx([rounds * 6 * message_bytes / 4 / 1000 for rounds in (2, 4, 5)])
+    first = 100 * run.score[1]
+    assert first.min() < first.max() and percent[0] == pytest.approx(first.mean())
+    edges = {y for x, y in band.get_paths()[0].vertices if x == kilobytes[0]}
+    assert sorted(edges) == pytest.approx([first.min(), first.max()])
+    assert run.figure("rounds").axes[0].lines[0].get_xdata().tolist() == [2, 4, 5]
+
+
 @pytest.mark.long
 def test_a_figure_has_the_measured_rounds_and_the_interval_over_seeds() -> None:
     pytest.importorskip("matplotlib")

@@ -85,6 +85,26 @@ def test_a_clock_that_restarts_is_left_out_but_a_duration_is_not():
     assert dealt("log.csv").samples.features == ("seconds", "a")
 
 
+@pytest.mark.parametrize("name", ["millis", "Uhr"])
+@pytest.mark.parametrize("devices", ["ab" * 15, "aabac" * 6], ids=["equal", "unequal"])
+def test_a_clock_is_left_out_if_interleaved_devices_each_have_one(name, devices):
+    boot_ms = {"a": 90_000, "b": 500, "c": 40_000}
+    rows = (
+        f"{a},{device},{boot_ms[device] + 20 * devices[:row].count(device)},{'xyz'[label]}\n"
+        for row, (device, (a, _), label) in enumerate(zip(devices, VALUES, LABELS, strict=True))
+    )
+    Path("log.csv").write_text("".join([f"a,device,{name},label\n", *rows]))
+    samples = dealt("log.csv").samples
+    assert samples.features == ("a",) and samples.is_log
+
+
+def test_a_shared_clock_is_left_out_if_devices_report_at_uneven_times():
+    devices = np.random.default_rng(0).choice(list("abc"), len(VALUES))
+    rows = (f"{a},{devices[row]},{20 * row},{'xyz'[LABELS[row]]}\n" for row, (a, _) in enumerate(VALUES))
+    Path("log.csv").write_text("".join(["a,device,Uhr,label\n", *rows]))
+    assert dealt("log.csv").samples.features == ("a",)
+
+
 def test_a_feature_by_which_the_table_is_sorted_is_only_pointed_out():
     rows = (f"{row**2}.5,{a},{'xyz'[label]}\n" for row, ((a, _), label) in enumerate(zip(VALUES, LABELS, strict=True)))
     Path("sorted.csv").write_text("".join(["weight,a,label\n", *rows]))

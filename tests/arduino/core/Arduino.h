@@ -41,7 +41,11 @@ class String
     {
         text_ += letter;
     }
-    void trim();
+    void trim()
+    {
+        text_.erase(text_.find_last_not_of(" \t\r\n") + 1);
+        text_.erase(0, text_.find_first_not_of(" \t\r\n"));
+    }
 
   private:
     std::string text_;

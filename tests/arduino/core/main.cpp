@@ -96,12 +96,6 @@ esp_err_t esp_wifi_set_max_tx_power(int8_t power)
     return radio_mode == WIFI_MODE_NULL ? ESP_FAIL : ESP_OK;
 }
 
-void String::trim()
-{
-    text_.erase(text_.find_last_not_of(" \t\r\n") + 1);
-    text_.erase(0, text_.find_first_not_of(" \t\r\n"));
-}
-
 size_t Stream::write(const uint8_t *bytes, size_t len)
 {
     return static_cast<size_t>(::write(STDOUT_FILENO, bytes, len));
