@@ -42,7 +42,8 @@ needs_builder = pytest.mark.skipif(
 
 
 def run(*words: object) -> None:
-    done = subprocess.run([str(word) for word in words], capture_output=True, text=True, timeout=900)
+    """Run a build tool. It gives way to the boards of other tests, which may be running in real time."""
+    done = subprocess.run(["nice", *map(str, words)], capture_output=True, text=True, timeout=900)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

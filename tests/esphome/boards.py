@@ -20,6 +20,7 @@ from tests.esphome.conftest import COMPONENTS, KEY, PYTHON, esphome
 
 HERE = Path(__file__).parent
 PATIENCE_S = 90
+_PASSED = "The time has passed"  # The action run_for of host.yaml logs this.
 CXX = ("g++", "-std=gnu++20")
 
 
@@ -54,7 +55,8 @@ def build(folder: Path, block: dict, python: Path = PYTHON, on_guess: str = "") 
 
     def make(target: Path, *command: str | Path) -> Path:
         if not target.exists():
-            done = subprocess.run([*command, *compiling, "-o", target], cwd=project, capture_output=True)
+            # The boards of other tests may be running in real time.
+            done = subprocess.run(["nice", *command, *compiling, "-o", target], cwd=project, capture_output=True)
             assert done.returncode == 0, done.stderr.decode()[:4000]
         return target
 
@@ -132,6 +134,12 @@ class Board:
 
     def wait_for(self, entity: str, value):
         self.wait(lambda: self.states.get(entity) == value)
+
+    def run_for(self, seconds: float):
+        """Wait until the board has taken all earlier calls, and has then sensed for so long by its clock."""
+        had = self.log.count(_PASSED)
+        self.call("run_for", ms=round(1000 * seconds))
+        self.wait(lambda: self.log.count(_PASSED) > had)
 
     def cut_power(self):
         for process in (self._program, self._client):

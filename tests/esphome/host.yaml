@@ -53,6 +53,11 @@ api:
         - gossamer.label:
             class: !lambda return name;
             last: 2s
+    - action: run_for
+      variables: { ms: int }
+      then:
+        - delay: !lambda return ms;
+        - logger.log: { format: The time has passed, level: INFO }
     - action: undo
       then:
         - gossamer.undo:

@@ -95,11 +95,11 @@ def test_one_board_is_taught_exercises_and_another_reports_them(folder, python, 
 
     for name in ("raise", "row"):
         teacher.call("play_rows", path=str(tmp_path / f"{name}-taught"))
-        time.sleep(5)  # a window, and the time that a label reaches back
+        teacher.run_for(5)  # a window, and the time that a label reaches back
         had = teacher.states["Examples"]
         while teacher.states["Examples"] < had + 3:
             teacher.press(f"Teach {name}")
-            time.sleep(1.5)
+            teacher.run_for(1.5)
     pupil.wait(lambda: pupil.states["Examples"] == teacher.states["Examples"])
     for name in ("row", "raise"):
         pupil.call("play_rows", path=str(tmp_path / f"{name}-new"))
@@ -140,7 +140,7 @@ def test_a_plug_that_reports_changes_gives_one_notice(folder, start):
 
     def play(watts, seconds):
         board.call("set_power", watts=str(watts))
-        time.sleep(seconds)
+        board.run_for(seconds)
 
     for watts, name in (2000, "running"), (140, "running"), (60, "running"), (1, "finished"):
         had = board.states["Examples"]
@@ -152,8 +152,8 @@ def test_a_plug_that_reports_changes_gives_one_notice(folder, start):
     before = len(board.history)
     for watts, seconds in (1, 2), (140, 7), ("nan", 2), (450, 3), (-1, 0):  # a pause, the motor, an outage, and the end
         assert not [value for name, value in board.history[before:] if name in ("Guess", "Heard")]
+        ended_s = time.monotonic()
         play(watts, seconds)
-    ended_s = time.monotonic()
     board.wait_for("Heard", "finished")
     assert time.monotonic() - ended_s > 3 and "outside its `range`" not in board.log
     assert [value for name, value in board.history[before:] if name == "Guess"] == ["finished"]
@@ -185,11 +185,11 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
         board.wait_for("Peers", 1)
     for count, (turn, word) in enumerate((turn, word) for turn in range(3) for word in words):
         say(teacher, 0, word, turn)
-        time.sleep(1.9)
+        teacher.run_for(1.9)
         teacher.call("label", name=word)
         teacher.wait_for("Examples", count + 1)
     pupil.wait_for("Examples", 6)
-    time.sleep(MUTED_S)
+    pupil.run_for(MUTED_S)
     for word in words:
         say(pupil, 1, word, 0)  # another person
         pupil.wait_for("Guess", word)
@@ -225,10 +225,10 @@ def relay(folder, tmp_path_factory):
 def test_typed_commands_switch_the_relay_at_the_first_start(relay, start, tmp_path):
     board = start(relay, "a")
     board.wait_for("Examples", 0)
-    time.sleep(1.5)  # The first window fills.
+    board.run_for(1.5)  # The first window fills.
     for group, word in (0, "alexa"), (0, "jarvis"), (0, "computer"), (1, "jarvis"):
         board.call("play_sound", path=recording(tmp_path, group, word, 0))
-        time.sleep(3)
+        board.run_for(3)
     board.wait(lambda: board.values("Lights") == [False, True, False, True])
     assert board.values("Recognized") == ["lights on", "lights off", "lights on"] and board.states["Examples"] == 0
     assert 50 < board.states["Confidence"] <= 100
@@ -240,9 +240,9 @@ def test_a_light_shows_when_to_speak_after_the_wake_word(folder, start, tmp_path
     block |= {"wake_word": "jarvis", "on_wake": {"switch.turn_on": "lights"}, "on_sleep": {"switch.turn_off": "lights"}}
     board = start(build(folder, block), "a")
     board.wait_for("Examples", 0)
-    time.sleep(1.5)  # The first window fills.
+    board.run_for(1.5)  # The first window fills.
     board.call("play_sound", path=recording(tmp_path, 0, "computer", 0))
-    time.sleep(3)
+    board.run_for(3)
     board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 0))
     board.wait_for("Lights", True)
     assert not board.values("Recognized")
@@ -254,7 +254,7 @@ def test_no_board_obeys_a_word_that_is_being_taught(relay, start, tmp_path):
     boards = teacher, _ = start(relay, "a", 1), start(relay, "b", 2)
     for board in boards:
         board.wait_for("Peers", 1)
-    time.sleep(1.5)  # The first window fills.
+        board.run_for(1.5)  # The first window fills.
     teacher.press("Teach lights on")
     teacher.wait_for("Last lesson", "Say 'lights on' now")
     for board in boards:
@@ -262,7 +262,8 @@ def test_no_board_obeys_a_word_that_is_being_taught(relay, start, tmp_path):
     for board in boards:
         board.wait_for("Examples", 1)
     teacher.wait(lambda: teacher.states["Last lesson"].startswith("Taught 'lights on'"))
-    time.sleep(MUTED_S)
+    for board in boards:
+        board.run_for(MUTED_S)
     for board in boards:
         assert not board.values("Recognized") and not board.states["Lights"] and board.values("Guess") == ["unknown"]
         board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 0))
@@ -274,7 +275,7 @@ def test_stopping_frees_the_microphone_and_drops_what_was_heard(relay, start, tm
     board = start(relay, "a")
     board.wait_for("Examples", 0)
     word = recording(tmp_path, 0, "jarvis", 0)
-    time.sleep(1.5)  # The first window fills.
+    board.run_for(1.5)  # The first window fills.
     board.call("start_listening")  # It listens already, so one stop must still free the microphone.
 
     def hear():
@@ -283,7 +284,7 @@ def test_stopping_frees_the_microphone_and_drops_what_was_heard(relay, start, tm
         board.call("play_sound", path=word)
         board.wait(lambda: len(board.values("Recognized")) > had)
         took_ms = round(1000 * (time.monotonic() - began_s))
-        time.sleep(1.5)
+        board.run_for(1.5)
         return took_ms
 
     # The first stop cuts the word in two. At the second, its best window has passed, but it is not yet reported.
@@ -296,7 +297,7 @@ def test_stopping_frees_the_microphone_and_drops_what_was_heard(relay, start, tm
         board.call("start_listening")
         board.call("label", name="lights off")  # It must not reach back to the word.
         board.wait(lambda: "no complete window" in board.states["Last lesson"])
-        time.sleep(2.5)
+        board.run_for(2.5)
         assert board.values("Recognized") == before and board.states["Listening"] == "listens"
     hear()
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -62,23 +61,30 @@ def test_virtual_boards_equal_the_simulation(tmp_path: Path) -> None:
     assert "stack:" in (tmp_path / "hil/nodes/node-00000.log").read_text()
 
 
-class Puller(threading.Thread):
-    """Pull boards' plugs, one after the other, once the first of them runs."""
+class UnpluggedPlace(HilPlace):
+    """From the second round on, unplug one board amid each round's frames, until its loss has been reported."""
 
-    def __init__(self, bench: VirtualBench, *numbers: int) -> None:
-        super().__init__()
-        self._bench, self._numbers = bench, numbers
-        self.start()
+    def __init__(self, job: Job, folder: Path, bench: VirtualBench, pulled: tuple[int, ...], told: Told) -> None:
+        def plug_in_when_lost(kind: str, **details: Any) -> None:
+            told(kind, **details)
+            if kind == "lost":
+                bench.plug(*details["nodes"])
 
-    def run(self) -> None:
-        while self._bench._boards[self._numbers[0]].line is None:
-            time.sleep(0.05)
-        time.sleep(0.7)
-        for number in self._numbers:
-            self._bench.unplug(number)
-            time.sleep(0.5)
-            self._bench.plug(number)
-            time.sleep(0.3)
+        super().__init__(job, folder, bench, tell=plug_in_when_lost)
+        self._unplug = bench.unplug
+        self._pulled = dict(enumerate(pulled, 1))
+
+    def round(self, number: int) -> list[Row]:
+        receive = self._carrier.receive
+
+        def receive_and_unplug(timeout_s: float) -> Any:
+            received = receive(timeout_s)
+            if received and number in self._pulled:
+                self._unplug(self._pulled.pop(number))
+            return received
+
+        with patch.object(self._carrier, "receive", receive_and_unplug):
+            return super().round(number)
 
 
 @pytest.mark.slow(after=1)
@@ -88,12 +94,9 @@ def test_boards_that_are_unplugged_and_plugged_in_again_change_no_bit(
 ) -> None:
     job, told = small_job(tmp_path, nodes=boards, rounds=rounds), Told()
     bench = VirtualBench(boards, tmp_path / "boards")
-    puller = Puller(bench, *pulled)
-    try:
-        assert bits(HilPlace(job, tmp_path / "hil", bench, tell=told), job) == simulated(job, tmp_path / "sim")
-    finally:
-        puller.join()
-    assert {"lost", "back"} == set(told.kinds) and told.kinds.count("lost") == told.kinds.count("back")
+    place = UnpluggedPlace(job, tmp_path / "hil", bench, pulled, told)
+    assert bits(place, job) == simulated(job, tmp_path / "sim")
+    assert told.kinds == ["lost", "back"] * len(pulled)
     assert "vanished from" in told[0][1]["why"]
 
 

@@ -16,6 +16,7 @@ import pytest
 from gossamer import native, twin_sim
 from gossamer.errors import CoreError, GossamerError, RunError
 from gossamer.link import line_place
+from gossamer.link.processes import NodeProcess
 from gossamer.twin_sim.host import HostPlace
 from gossamer.twin_sim.native import NativePlace
 from tests.conformance.test_equal import combination, first_difference, prepare, run
@@ -57,13 +58,21 @@ def test_no_process_stays_after_an_error_of_ours(tmp_path: Path) -> None:
 
 def test_a_process_that_hangs_is_ended_by_force(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(line_place, "STOP_TIMEOUT_S", 0.3)
+    deadlines_s = []
+    wait = NodeProcess.wait
+
+    def noting_deadline(process: NodeProcess, deadline_s: float) -> None:
+        assert deadline_s <= time.monotonic() + 0.3
+        deadlines_s.append(deadline_s)
+        wait(process, deadline_s)
+
     with HostPlace(small_job(tmp_path), tmp_path) as place:
         place.start(0)
         started = pids(place)
         for pid in started:
             os.kill(pid, signal.SIGSTOP)
-        stopping_s = time.monotonic()
-    assert time.monotonic() - stopping_s < 2.0  # one deadline for all, not one each
+        monkeypatch.setattr(NodeProcess, "wait", noting_deadline)
+    assert len(deadlines_s) == 4 and len(set(deadlines_s)) == 1
     assert not any(map(runs, started))
 
 

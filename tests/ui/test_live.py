@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import re
 import shutil
 import threading
-import time
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.error import HTTPError
@@ -19,6 +19,7 @@ from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.files import write_whole
 from gossamer.live import LiveRun, LiveServer, LiveStudy
+from gossamer.live._drawing import Drawing
 from gossamer.record import Run, RunReader, read_run
 from gossamer.report import SCRIPT, Series, body, chart, document, size
 from gossamer.runs.studying import StudyRequest, run_study
@@ -90,14 +91,23 @@ def test_a_page_waits_for_the_next_round(run: Run) -> None:
 
 
 @pytest.mark.long
-def test_who_waits_when_the_run_ends_gets_its_last_round(run: Run) -> None:
+def test_who_waits_when_the_run_ends_gets_its_last_round(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    waiting = threading.Event()
+    newer_than = Drawing.newer_than
+
+    async def noting_the_wait(drawing: Drawing, number: int) -> tuple[int, str]:
+        if number == 1:
+            asyncio.get_running_loop().call_soon(waiting.set)  # This runs once the request is suspended.
+        return await newer_than(drawing, number)
+
+    monkeypatch.setattr(Drawing, "newer_than", noting_the_wait)
     rest = cut(run, 29)
     answers: list[str] = []
     with serve(run) as server:
         ask(server, "")
         asking = threading.Thread(target=lambda: answers.append(ask(server, "newer?1")))
         asking.start()
-        time.sleep(0.3)  # it waits by now
+        assert waiting.wait(60)
         with (run.folder / "metrics.jsonl").open("ab") as file:
             file.write(rest)
     asking.join()
