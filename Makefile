@@ -1,6 +1,6 @@
 # Every command sets itself up: .venv is made and filled when it is missing or its requirements have changed.
 .DEFAULT_GOAL := help
-.PHONY: help try demo demo-pc demo-emu test test-long test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
+.PHONY: help try demo demo-pc demo-emu test test-long test-untimed test-realtime test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
 .NOTPARALLEL:
 
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
@@ -15,8 +15,10 @@ TF_MODELS ?= 30
 TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export tests/door/test_framework_to_board.py::test_keras
 # SHARE=3/10 runs the third tenth of the exhaustive cases, and PART=1/2 the first half of the files.
 # REPORTS names a folder for JUnit files, and EXCEPT_PASSED such a file whose passed tests `make test` leaves out.
+# ROTATED_OUT names a list of the files whose long tests are left out (.ci/rotation.toml).
 SHARE ?= 1/1
 PART ?= 1/1
+ROTATION = --share=$(SHARE) $(if $(ROTATED_OUT),--rotated-out=$(ROTATED_OUT))
 pytest = -m pytest $(PYTEST_OPTIONS) $(if $(REPORTS),--junitxml=$(REPORTS)/$(1).xml)
 
 help: ## Print what there is to make
@@ -62,13 +64,17 @@ demo-emu: # of demo, where there is an emulator
 test: setup-dev ## Run the quick tests
 	python $(call pytest,quick) --quick $(if $(EXCEPT_PASSED),--except-passed=$(EXCEPT_PASSED)) </dev/null
 
-test-long: setup-dev ## Run the others: sanitizers, emulators, containers, brokers, exhaustive ones
-	-gossamer toolchain install </dev/null
-	python $(call pytest,long) -m 'long or slow' --share=$(SHARE) --part=$(PART) </dev/null
+test-long: test-untimed test-realtime ## Run the others: sanitizers, emulators, containers, brokers, exhaustive ones
 
-test-all: setup-dev ## Run both
+test-untimed: setup-dev # of test-long
 	-gossamer toolchain install </dev/null
-	python $(call pytest,all) -m '' </dev/null
+	python $(call pytest,long) -m '(long or slow) and not realtime' $(ROTATION) --part=$(PART) </dev/null
+
+test-realtime: setup-dev # of test-long; these need a machine that does nothing else
+	-gossamer toolchain install </dev/null
+	python $(call pytest,realtime) -m '(long or slow) and realtime' $(ROTATION) </dev/null
+
+test-all: test test-long ## Run both
 
 test-tf: ## Test what needs TensorFlow (2 GB in .venv-tf): train, quantize, and compare freshly converted models
 	@scripts/setup tf

@@ -31,6 +31,7 @@ class Case:
     duration_s: float
     cpu_s: float  # with fixtures and child processes; tests/conftest.py measures it
     skip: str | None  # its message
+    is_rotated_out: bool  # Most long cases of its file were left out.
 
 
 @dataclass(frozen=True)
@@ -66,7 +67,8 @@ def read_cases(path: Path) -> Iterator[Case]:
             message = skipped.get("message", "") if module else re.sub(r".*?Skipped: |..$", "", skipped.text or "")
         measured = case.find("properties/property[@name='cpu_s']")
         cpu_s = 0.0 if measured is None else float(measured.get("value", 0))
-        yield Case(path.stem, name, float(case.get("time", 0)), cpu_s, message)
+        is_rotated_out = case.find("properties/property[@name='rotated_out']") is not None
+        yield Case(path.stem, name, float(case.get("time", 0)), cpu_s, message, is_rotated_out)
 
 
 def print_durations(cases: Sequence[Case], table: Path) -> None:
@@ -83,7 +85,7 @@ def print_costliest(title: str, cases: Sequence[Case], group_of: Callable[[Case]
     """Add up the times of each group of cases within a report, and print the groups that took the most CPU time."""
     groups: defaultdict[str, list[Case]] = defaultdict(list)
     for case in cases:
-        groups[f"{case.report:6} {group_of(case)}".rstrip()].append(case)
+        groups[f"{case.report:8} {group_of(case)}".rstrip()].append(case)
     sums = [
         (sum(case.cpu_s for case in members), sum(case.duration_s for case in members), name)
         for name, members in groups.items()

@@ -66,7 +66,25 @@ DEPRECATIONS: Final = (
     "default::FutureWarning",
     "default:(?s).*deprecat:UserWarning",
 )
+# All tests of these files get the marker realtime.
+REALTIME_FILES: Final = {
+    f"tests/{folder}/test_{name}.py"
+    for folder, names in {
+        "arduino": ["sketches"],
+        "emu": ["cluster_docker", "containers", "tutorial"],
+        "esphome": ["host"],
+        "fleet": ["on_usb", "releases_idf"],
+        "hil": ["bench", "check", "commands", "flash", "stream", "virtual"],
+        "hil/idf": ["broker", "client", "flashing", "harsh", "profiles", "run"],
+        "link": ["mqtt", "mqtt_faults"],
+        "sim": ["replay"],
+        "ui": ["boards_page", "live"],
+    }.items()
+    for name in names
+}
 _ALL_LONG: Final = re.compile(r"^pytestmark = (\[\s+|.*)pytest\.mark\.(long|slow)\b", re.MULTILINE)
+_TIMES: Final = Path(__file__).with_name("times.tsv")  # .ci/times.py writes it.
+_EARLY_S: Final = 30  # Files that take longer start first.
 _CPU_BEFORE_S: Final = pytest.StashKey[float]()
 
 
@@ -75,6 +93,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--except-passed", type=Path, metavar="XML", help="leave out what passed in this JUnit file")
     parser.addoption("--share", default="1/1", metavar="K/N", help="of the slow cases, run the K-th of N shares")
     parser.addoption("--part", default="1/1", metavar="K/N", help="of the test files, run the K-th of N parts")
+    parser.addoption("--rotated-out", type=Path, metavar="LIST", help="leave out the long tests of the listed files")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -128,26 +147,55 @@ def pytest_make_collect_report(
 @pytest.hookimpl(tryfirst=True)  # before -m looks at the markers
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if "PYTEST_XDIST_WORKER" in os.environ:
-        items.sort(key=_place_in_run)  # Workers must agree on the order.
+        # Workers must agree on the order. If a long file came last, all would wait for one worker.
+        durations_s = {} if config.option.quick else _longest_files()
+        items.sort(key=lambda item: (-durations_s.get(_file_of(item), 0), item.path))
     cases = defaultdict(list)
     for item in items:
         cases[item.nodeid.partition("[")[0]].append(item)
+        if _file_of(item) in REALTIME_FILES:
+            item.add_marker("realtime")
     others = _of_other_parts(items, *_fraction(config, "--part"))
     for name, of_test in cases.items():
         for place, item in enumerate(of_test):  # long(after=2) and slow(after=2) leave the first two cases unmarked
             item.own_markers = [mark for mark in item.own_markers if place >= mark.kwargs.get("after", 0)]
         slow = [item for item in of_test if item.get_closest_marker("slow")]
         others |= _of_other_shares(name, slow, *_fraction(config, "--share"))
+    if config.option.rotated_out:
+        others |= _rotate_out(items, set(config.option.rotated_out.read_text("utf-8").split()))
     if config.option.except_passed:
         others |= _passed_in(config.option.except_passed, items)
     config.hook.pytest_deselected(items=list(others))
     items[:] = [item for item in items if item not in others]
 
 
-def _place_in_run(item: pytest.Item) -> tuple[str, Path]:
-    """Sort by path, but start the browser's tests with those of `hil`: at the end, all would wait for one worker."""
-    folder = item.nodeid.removeprefix("tests/").partition("::")[0].partition("/")[0]
-    return "hil" if folder == "ui" else folder, item.path
+def _file_of(item: pytest.Item) -> str:
+    return item.nodeid.partition("::")[0]
+
+
+def _longest_files() -> dict[str, float]:
+    """Return the recorded duration of each file that should start early. Rows that cannot be read are ignored."""
+    table = _TIMES.read_text("utf-8") if _TIMES.exists() else ""
+    rows = re.findall(r"^(\S+)\t(?:long|realtime)\t\S+\t(\d+\.\d)$", table, re.MULTILINE)
+    return {file: float(duration_s) for file, duration_s in rows if float(duration_s) > _EARLY_S}
+
+
+def _rotate_out(items: list[pytest.Item], files: set[str]) -> set[pytest.Item]:
+    """Return the long cases of some files, except the first of a file that has no quick test.
+
+    Slow cases keep their shares, since they would never run if they also had to wait for their file's turn.
+    """
+    by_file = defaultdict(list)
+    for item in items:
+        if _file_of(item) in files:
+            item.user_properties.append(("rotated_out", True))
+            if not item.get_closest_marker("slow"):
+                by_file[item.path].append(item)
+    left_out = set()
+    for cases in by_file.values():
+        long = [item for item in cases if item.get_closest_marker("long")]
+        left_out.update(long[1:] if long == cases else long)
+    return left_out
 
 
 def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: int) -> set[pytest.Item]:
@@ -165,7 +213,7 @@ def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: in
 
 def _of_other_parts(items: list[pytest.Item], part: int, parts: int) -> set[pytest.Item]:
     """Divide the tests by their files' names alone, so that machines which collect different files still agree."""
-    return {item for item in items if zlib.crc32(item.nodeid.partition("::")[0].encode()) % parts != part - 1}
+    return {item for item in items if zlib.crc32(_file_of(item).encode()) % parts != part - 1}
 
 
 def _passed_in(report: Path, items: list[pytest.Item]) -> set[pytest.Item]:

@@ -33,6 +33,7 @@ jobs:
           - long --part 1/3
           - long --part 2/3
           - long --part 3/3
+          - realtime
     uses: ./.github/workflows/steps.yml
     with:
       arguments: ${{ matrix.steps }}
@@ -147,6 +148,7 @@ jobs:
           - long --part 6/8
           - long --part 7/8
           - long --part 8/8
+          - realtime
     uses: ./.github/workflows/steps.yml
     with:
       arguments: --all ${{ matrix.steps }}
@@ -164,6 +166,7 @@ jobs:
           - long --part 1/3
           - long --part 2/3
           - long --part 3/3
+          - realtime
     uses: ./.github/workflows/steps.yml
     with:
       arguments: --newest ${{ matrix.steps }}

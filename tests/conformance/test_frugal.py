@@ -66,6 +66,7 @@ def test_numpy_native_and_host_agree(case: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.realtime
 def test_a_free_run_of_processes_is_replayed(tmp_path: Path) -> None:
     groups = 'boards.groups=[{nodes = "0-2", frugal = true}, {nodes = "3", last_layers = 1}]'
     policy = "policy.name=dpsgd", "experiment.rounds=8"

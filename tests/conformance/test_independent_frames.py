@@ -79,6 +79,7 @@ def test_random_experiments(draw, seed, tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.realtime
 def test_a_free_run_with_frames_that_overtake_each_other_loses_none_and_is_replayed(tmp_path):
     frames = "policy.frames=independent", "link.mtu_bytes=200", "experiment.rounds=8"
     folder = run_free(tmp_path / "run", *BAD_LINKS, "link.delay_ms=2.0", "link.jitter_ms=2.0", *frames)

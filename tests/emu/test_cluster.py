@@ -69,6 +69,7 @@ def part(folder: Path, name: str, *words: str) -> Iterator[subprocess.Popen[byte
 @needs_mosquitto
 @pytest.mark.usefixtures("chain")
 @pytest.mark.slow
+@pytest.mark.realtime
 def test_a_cluster_goes_on_with_the_next_coordinator_to_the_bits_of_the_simulation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -142,6 +143,7 @@ def door() -> Iterator[Door]:
     found.close()
 
 
+@pytest.mark.realtime
 def test_who_is_no_node_is_not_let_in(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
     strangers = [b"", b"GET / HTTP/1.1\r\n\r\n", hello(1, bytes(32)), hello(4), b"\0" * 5000, os.urandom(20000)]
     for words in strangers:

@@ -224,6 +224,7 @@ def test_an_update_brings_other_actions_and_keeps_the_lessons(tmp_path: Path) ->
 @pytest.mark.long
 @needs_mosquitto
 @needs_mbedtls
+@pytest.mark.realtime
 def test_under_esp_idf_a_relay_is_safe_and_home_assistant_gets_each_event_once(tmp_path: Path) -> None:
     text = EVENTS.replace("rate_hz = 50, window = 64, step = 16", "rate_hz = 1000, window = 32, step = 32")
     text = text.replace('"shaken"', '"l\\u00e4rm \\"1\\""') + 'home = "show"\n'

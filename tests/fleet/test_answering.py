@@ -184,6 +184,7 @@ def test_a_person_is_asked_one_question_at_a_time_and_no_reply_goes_to_another(t
 @needs_mosquitto
 @pytest.mark.skipif(not Path("/usr/include/psa/crypto.h").exists(), reason="no Mbed TLS: apt install libmbedtls-dev")
 @pytest.mark.slow
+@pytest.mark.realtime
 def test_a_board_under_esp_idf_asks_a_person_and_a_model_at_the_example_broker(
     broker: Broker,  # noqa: F811
     tmp_path: Path,

@@ -147,6 +147,7 @@ def test_stored_flash_and_journals_of_shared_examples_open_whole(tmp_path: Path)
 @pytest.mark.long
 @needs_mosquitto
 @pytest.mark.skipif(not Path("/usr/include/psa/crypto.h").exists(), reason="no Mbed TLS: apt install libmbedtls-dev")
+@pytest.mark.realtime
 def test_boards_with_mbed_tls_share_and_their_owner_fetches_and_forgets(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

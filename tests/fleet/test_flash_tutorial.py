@@ -110,6 +110,7 @@ def owner(capfd: pytest.CaptureFixture[str]) -> Iterator[list[str]]:
 
 
 @needs_mbedtls
+@pytest.mark.realtime
 def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -251,6 +251,7 @@ def feeder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.long
+@pytest.mark.realtime
 def test_an_application_feeds_its_board_under_esp_idf(feeder: Path, tmp_path: Path) -> None:
     network = ["model.kind=network", "model.layers=[96, 2]"]
     sound, pictures = load_fleet(write_file(tmp_path / "a", MEL), network), fleet_of(tmp_path / "b", MODEL, eye())
@@ -270,6 +271,7 @@ def test_an_application_feeds_its_board_under_esp_idf(feeder: Path, tmp_path: Pa
 
 
 @pytest.mark.long
+@pytest.mark.realtime
 def test_pictures_are_refused_until_the_application_asks_for_the_region(feeder: Path, tmp_path: Path) -> None:
     fleet = fleet_of(tmp_path / "a", f"{MODEL}, region = [10.1, 50, 25, 50]", eye())
     board = Board(tmp_path, feeder, 0, image_of(fleet), KEY, table_of(4))
@@ -282,6 +284,7 @@ def test_pictures_are_refused_until_the_application_asks_for_the_region(feeder: 
 
 
 @pytest.mark.long
+@pytest.mark.realtime
 def test_an_application_that_stops_feeding_is_a_silent_sensor_until_it_resumes(feeder: Path, tmp_path: Path) -> None:
     board = Board(tmp_path, feeder, 0, image_of(fleet_of(tmp_path, MEL)), KEY, table_of(4))
     try:

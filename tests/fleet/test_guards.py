@@ -162,6 +162,7 @@ def test_watch_ignores_replays_and_false_farewells(tmp_path: Path) -> None:
 
 
 @needs_mosquitto
+@pytest.mark.realtime
 def test_watch_passes_over_noise_and_ends_cleanly_at_sigterm(tmp_path: Path) -> None:
     assert main(["fleet", "build", str(write_fleet(tmp_path / "fleet", 12, ())), "-o", str(tmp_path / "out")]) == 0
     name = FleetFolder.read(tmp_path / "out").fleet.name

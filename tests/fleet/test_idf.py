@@ -93,6 +93,7 @@ class Home:
 
 
 @needs_mosquitto
+@pytest.mark.realtime
 def test_boards_teach_each_other_at_a_broker_where_their_owner_meets_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -126,6 +127,7 @@ def test_boards_teach_each_other_at_a_broker_where_their_owner_meets_them(
 
 @needs_mosquitto
 @pytest.mark.slow
+@pytest.mark.realtime
 def test_a_fleet_works_at_the_example_broker_and_learns_while_that_is_silent(broker: Broker, tmp_path: Path) -> None:  # noqa: F811
     address = f"mqtts://coordinator@127.0.0.1:{broker.port}"
     with ExitStack() as stack:
@@ -209,12 +211,14 @@ def watch(meet: list[str], out: Path, home: Home, monkeypatch: pytest.MonkeyPatc
     assert [(board.rounds > 0, board.difference) for board in replay(FleetFolder.read(out))] == [(True, None)] * 2
 
 
+@pytest.mark.realtime
 def test_boards_teach_each_other_by_esp_now(tmp_path: Path) -> None:
     (tmp_path / "air").mkdir()
     with ExitStack() as stack:
         Home(tmp_path, {**SERIAL, **RADIO}, stack).start(STUB_AIR=str(tmp_path / "air"))
 
 
+@pytest.mark.realtime
 def test_a_board_without_room_in_flash_or_a_sensor_says_so_and_learns(tmp_path: Path) -> None:
     table = tmp_path / "small.csv"
     table.write_text(re.sub(r"(?m)^((?:samples|journal|checkpoints),.*) \w+,$", r"\1 0x1000,", table_of(4).read_text()))

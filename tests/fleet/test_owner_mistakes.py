@@ -58,6 +58,7 @@ def test_a_very_long_press_undoes_a_lesson_of_the_starter_sensor(gossamer_fleet,
 
 
 @needs_mosquitto
+@pytest.mark.realtime
 def test_forgetting_with_the_key_of_another_fleet_names_the_key(capfd):
     begin(Path("lamp"), "words")
     for out in "ours", "theirs":

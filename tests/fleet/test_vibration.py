@@ -324,6 +324,7 @@ def test_a_report_outlasts_a_restart(gain, state, tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.realtime
 def test_a_fifo_is_drained_and_no_window_spans_lost_readings(tmp_path):
     image = build_fleet_image(load_fleet(write_files(tmp_path, {}, FLEET), ["fleet.front.mean_of=1"]))
     node = Board(tmp_path, build(tmp_path, {}, Path(__file__).with_name("fifo_app.c")), 0, image, KEY, table_of(4))

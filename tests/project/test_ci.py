@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.conftest import REALTIME_FILES
 from tests.messages import mentions
 
 ROOT = Path(__file__).parents[2]
@@ -92,7 +93,7 @@ def pytest_in(folder: Path, files: dict[str, str], *options: str) -> subprocess.
     """Run pytest on some files, under this project's conftest.py."""
     (folder / "tests").mkdir(exist_ok=True)
     shutil.copy(ROOT / "tests/conftest.py", folder / "tests")
-    (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n  long\n  slow\n")
+    (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n  long\n  slow\n  realtime\n")
     for name, text in files.items():
         (folder / "tests" / name).write_text(f"import pytest\n{text}\n")
     command = [sys.executable, "-m", "pytest", "-q", "tests", "-p", "xdist", *options]
@@ -198,6 +199,62 @@ def test_the_parts_hold_every_file_once(tmp_path: Path) -> None:
     assert first + second == {f"tests/{name}": 2 for name in files}
 
 
+@pytest.mark.long
+def test_a_file_that_is_rotated_out_keeps_a_test_and_its_slow_cases(tmp_path: Path) -> None:
+    sweep = "@pytest.mark.long(after={})\n@pytest.mark.parametrize('n', range(3))\ndef test(n): pass\n"
+    slow = "@pytest.mark.long\n@pytest.mark.slow\ndef test_slow(): pass\n"
+    files = {"test_a.py": slow + sweep.format(0), "test_b.py": sweep.format(1), "test_c.py": sweep.format(1)}
+    (tmp_path / "list").write_text("tests/test_a.py\ntests/test_b.py\ntf\n")
+    done = pytest_in(tmp_path, files, "-rp", "-mlong", "--rotated-out=list", "--junitxml=long.xml")
+    passed = re.findall(r"PASSED tests/test_(.*)", done.stdout)
+    assert passed == ["a.py::test_slow", "a.py::test[0]", "c.py::test[1]", "c.py::test[2]"]
+    assert (tmp_path / "long.xml").read_text().count('name="rotated_out"') == 2
+
+
+@pytest.mark.long
+def test_the_longest_files_start_first_whatever_else_the_table_holds(tmp_path: Path) -> None:
+    rows = ["b.py long 1.0 2.0", "c.py long 50.0 40.0", "d.py realtime 1.0 100.0", "gone.py long 9.0 99.0", "a.py ?"]
+    files = {f"test_{name}.py": "def test(): pass" for name in "abcd"}
+    files["times.tsv"] = "\n".join(f"tests/test_{row}" for row in rows).replace(" ", "\t")
+    assert re.findall(r"PASSED tests/test_(.)", pytest_in(tmp_path, files, "-rp", "-n1").stdout) == list("dcab")
+
+
+@pytest.mark.long
+def test_the_listed_files_exist_and_get_the_marker_realtime(tmp_path: Path) -> None:
+    assert not [file for file in REALTIME_FILES if not (ROOT / file).exists()]
+    (tmp_path / "tests/link").mkdir(parents=True)
+    files = dict.fromkeys(["link/test_mqtt.py", "link/test_radio.py"], "def test(): pass")
+    assert re.findall(r"PASSED .*/(\w+)", pytest_in(tmp_path, files, "-rp", "-mrealtime").stdout) == ["test_mqtt"]
+
+
+def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: Path) -> None:
+    def case(file: str, name: str, more: str = "") -> str:
+        cpu = '<properties><property name="cpu_s" value="2"/></properties>'
+        return f'<testcase classname="tests.{file}" name="{name}" time="3">{cpu}{more}</testcase>'
+
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "tests").mkdir()
+    for file in "abcd":
+        (tmp_path / f"tests/{file}.py").touch()
+    table = tmp_path / "tests/times.tsv"
+    table.write_text("header\n" + "".join(f"tests/{file}.py\tlong\t9.0\t9.0\n" for file in "abcde"))
+    rotated_out = '<properties><property name="rotated_out" value="True"/></properties>'
+    reports = {
+        "bare-12": case("a", "one") + case("a", "two"),
+        "quick": case("a", "two") + case("a", "three"),
+        "long": case("a", "four") + case("b", "one", "<skipped/>") + case("c", "one", rotated_out),
+    }
+    for name, cases in reports.items():
+        (tmp_path / f"{name}.xml").write_text(f"<testsuite>{cases}</testsuite>")
+    subprocess.run([sys.executable, tmp_path / ".ci/times.py", tmp_path], check=True)
+    assert table.read_text().replace("\t", " ").splitlines() == [
+        "file step cpu_s duration_s",
+        "tests/a.py long 2.0 3.0",
+        "tests/a.py quick 6.0 9.0",
+        *(f"tests/{file}.py long 9.0 9.0" for file in "bcd"),
+    ]
+
+
 # These take the place of all that .ci/run and the Makefile start, and note how they were called.
 STAND_INS = {
     ".venv/bin": "actionlint apt-get check-jsonschema clang-format docker-registry gossamer hf micromamba mypy python "
@@ -221,6 +278,7 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     scripts = {f"{place}/{name}": note for place, names in STAND_INS.items() for name in names.split()}
     scripts[".venv/bin/git"] = GIT
     scripts[".venv/bin/id"] = "echo 0"
+    (folder / ".ci/rotation.py").write_text("")
     for name, text in scripts.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(f"#!/bin/sh\n{text}\n")
@@ -294,6 +352,43 @@ def test_a_step_that_fails_after_the_tests_have_ended_fails_the_run(stand_ins, t
         calls_of("systems long", broken, tmp_path / "clone")
 
 
+@needs_linux
+@pytest.mark.long
+def test_tests_in_real_time_start_after_all_other_steps_have_ended(stand_ins, tmp_path) -> None:
+    slow = shutil.copytree(stand_ins, tmp_path / "slow")
+    script = '#!/bin/sh\ncase $1 in *check_systems.py) sleep 3 ;; esac\necho "$*" >>"$CALLS"\n'
+    (slow / ".venv/bin/python").write_text(script)
+    assert "realtime.xml" in calls_of("systems types core long realtime", slow, tmp_path / "clone")[-1]
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("arguments", "has_tf", "is_rotated"),
+    [
+        ("", False, True),
+        ("tf long realtime", True, True),
+        ("--all", True, False),
+        ("--newest", True, False),
+    ],
+)
+def test_what_is_rotated_out_is_neither_installed_nor_run(arguments, has_tf, is_rotated, stand_ins, tmp_path) -> None:
+    rotating = shutil.copytree(stand_ins, tmp_path / "rotating")
+    (rotating / ".ci/rotation.py").write_text("print('tests/test_a.py')\nprint('tf')")
+    calls = calls_of(arguments, rotating, tmp_path / "clone")
+    assert ("setup tf" in calls) == any("tf.xml" in call for call in calls) == has_tf
+    first, second = re.findall(r"--rotated-out=(\S+)", " ".join(calls))
+    assert first == second and ("tests/test_a.py" in (tmp_path / "clone" / first).read_text()) == is_rotated
+
+
+@needs_linux
+@pytest.mark.long
+def test_everything_runs_if_the_rotation_fails(stand_ins, tmp_path) -> None:
+    broken = shutil.copytree(stand_ins, tmp_path / "broken")
+    (broken / ".ci/rotation.py").write_text("print('tf')\nraise RuntimeError")
+    assert "setup tf" in calls_of("", broken, tmp_path / "clone")
+
+
 def work_in(calls: list[str]) -> set[str]:
     """Return the commands that check something, with one command for each system and without the choice of a part."""
     work = set()
@@ -319,6 +414,7 @@ def test_the_hosted_jobs_together_do_what_one_run_does(job: str, options: str, s
         whole, *jobs = pool.map(lambda k: calls_of(runs[k], stand_ins, tmp_path / str(k)), range(len(runs)))
     together = [call for calls in jobs for call in calls]
     assert work_in(together) == work_in(whole)
-    assert any("-m long or slow" in call for call in whole) and any("--quick" in call for call in whole)
+    for selection in "--quick", "-m (long or slow) and not realtime", "-m (long or slow) and realtime":
+        assert any(selection in call for call in whole)
     parts = re.findall(r"--part=(\S+)", " ".join(together))
     assert parts == [f"{k + 1}/{len(parts)}" for k in range(len(parts))]
