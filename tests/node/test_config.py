@@ -302,7 +302,7 @@ def test_the_parts_add_up() -> None:
 def test_the_digits_node_fits_64_kib() -> None:
     """The main job, as a processor without vectors runs it."""
     job = models.prepare(load_experiment(FIRMWARE.parent / "examples" / "digits_gist.toml"))
-    arena, node, _ = memory(job.image, "-O1", "-U__SSE2__", "-U__AVX__", "-U__AVX512F__", "-U__ARM_NEON")
+    arena, node, _ = memory(job.image, "-O0", "-U__SSE2__", "-U__AVX__", "-U__AVX512F__", "-U__ARM_NEON")
     assert 0 < arena + node <= 64 * 1024
 
 

@@ -95,7 +95,7 @@ def build(folder: Path, compiler: str = "gcc") -> Any:
     (folder / "caller.c").write_text(CALLER)
     sources = [*core_sources(), *folder.glob("rules.c"), folder / "experiment.c", folder / "caller.c"]
     return shared_library(
-        "experiment", sources, DECLARED, (*flags(folder), *STRICT, "-O1"), compiler=find_compiler(compiler)
+        "experiment", sources, DECLARED, (*flags(folder), *STRICT, "-O0"), compiler=find_compiler(compiler)
     )
 
 

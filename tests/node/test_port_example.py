@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 
-from gossamer.native import FIRMWARE, core_sources, find_compiler, shared_library
+from gossamer.native import FIRMWARE, NODE_FOLDERS, core_sources, shared_library
 from gossamer.spec.constants import CORE_ERRORS
 
 pytestmark = pytest.mark.long
@@ -44,7 +45,9 @@ def test_the_port_of_the_readme_builds_and_starts(compiler: str, tmp_path: Path)
     header, found, body = code.partition("gs_err_t run(uint16_t id, const uint8_t key[GS_KEY_BYTES])")
     (tmp_path / "port.c").write_text(f"{header}{found};\n{found}{body}")
     (tmp_path / "board.c").write_text(BOARD)
+    includes = [f"-I{folder}" for folder in NODE_FOLDERS]
+    subprocess.run([compiler, "-std=c11", *STRICT, *includes, "-c", "port.c"], cwd=tmp_path, check=True)
     sources = [*core_sources(), tmp_path / "port.c", tmp_path / "board.c"]
     declared = "int run(uint16_t id, const uint8_t *key);"
-    _, lib = shared_library("port", sources, declared, STRICT, compiler=find_compiler(compiler))
+    _, lib = shared_library("port", sources, declared)
     assert lib.run(1, bytes(32)) == CORE_ERRORS["IMAGE_MAGIC"][0]  # four bytes are no image

@@ -350,7 +350,7 @@ def test_a_node_and_a_model_fit_one_program(model: Path, tmp_path: Path) -> None
             '    fprintf(stderr, "%d\\n", out[0]);\n',
         )
     )
-    program = executable("both", [*core_sources(), *kernel_sources(), tmp_path / "net.c", tmp_path / "main.c"], ["-O1"])
+    program = executable("both", [*core_sources(), *kernel_sources(), tmp_path / "net.c", tmp_path / "main.c"])
     done = subprocess.run([program], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     (alone,) = host.build([checking.compile_file(model, Settings(name="alone"))])
     zeros = alone.invoke([np.zeros((1, 9, 9, 3), np.int8)])[0]
