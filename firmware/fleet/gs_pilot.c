@@ -17,6 +17,7 @@
 #include "../fleet_runtime/learners/bursts/gs_bursts_radio.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_records.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_routes.c"
+#include "../fleet_runtime/learners/bursts/gs_bursts_speed.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_timing.c"
 #include "../fleet_runtime/learners/bursts/gs_sources.c"
 #include "../fleet_runtime/learners/bursts/gs_spacing.c"

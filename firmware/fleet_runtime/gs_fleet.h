@@ -68,6 +68,8 @@ typedef struct {
     gs_set_pin_t set_pin;    /* called by gs_fleet_init, and then behind the guard; may be NULL */
     /* In the learning task: tell home automation, once, that a class was recognized. May be NULL. */
     void (*show_trigger)(void *ctx, const gs_status_t *status, uint8_t label);
+    /* For ports that model time: a training step has used each weight so often in all. May be NULL. */
+    void (*on_step)(void *ctx, uint64_t products);
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u

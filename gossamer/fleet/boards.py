@@ -105,8 +105,9 @@ class Air:
     have ESP-NOW switched on, the messages that it loses do not arrive either. `replies` is called with the time after
     each step, and returns the owner's frames for boards.
 
-    If `is_timed` is set before the boards start, their flash pauses them. On ESP-NOW, a frame then arrives only after
-    the step in which `radio` delivers it, and its sender's learning task waits until it has been sent.
+    If `is_timed` is set before the boards start, their flash pauses them, and training takes its modelled time. On
+    ESP-NOW, a frame then arrives only after the step in which `radio` delivers it, and its sender's learning task waits
+    until it has been sent.
 
     Boards are addressed by their position. Their firmware and frames have that number too, unless `set_ids` is called.
     """
@@ -124,6 +125,7 @@ class Air:
         self.lost: Callable[[int], None] = lambda board: None
         self.radio: RadioModel | None = None
         self.is_timed = False
+        self.products_per_ms: dict[int, int] = {}  # The training speed of timed boards that are no ESP32-S3.
         self.unheard: set[tuple[int, int]] = set()  # The pairs of a sender and a board that does not hear it.
         self.packet_loss = 0.0  # The probability that a board misses one ESP-NOW packet of another.
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
@@ -170,6 +172,8 @@ class Air:
         command = [str(self._program), folder, str(start), str(self.ms), *self._options]
         if self.is_timed:
             command.append("timed")
+            if board.number in self.products_per_ms:
+                command.append(str(self.products_per_ms[board.number]))
         board.process = subprocess.Popen(command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         system.schedule_as_batch(board.process)
 

@@ -8,8 +8,12 @@
 
 #ifdef GS_PARTS /* a part of main.c */
 
-#define BLAME_US 100000u /* A driver notices within this time after a pause that its buffer has overflowed. */
+#define BLAME_US 100000u          /* A driver notices within this time after a pause that its buffer has overflowed. */
+#define WORK_US_MIN 2000u         /* A short piece of learning takes a millisecond or less, and as much rest. */
+#define S3_PRODUCTS_PER_MS 17000u /* about 7 cycles each at 240 MHz, for a task that rests as long as it works */
 
+static uint32_t speed = S3_PRODUCTS_PER_MS;
+static uint64_t step_us;
 static bool is_timed;
 static gs_timed_journal_t journal;
 static uint32_t guards;
@@ -23,6 +27,24 @@ void gs_pauses_open(bool timed)
 {
     is_timed = timed;
     gs_timed_journal_open(&journal);
+}
+
+void gs_pauses_set_speed(uint32_t products_per_ms)
+{
+    speed = products_per_ms > 0 ? products_per_ms : S3_PRODUCTS_PER_MS;
+}
+
+void gs_pauses_see_step(void *ctx, uint64_t products)
+{
+    (void)ctx;
+    step_us = is_timed ? 1000 * products / speed : 0;
+}
+
+uint64_t gs_pauses_take_work_us(void)
+{
+    const uint64_t us = step_us > WORK_US_MIN ? step_us : WORK_US_MIN;
+    step_us = 0;
+    return us;
 }
 
 /* Report the gap that a pause would have left in the readings of a polled sensor, by the rule of gs_os_is_late. */

@@ -1,4 +1,4 @@
-/* The time that flash and the radio take from a board.
+/* The time that flash, training and the radio take from a board.
 
    While the chip erases or programs its flash, neither core runs a task. While it sends, the learning task waits. A timed
    board pauses likewise. Any other board goes on at once, but still reports the gaps that its readings would have. */
@@ -10,6 +10,15 @@
 #include <stdint.h>
 
 void gs_pauses_open(bool is_timed);
+
+/* Model another chip than the ESP32-S3, by the products that its learning task trains per millisecond. */
+void gs_pauses_set_speed(uint32_t products_per_ms);
+
+/* This is the fleet's `on_step`. */
+void gs_pauses_see_step(void *ctx, uint64_t products);
+
+/* Return the time of the piece of learning that has just ended, including the rest after it. */
+uint64_t gs_pauses_take_work_us(void);
 
 /* Stop all tasks for one operation on the flash. Those that became due meanwhile run before this returns. */
 void gs_pauses_write_flash(uint32_t us);

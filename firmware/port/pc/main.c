@@ -1,7 +1,7 @@
 /* A board of a fleet as a process on this PC: it runs the application as it is, with time, sensor, pins and air from
    whoever started it (gossamer/fleet/boards.py).
 
-       board FOLDER START MS [calls | timed]
+       board FOLDER START MS [calls | timed [PRODUCTS_PER_MS]]
 
    FOLDER has identity.bin and experiment.bin, as the partitions of these names, trace.bin and device.bin; the board
    keeps flash.bin there.
@@ -508,6 +508,7 @@ bool gs_os_open(gs_os_board_t *board)
                                     .note = on_note,
                                     .aead = on_aead,
                                     .set_pin = on_set_pin,
+                                    .on_step = gs_pauses_see_step,
                                     .samples = region(0, SAMPLES_BYTES),
                                     .checkpoints = region(SAMPLES_BYTES, kept_bytes)};
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */
@@ -540,13 +541,13 @@ void gs_os_sleep_until_us(uint64_t us)
     gs_tasks_sleep_until_us(us);
 }
 
-/* A piece of learning takes a board a millisecond or less, and as much rest. An idle board of a slow sensor rests for
-   longer than on a chip, so that days of readings take seconds, unless it must pass on commands in time. */
+/* An idle board of a slow sensor rests for longer than on a chip, so that days of readings take seconds, unless it must
+   pass on commands in time. */
 void gs_os_rest(bool is_busy)
 {
     const uint32_t idle_us = form.front == GS_FRONT_LEVELS && !shares_outputs ? IDLE_US : 50000;
     gs_watchdog_leave();
-    gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? 2000 : idle_us));
+    gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? gs_pauses_take_work_us() : idle_us));
 }
 
 bool gs_os_receive(gs_os_item_t *item)
@@ -677,6 +678,9 @@ int main(int count, char **words)
     tells_calls = count > 4 && strcmp(words[4], "calls") == 0;
     has_pauses = count > 4 && strcmp(words[4], "timed") == 0;
     gs_pauses_open(has_pauses);
+    if (has_pauses && count > 5) {
+        gs_pauses_set_speed((uint32_t)strtoul(words[5], NULL, 10));
+    }
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));
     gs_rtos_boot(gs_tasks_now_us(), start_number);

@@ -402,6 +402,7 @@ static void bursts_begin_round(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t skipped = gs_timing_rounds_overdue(fleet);
+    gs_speed_begin_round(fleet, skipped);
     bursts->round += skipped;
     gs_attendance_begin_round(fleet, 1 + skipped);
     fleet->is_new = false; /* A member has caught up. */
@@ -532,6 +533,7 @@ static bool bursts_tend(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->call.is_on = !gs_timing_has_reached_step(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
     gs_bursts_report(fleet);
+    gs_speed_watch(fleet);
     gs_fleet_enter(fleet);
     const bool is_pressed = fleet->wishes_count > 0 && fleet->node.n_val > 0;
     gs_fleet_leave(fleet);
@@ -559,6 +561,7 @@ static void bursts_end_round(gs_fleet_t *fleet)
     if (bursts->phase == GS_BURST_ADOPTING) {
         bursts_commit(fleet, false);
     } else if (bursts->round == gs_timing_rounds(fleet)) {
+        gs_speed_end_burst(fleet);
         bursts_commit(fleet, true);
     } else if ((!has_others || is_settling) && bursts->samples > 0) {
         bursts_answer(fleet);

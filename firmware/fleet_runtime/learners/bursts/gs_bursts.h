@@ -197,6 +197,13 @@ typedef struct {
     bool is_sparse;       /* The policy has left a peer out of a round. */
 } gs_attendance_t;
 
+/* This board's speed in its present or last burst. */
+typedef struct {
+    uint32_t began_ms;    /* of the last round */
+    uint16_t training_ms; /* for the image's local steps; UINT16_MAX until it is measured */
+    uint16_t skipped;     /* rounds */
+} gs_speed_t;
+
 /* The classes that the stored result has learned. A result only says how many, so a board that adopts one may not know which. */
 typedef struct {
     uint8_t classes[GS_CLASS_SET_BYTES];
@@ -227,6 +234,7 @@ typedef struct {
     gs_handover_t handover;
     gs_routes_t routes;
     gs_attendance_t attendance;
+    gs_speed_t speed;
     gs_spacing_t spacing;
     gs_known_t known;
     gs_outlines_t outlines;
@@ -270,6 +278,7 @@ typedef struct {
     /* These happen at most once between two starts. */
     bool has_disturbed;
     bool has_warned_of_room;
+    bool has_warned_of_speed;
 } gs_burst_state_t;
 
 static inline gs_burst_state_t *gs_bursts_of(const gs_fleet_t *fleet)
@@ -357,6 +366,15 @@ bool gs_timing_may_merge(const gs_fleet_t *fleet);
 
 /* Before a round: return how many to skip, because their time is over. */
 uint32_t gs_timing_rounds_overdue(const gs_fleet_t *fleet);
+
+/* --- gs_bursts_speed.c ------------------------------------------------------------------------------------------ */
+
+/* Time a round's training. The second is called before each piece of the node's work. */
+void gs_speed_begin_round(gs_fleet_t *fleet, uint32_t skipped);
+void gs_speed_watch(gs_fleet_t *fleet);
+
+/* Log once that this board was too slow for most rounds. */
+void gs_speed_end_burst(gs_fleet_t *fleet);
 
 /* --- gs_bursts_classes.c ---------------------------------------------------------------------------------------- */
 

@@ -29,10 +29,7 @@ static uint32_t timing_at_least(uint32_t value, uint32_t least)
 
 static uint32_t timing_training_ms(const gs_config_t *config)
 {
-    uint64_t products = 0;
-    for (const gs_layer_t *layer = config->model.layer; layer < config->model.layer + config->model.layers; ++layer) {
-        products += (uint64_t)layer->weights * layer->y.out * layer->x.out;
-    }
+    const uint64_t products = gs_network_products(&config->model);
     const uint64_t ms = products * gs_min_u32(config->batch * config->local_steps, 1u << 20) / GS_BURST_PRODUCTS_PER_MS;
     return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, GS_BURST_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
 }

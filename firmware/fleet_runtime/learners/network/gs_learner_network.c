@@ -494,6 +494,23 @@ static void stop_for_rules(gs_fleet_t *fleet)
     fleet->stage = gs_network_is_in_round(fleet) ? RESTING : fleet->stage;
 }
 
+uint64_t gs_network_products(const gs_model_t *model)
+{
+    uint64_t products = 0;
+    for (const gs_layer_t *layer = model->layer; layer < model->layer + model->layers; ++layer) {
+        products += (uint64_t)layer->weights * layer->y.out * layer->x.out;
+    }
+    return products;
+}
+
+static void take_step(gs_fleet_t *fleet)
+{
+    if (fleet->port.on_step && fleet->node.phase == GS_PHASE_TRAIN) {
+        fleet->port.on_step(fleet->port.ctx, gs_network_products(&fleet->config->model) * fleet->config->batch);
+    }
+    fleet->is_stepping = gs_node_step(&fleet->node);
+}
+
 static bool network_work(gs_fleet_t *fleet)
 {
     if (gs_rules_failed(&fleet->node) && !(fleet->trouble & GS_TROUBLE_RULES)) {
@@ -501,7 +518,7 @@ static bool network_work(gs_fleet_t *fleet)
     }
     const bool may_merge = pacer_of(fleet->config)->tend(fleet);
     if (fleet->is_stepping) {
-        fleet->is_stepping = gs_node_step(&fleet->node);
+        take_step(fleet);
     } else if (fleet->stage == RESTING) {
         return work_between_rounds(fleet);
     } else if (fleet->stage == LEARNING) {

@@ -72,6 +72,9 @@ typedef struct {
     bool has_noted_absent; /* likewise for what is rehearsed */
 } gs_network_t;
 
+/* Return the multiplications of one sample's forward pass, to which the time of training is about proportional. */
+uint64_t gs_network_products(const gs_model_t *model);
+
 static inline gs_network_t *gs_network_of(const gs_fleet_t *fleet)
 {
     return fleet->state;
