@@ -74,7 +74,15 @@ class _LossyAir(ScriptedAir):
 class House:
     """Timed boards that follow the steps of a situation. `air.unheard` may be changed while they run."""
 
-    def __init__(self, made: Situation, learner: str, work: Path, overrides: Sequence[str], rate_hz: int = 1) -> None:
+    def __init__(
+        self,
+        made: Situation,
+        learner: str,
+        work: Path,
+        overrides: Sequence[str],
+        rate_hz: int = 1,
+        products_per_ms: dict[int, int] | None = None,
+    ) -> None:
         features, classes = made.task.x.shape[1], len(made.classes)
         front = f'kind = "raw", channels = 1, rate_hz = {rate_hz}, window = {features}, step = {features}'
         model = LEARNERS[learner].format(features=features, classes=classes)
@@ -85,6 +93,7 @@ class House:
         self.image = image_of(fleet, {}) if fleet.rules.model.weights else build_fleet_image(fleet, scaling=unchanged)
         self.air = _LossyAir.over_esp_now(fleet, self.image, made.boards, work)
         self.air.is_timed = True
+        self.air.products_per_ms = products_per_ms or {}
         self.air.idle_step_ms = 4 * STEP_MS
         self.air.meters = self.counters = [_Counter(over_esp_now=True) for _ in range(made.boards)]
         random = np.random.default_rng(made.draw)
@@ -126,10 +135,16 @@ def _burst_times_s(folder: Path, events: Sequence[BurstEvent]) -> list[float]:
 
 
 @contextmanager
-def open_house(made: Situation, learner: str, overrides: Sequence[str], rate_hz: int = 1) -> Iterator[House]:
+def open_house(
+    made: Situation,
+    learner: str,
+    overrides: Sequence[str],
+    rate_hz: int = 1,
+    products_per_ms: dict[int, int] | None = None,
+) -> Iterator[House]:
     """Start the boards of a situation in a temporary folder."""
     with tempfile.TemporaryDirectory() as work:
-        house = House(made, learner, Path(work), overrides, rate_hz)
+        house = House(made, learner, Path(work), overrides, rate_hz, products_per_ms)
         house.air.write_scripts(made.steps)
         with house.air:
             yield house

@@ -46,6 +46,7 @@ ROWS_PER_BOARD = 500
 TESTS_MAX = 1000
 TEACH_S = 40  # for a full store, which leaves a board the time to write each row
 WAIT_S = 60
+C3_PRODUCTS_PER_MS = 225  # An ESP32-C3 takes 354 instructions for each, and has half of 160 MHz for learning.
 
 
 class Table(NamedTuple):
@@ -75,18 +76,22 @@ def _evenly(rows: Rows, most: int) -> Rows:
     return rows[np.linspace(0, len(rows) - 1, min(most, len(rows))).astype(int)]
 
 
-def read_table(data: Path, name: str) -> Table:
-    """Read one of TABLES."""
+def read_table(data: Path, name: str, validates: bool = False) -> Table:
+    """Read one of TABLES. With `validates`, the test rows are left out, and the fifth before them is tested."""
     pattern, columns, label = TABLES[name]
     files = [_cells(path, columns, label) for path in sorted(data.glob(pattern))]
     values = np.array([row[0] for rows in files for row in rows], np.float32)
     labels = np.unique([row[1] for rows in files for row in rows], return_inverse=True)[1].astype(np.uint8)
     origins = np.repeat(np.arange(len(files)), [len(rows) for rows in files])
     is_tested = np.zeros(len(labels), bool)
+    is_taught = np.zeros(len(labels), bool)
     for origin, label in set(zip(origins, labels, strict=True)):
         rows = np.flatnonzero((origins == origin) & (labels == label))
-        is_tested[rows[len(rows) - len(rows) // 5 :]] = True
-    pool = _evenly(np.flatnonzero(~is_tested), 3 * ROWS_PER_BOARD)
+        fifth = len(rows) // 5
+        end = len(rows) - (2 * fifth if validates else fifth)
+        is_taught[rows[:end]] = True
+        is_tested[rows[end : end + fifth]] = True
+    pool = _evenly(np.flatnonzero(is_taught), 3 * ROWS_PER_BOARD)
     features = to_bytes(values, *scaling_for_spread(values[pool].mean(0), values[pool].std(0)))
     return Table(values, features, labels, pool, _evenly(np.flatnonzero(is_tested), TESTS_MAX))
 
@@ -99,6 +104,7 @@ class Script:
         self.adopted_s: list[float] = []  # when the last board took a result
         self.adopted = np.zeros(0, np.float32)  # the weights of the last one
         self.made = Situation(Task(table.features, table.labels, np.zeros_like(table.labels)), seed, boards)
+        self.products_per_ms: dict[int, int] = {}
         self.made.tested = table.tested
         layers = [table.features.shape[1], 32, len(self.made.classes)]
         self.overrides = [f"model.layers={layers}", f"fleet.keep={ROWS_PER_BOARD}", f"fleet.seed={seed}", *overrides]
@@ -119,7 +125,7 @@ class Script:
 
     def play(self, until_s: int, dies_s: int | None = None) -> House:
         """Run the boards, of which the first may be switched off for good."""
-        with open_house(self.made, "hidden", self.overrides) as house:
+        with open_house(self.made, "hidden", self.overrides, products_per_ms=self.products_per_ms) as house:
             if dies_s is not None:
                 house.run_until(dies_s)
                 house.air.stop(house.air.boards[0])
@@ -135,8 +141,11 @@ def _forest_percent(table: Table, rows: Rows, seed: int) -> float:
     return float(100 * forest.score(table.values[table.tested], table.labels[table.tested]))
 
 
-def _taught_together(table: Table, shares: list[Rows], seed: int, overrides: Sequence[str]) -> dict[str, float]:
+def _taught_together(
+    table: Table, shares: list[Rows], seed: int, overrides: Sequence[str], slow_boards: int = 0
+) -> dict[str, float]:
     script = Script(table, len(shares) + 1, seed, overrides)
+    script.products_per_ms = dict.fromkeys(range(slow_boards), C3_PRODUCTS_PER_MS)
     for board, rows in enumerate(shares):
         script.teach(board, rows, TEACH_S + 5)
     script.ask(len(shares), table.tested, TEACH_S + 5 + WAIT_S)
@@ -158,6 +167,30 @@ def by_class(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, flo
     owners = (random.permutation(classes) % teachers)[table.labels[table.pool]]
     shares = [random.permutation(_evenly(table.pool[owners == board], ROWS_PER_BOARD)) for board in range(teachers)]
     return _taught_together(table, shares, seed, overrides)
+
+
+def wrong_labels(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """Three teachers get rows at random, of which a tenth has another class, for the forest too."""
+    random, classes = np.random.default_rng([seed, 1]), int(table.labels.max()) + 1
+    wrong = random.choice(table.pool, len(table.pool) // 10, replace=False)
+    labels = table.labels.copy()
+    labels[wrong] = (labels[wrong] + random.integers(1, classes, len(wrong))) % classes
+    return at_random(table._replace(labels=labels), seed, overrides)
+
+
+def five_lessons(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """Three teachers share five rows of each class."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    rows = np.concatenate([rows[table.labels[rows] == label][:5] for label in np.unique(table.labels)])
+    return _taught_together(table, [rows[board::3] for board in range(3)], seed, overrides)
+
+
+def slow_chips(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
+    """Up to three teachers without floating point have 200 rows each, of different classes."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    owners = table.labels[rows] % 3
+    shares = [rows[owners == board][:200] for board in np.unique(owners)]
+    return _taught_together(table, shares, seed, overrides, slow_boards=len(shares))
 
 
 def _first_lessons(table: Table, seed: int, overrides: Sequence[str]) -> tuple[Rows, Rows, Given]:
@@ -219,6 +252,9 @@ def new_classes(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, 
 CASES: dict[str, Callable[[Table, int, Sequence[str]], dict[str, float]]] = {
     "random": at_random,
     "classes": by_class,
+    "wrong_labels": wrong_labels,
+    "five_lessons": five_lessons,
+    "slow_chips": slow_chips,
     "corrections": corrections,
     "given_corrections": given_corrections,
     "new_classes": new_classes,
@@ -238,11 +274,12 @@ def main() -> None:
     parser.add_argument("--tables", nargs="+", choices=TABLES, default=list(TABLES))
     parser.add_argument("--seeds", type=int, default=3)
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
+    parser.add_argument("--validate", action="store_true", help="leave the test rows out, to choose settings")
     given = parser.parse_args()
     if given.data is None:
         print("skipped: name the folder of tables")
         return
-    tables = {name: read_table(given.data, name) for name in given.tables}
+    tables = {name: read_table(given.data, name, given.validate) for name in given.tables}
     for case in given.cases:
         results: list[dict[str, float]] = []
         for name, table in tables.items():

@@ -8,6 +8,7 @@
 #include "../fleet_runtime/learners/bursts/gs_bursts.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_attendance.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_classes.c"
+#include "../fleet_runtime/learners/bursts/gs_bursts_effort.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_growth.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_handover.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_heirs.c"

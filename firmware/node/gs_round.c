@@ -94,6 +94,9 @@ static void tell_done(gs_node_t *node, uint32_t phase)
 static uint32_t planned_steps(const gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
+    if (config->model.plan && config->model.plan->local_steps > 0) {
+        return config->model.plan->local_steps;
+    }
     size_t bytes;
     const uint8_t *epochs = gs_config_block(config, GS_BLOCK_EPOCHS, &bytes);
     if (!epochs) {

@@ -60,6 +60,8 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
         write_weights(fleet_file, found.together.dumps())
         write_learned_rows(fleet, found.together)
         print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+    else:
+        print("blank boards train harder than this simulation; `gossamer fleet try` measures what they reach")
 
 
 def _warn_of_no_gain(found: Preview, tables: BoardTables) -> None:

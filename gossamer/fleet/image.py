@@ -42,6 +42,7 @@ from gossamer.spec.nn import Model
 
 F32 = NDArray[np.float32]
 FEATURE_SCALE, FEATURE_OFFSET = 1 / 32, -4.0  # a byte is a feature, in spreads from its mean
+_THREE_STAIRS = (0.5, 0.75, 0.875)
 _WORDS = struct.Struct(f"<{len(FLEET_WORDS)}I")
 
 
@@ -123,6 +124,8 @@ def build_fleet_image(
     if rules := command_rules(fleet).pack():
         behind += pack_block(Block.COMMANDS, rules)
 
+    if fleet.adapts_training:
+        fleet = _with_third_stair(fleet)
     if fleet.has_default_momentum:
         fleet = _with_momentum_that_fits(fleet, behind)
 
@@ -135,6 +138,12 @@ def build_fleet_image(
     roles = choose_roles(fleet.rules, lambda trial: board_sizes(image_with(trial), 0)[0] + backbone_bytes)
     check_roles(fleet, roles)
     return image_with(roles)
+
+
+def _with_third_stair(fleet: Fleet) -> Fleet:
+    """Return the fleet with a schedule that ends low enough for boards to agree, even from a higher rate."""
+    schedule = fleet.rules.schedule.model_copy(update={"milestones": _THREE_STAIRS})
+    return replace(fleet, rules=fleet.rules.model_copy(update={"schedule": schedule}))
 
 
 def _with_momentum_that_fits(fleet: Fleet, behind: bytes) -> Fleet:

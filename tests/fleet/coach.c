@@ -21,3 +21,8 @@ float coach_run(const uint32_t shape[3], uint32_t *counts, uint8_t *means, const
     gs_coach_classifier(&coach, NULL, nearest);
     return coach_objective(&coach.plan, rows, &(gs_batch_t){.samples = &samples, .count = shape[2]}, gradient);
 }
+
+void coach_adapt(float gain, float decay, const float *w, uint32_t parameters, float *gradient)
+{
+    coach_adapt_gradient(&(gs_plan_t){.gain = gain, .decay = decay}, w, parameters, gradient);
+}

@@ -79,11 +79,12 @@ def test_boards_name_the_classes_that_only_random_rows_keep(outlines, stays, cla
 @pytest.mark.parametrize("teachers", [2, 5])
 def test_the_predicted_length_of_a_burst_is_that_of_several_teachers_too(teachers, tmp_path):
     with School(tmp_path, table_of("digits"), teachers) as school:
+        school.house.say("air", 0, 0, 0, 1)  # Each lost message could cost a round.
         for board in range(teachers):
             school.teach(board, school.pick(160))
         school.settle()
         predicted = burst_length(school.house.fleet, air_ms(school.house.fleet), 160 * teachers, teachers)
-        # Lengths are multiples of 20. A lost message can cost a round, and adopting a result counts as one.
+        # Lengths are multiples of 20. Adopting a result counts as a round.
         assert predicted.all_rounds > 20 and abs(school.house.costs(0).rounds - predicted.all_rounds) <= 1
 
 

@@ -306,6 +306,30 @@ def test_an_upgraded_board_carries_out_the_undo_of_an_older_one_from_outlines(co
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
 
 
+def test_a_board_that_trains_harder_learns_with_one_of_0_12_0(tmp_path: Path) -> None:
+    app = Path(__file__).with_name("keyed_app.c")
+    older = build_released(BEFORE_SUBSTITUTES, tmp_path, app)
+    file = write_fleet(tmp_path / "fleet", 20, ())
+    file.write_text(file.read_text().replace('background = "quiet"', ""))
+    air = Mixed(older, {0}, file, tmp_path / "run", "model.bursts=true", "fleet.keep=200")
+    air.programs, air.step_ms = (build_board(app), older), 250
+    with air:
+        air.wait(5)
+        for _ in range(35):
+            for board, key in zip(air.boards, (b"0", b"1"), strict=True):
+                air.type_keys(board, key)
+            air.wait(1)
+        air.wait(70)
+        for board in air.boards:
+            air.type_keys(board, b"?")
+        assert [event.text[-1] for event in air.run(air.ms + 1000) if event.kind == Line.TEXT] == ["0", "0"]
+    lengths = [len(notes_of(board.folder, Note.ROUND)[-1]) for board in air.boards]
+    assert lengths == [64, 76]  # Only the new board has adapted its plan.
+    replayed = replay(FleetFolder.read(tmp_path / "run"))
+    assert [board.difference for board in replayed] == [None] * 2
+    assert replayed[0].weights.tobytes() == replayed[1].weights.tobytes()
+
+
 def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released: Path, tmp_path: Path) -> None:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0, 1), boards=3)
     file.write_text(EXAMPLES)

@@ -294,12 +294,16 @@ def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
 
 
 @pytest.mark.long
-def test_blank_boards_learn_their_tables_as_previewed(capsys):
-    assert main(["new", "mine", "--from", "arduino", "--blank"]) == 0 == main(["fleet", "try", "mine/fleet.toml"])
-    together, untaught = re.findall(
-        r"(?s)([\d.]+)%  together.*never taught[^%]*\(([\d.]+)%\)", capsys.readouterr().out
-    )[0]
-    assert float(untaught) == pytest.approx(float(together), abs=3.4)  # This is one row in 30.
+def test_blank_boards_learn_their_tables_as_previewed_or_better(capsys):
+    def untaught(*options):
+        assert main(["fleet", "try", "mine/fleet.toml", *options]) == 0
+        return float(re.findall(r"never taught[^%]*\(([\d.]+)%\)", capsys.readouterr().out)[0])
+
+    assert main(["new", "mine", "--from", "arduino", "--blank"]) == 0
+    said = capsys.readouterr().out
+    together = float(re.findall(r"([\d.]+)%  together", said)[0])
+    assert untaught("--set=train.lr=0.1") == pytest.approx(together, abs=3.4)  # This is one row in 30.
+    assert untaught() >= together and mentions(said, "train harder")
 
 
 @pytest.mark.long

@@ -19,6 +19,7 @@ enum {
     GS_PLAN_REHEARSES = 256,     /* Stand-ins join each batch, and the spared classes stay in the loss. */
     GS_PLAN_RECALLS_GIVEN = 512, /* The image's weights judge random stand-ins, instead of the former ones. */
     GS_PLAN_FROM_GIVEN = 1024,   /* The weights start again, as the image's. */
+    GS_PLAN_BALANCES = 2048,     /* Stand-ins for the classes that the node lacks keep its answers there. */
 };
 
 typedef struct {
@@ -28,6 +29,10 @@ typedef struct {
     float attendance;                   /* the share of the fleet's samples that take part */
     uint8_t skipped[8];                 /* the places of the peers that are sent nothing */
     uint8_t spared[GS_CLASS_SET_BYTES]; /* the classes that training must not spoil */
+    /* The others are 0, and missing from the journal, unless the board adapts its training (SPEC.md 16.14). */
+    uint32_t local_steps; /* in place of the image's */
+    float gain;           /* a factor on the schedule's rate */
+    float decay;          /* of the weights */
 } gs_plan_t;
 
 /* `plan` may be NULL. */

@@ -185,16 +185,17 @@ static bool take_absent(const gs_replay_t *replay, const uint8_t *data, size_t l
 static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
 {
     gs_node_t *node = &replay->node;
-    gs_round_note_t note;
-    if (len != sizeof note && len != offsetof(gs_round_note_t, plan)) {
+    gs_round_note_t note = {0};
+    if (len != sizeof note && len != GS_ROUND_NOTE_PLAIN_BYTES && len != offsetof(gs_round_note_t, plan)) {
         return false;
     }
     memcpy(&note, data, len);
     if (gs_node_take(node, gs_node_room(node), replay->labels, replay->held_out, note.samples) != GS_OK) {
         return false;
     }
-    if (len == sizeof note) {
-        if (gs_plan_has(&note.plan, GS_PLAN_REHEARSES) && !can_rehearse(replay, &note.plan)) {
+    if (len >= GS_ROUND_NOTE_PLAIN_BYTES) {
+        if (note.plan.local_steps > UINT16_MAX ||
+            (gs_rehearsal_is_planned(&note.plan) && !can_rehearse(replay, &note.plan))) {
             return false;
         }
         gs_coach_prepare(&replay->coach, node, &note.plan);

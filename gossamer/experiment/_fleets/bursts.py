@@ -106,12 +106,24 @@ def add_burst_defaults(tables: Tables, names_policy: bool) -> bool:
     return True
 
 
+def _starts_with_random_hidden_layers(model: dict[str, Any]) -> bool:
+    layers = model.get("layers")
+    is_dense = isinstance(layers, list) and len(layers) > 2 and all(isinstance(width, int) for width in layers)
+    return is_dense and "weights" not in model
+
+
+def leaves_training_open(tables: Tables, names_policy: bool) -> bool:
+    """Tell whether boards may choose how hard they train (SPEC.md 16.14), before the tables get a burst's defaults."""
+    model = tables.get("model")
+    if not isinstance(model, dict) or not _starts_with_random_hidden_layers(model):
+        return False
+    return not (names_policy or "burst_rounds" in model or tables["train"] or tables["schedule"])
+
+
 def add_merge_momentum(tables: Tables, names_policy: bool) -> bool:
     """Give the default policy of bursts a momentum if there are hidden layers, and return whether it got one."""
     model, policy = tables["model"], tables["policy"]
-    layers = model.get("layers")
-    has_hidden = isinstance(layers, list) and len(layers) > 2 and all(isinstance(width, int) for width in layers)
-    if not has_hidden or names_policy or "weights" in model or {"merge_momentum", "robust"} & policy.keys():
+    if not _starts_with_random_hidden_layers(model) or names_policy or {"merge_momentum", "robust"} & policy.keys():
         return False
     policy["merge_momentum"] = _MERGE_MOMENTUM
     return True

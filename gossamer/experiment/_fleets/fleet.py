@@ -26,6 +26,7 @@ from gossamer.experiment._fleets.bursts import (
     add_merge_momentum,
     check_bursts,
     check_rules_with_means,
+    leaves_training_open,
 )
 from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
@@ -84,6 +85,7 @@ class Fleet:
     declines_bursts: bool = False  # The file says `bursts = false`.
     order: str | None = None  # The option `model.order`.
     has_default_momentum: bool = False  # The image leaves `policy.merge_momentum` out where it does not fit.
+    adapts_training: bool = False  # Boards may train harder than `rules` says, with a third stair.
 
     @property
     def can_forget_others(self) -> bool:
@@ -177,6 +179,7 @@ class FleetLoader(OtherLoader):
         _add_normal_defaults(tables)
         self._stop_at(complete_rows(tables))
         names_policy |= ("policy", "name") in self._set
+        is_training_open = leaves_training_open(tables, names_policy)
         has_bursts = add_burst_defaults(tables, names_policy)
         has_default_momentum = has_bursts and add_merge_momentum(tables, names_policy)
         self._choose_schedule(tables, has_bursts)
@@ -210,6 +213,7 @@ class FleetLoader(OtherLoader):
             Bursts.of(config),
             declines_bursts=tables["model"].get("bursts") is False,
             has_default_momentum=has_default_momentum,
+            adapts_training=has_bursts and is_training_open and not config.boards.groups,
             order=config.model.order,
         )
 

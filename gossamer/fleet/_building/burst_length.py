@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from gossamer.experiment import Fleet
 from gossamer.spec.constants import (
+    BURST_ADAPTIVE,
     BURST_DEFAULT_STEPS,
     BURST_GIVEN_SAMPLES,
     BURST_PERIOD_MS,
@@ -30,7 +31,9 @@ class BurstLength(NamedTuple):
 
 
 def round_new_word(fleet: Fleet) -> int:
-    """Return the image's word `round_new`, which bursts use to tell a stated number of rounds from the default."""
+    """Return the image's word `round_new`, which bursts use to tell stated options from defaults."""
+    if fleet.adapts_training:
+        return BURST_ADAPTIVE
     if fleet.bursts and fleet.bursts.states_rounds and fleet.bursts.rounds == BURST_DEFAULT_STEPS:
         return BURST_STATED_ROUNDS
     return fleet.own.round_new

@@ -343,8 +343,8 @@ static void bursts_note_rehearsal(gs_fleet_t *fleet, const gs_plan_t *plan)
 {
     gs_network_t *network = gs_network_of(fleet);
     const gs_absent_t *absent = network->coach.rehearsal.absent;
-    const bool asks_former =
-        (absent->others > 0 && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN)) || gs_set_count(absent->judged) > 0;
+    const bool asks_former = (absent->others > 0 && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN | GS_PLAN_BALANCES)) ||
+                             gs_set_count(absent->judged) > 0;
     if (asks_former && !network->has_noted_coach) {
         gs_notes_add(fleet, GS_NOTE_FORMER, fleet->copy, sizeof(float) * fleet->config->model.parameters);
         network->has_noted_coach = true;
@@ -379,7 +379,7 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
     return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
 }
 
-static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint32_t flags)
+static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint64_t members, uint32_t flags)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_config_t *config = fleet->config;
@@ -388,7 +388,8 @@ static gs_plan_t bursts_plan(gs_fleet_t *fleet, uint32_t flags)
     const uint32_t training = gs_timing_training_rounds(fleet);
     gs_plan_t plan = {.flags = flags,
                       .step = gs_min_u32(bursts->round, training - 1) * config->bursts.rounds / training};
-    gs_classes_plan(fleet, &plan);
+    gs_classes_plan(fleet, members, &plan);
+    gs_effort_plan(fleet, &plan);
     const bool trains = bursts->is_substitute ? gs_bursts_has_lessons(fleet) : bursts->samples > 0;
     plan.flags |= trains ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
     plan.flags |= bursts->round >= training ? GS_PLAN_ONLY_SHARES : 0u;
@@ -412,11 +413,11 @@ static void bursts_begin_round(gs_fleet_t *fleet)
     const uint64_t members =
         bursts->is_substitute ? 0 : (bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
     gs_classes_count(fleet, members);
-    const gs_plan_t plan = bursts_plan(fleet, bursts->round == 0 ? bursts_begin_training(fleet) : 0);
+    const gs_plan_t plan = bursts_plan(fleet, members, bursts->round == 0 ? bursts_begin_training(fleet) : 0);
     bursts->making.roster = bursts->call.is_ambiguous ? members & gs_roster_of(fleet->id) : members;
     ++bursts->round;
     bursts_note_means(fleet);
-    if (gs_plan_has(&plan, GS_PLAN_REHEARSES)) {
+    if (gs_rehearsal_is_planned(&plan)) {
         bursts_note_rehearsal(fleet, &plan);
     }
     (void)gs_network_begin_round(fleet, &plan);

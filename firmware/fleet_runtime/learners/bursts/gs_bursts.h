@@ -344,6 +344,9 @@ void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 
 /* --- gs_bursts_timing.c ----------------------------------------------------------------------------------------- */
 
+/* Return the time for which the messages of a round occupy the radio, or 0 if this board is the only teacher. */
+uint32_t gs_timing_air_ms(const gs_fleet_t *fleet);
+
 /* Return the period for a burst that this board calls now, and its rounds per step in the one that it has joined. */
 uint16_t gs_timing_period_ms(const gs_fleet_t *fleet);
 uint32_t gs_timing_split(const gs_fleet_t *fleet);
@@ -376,6 +379,15 @@ void gs_speed_watch(gs_fleet_t *fleet);
 /* Log once that this board was too slow for most rounds. */
 void gs_speed_end_burst(gs_fleet_t *fleet);
 
+/* --- gs_bursts_effort.c ----------------------------------------------------------------------------------------- */
+
+/* Whether the image leaves the amount of training to the board. */
+bool gs_effort_is_adaptive(const gs_fleet_t *fleet);
+
+/* After gs_classes_count: return whether the round trains harder than the image says, and fill that into its plan. */
+bool gs_effort_is_high(const gs_fleet_t *fleet);
+void gs_effort_plan(const gs_fleet_t *fleet, gs_plan_t *plan);
+
 /* --- gs_bursts_classes.c ---------------------------------------------------------------------------------------- */
 
 void gs_classes_open(gs_fleet_t *fleet);
@@ -393,7 +405,7 @@ bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet);
 bool gs_classes_can_substitute(const gs_fleet_t *fleet);
 
 /* Fill in how a round keeps what absent teachers taught, and with NEW_RUN from which weights it starts. */
-void gs_classes_plan(gs_fleet_t *fleet, gs_plan_t *plan);
+void gs_classes_plan(gs_fleet_t *fleet, uint64_t members, gs_plan_t *plan);
 
 /* The trained weights become the result; returns their `maturity` with the classes that they know. */
 uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity);

@@ -6,6 +6,9 @@
 #define CLASSES_SHRINKS_AFTER 16u                       /* bursts with as many samples as now */
 #define CLASSES_RELEARNED_MAX 256u                      /* samples, which the shortest burst can learn again */
 #define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
+#define CLASSES_WHOLE 1024u                             /* the unit of shares */
+#define CLASSES_LACK_MIN (CLASSES_WHOLE / 8)            /* Chance alone makes boards differ by less. */
+#define CLASSES_BALANCED_SHARE 0.75f                    /* of a batch, for a board that lacks everything */
 
 static bool classes_has_samples(const gs_fleet_t *fleet, uint32_t label)
 {
@@ -24,31 +27,19 @@ static bool classes_has_weights(const gs_fleet_t *fleet)
 
 /* --- the table of sources --------------------------------------------------------------------------------------- */
 
-/* List the teachers of a class, and give each of its outlines the samples that it stands for. */
-static void classes_list_shares(gs_fleet_t *fleet, uint32_t label, uint64_t members, gs_teacher_share_t *shares)
+static void classes_list_shares(const gs_fleet_t *fleet, uint32_t label, uint64_t members, gs_teacher_share_t *shares)
 {
     const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
-    gs_network_t *network = gs_network_of(fleet);
-    const gs_rehearsal_t *rehearsal = &network->coach.rehearsal;
-    uint16_t absent[GS_REHEARSAL_PLACES_MAX] = {0};
+    const gs_rehearsal_t *rehearsal = &gs_network_of(fleet)->coach.rehearsal;
     for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot, ++shares) {
         const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
-        const gs_outline_t *outline = gs_outlines_of(fleet, label, tally);
         *shares = (gs_teacher_share_t){.samples = (uint16_t)gs_tallies_weight(tallies, tally),
                                        .is_present = gs_attendance_has_holder(fleet, tally, members),
-                                       .has_outline = outline != NULL};
-        if (outline && !shares->is_present) {
-            absent[outline->place] = shares->samples;
-        }
+                                       .has_outline = gs_outlines_of(fleet, label, tally) != NULL};
     }
     *shares = (gs_teacher_share_t){.samples = gs_growth_is_given_class(fleet, label) ? GS_REHEARSAL_GIVEN_SAMPLES : 0,
                                    .has_outline = gs_rehearsal_has_given_outline(rehearsal, label),
                                    .is_given = true};
-    for (uint32_t place = 0; place < rehearsal->places; ++place) {
-        gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, place);
-        network->has_noted_absent &= outline->absent == absent[place];
-        outline->absent = absent[place];
-    }
 }
 
 void gs_classes_count(gs_fleet_t *fleet, uint64_t members)
@@ -107,8 +98,78 @@ bool gs_classes_can_substitute(const gs_fleet_t *fleet)
     return classes_can_rehearse(fleet) && total->outlined >= total->in_weights;
 }
 
+/* Find the samples of each outline of a class, by its place, unless its teacher is among `members`. Returns their sum. */
+static uint32_t classes_count_outlined(const gs_fleet_t *fleet, uint32_t label, uint64_t members,
+                                       uint16_t samples[GS_REHEARSAL_PLACES_MAX])
+{
+    const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    uint32_t sum = 0;
+    memset(samples, 0, GS_REHEARSAL_PLACES_MAX * sizeof *samples);
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+        const gs_outline_t *outline = gs_outlines_of(fleet, label, tally);
+        if (outline && !gs_attendance_has_holder(fleet, tally, members)) {
+            samples[outline->place] = (uint16_t)gs_tallies_weight(tallies, tally);
+            sum += samples[outline->place];
+        }
+    }
+    return sum;
+}
+
+/* These two set what the stand-ins are for. The journal needs it only when it has changed. */
+static void classes_weigh_outlines(gs_network_t *network, uint32_t label, const uint16_t *samples)
+{
+    for (uint32_t place = 0; place < network->coach.rehearsal.places; ++place) {
+        gs_outline_t *outline = gs_rehearsal_outline(&network->coach.rehearsal, label, place);
+        network->has_noted_absent &= outline->absent == samples[place];
+        outline->absent = samples[place];
+    }
+}
+
+static void classes_set_absent(gs_network_t *network, const gs_absent_t *absent)
+{
+    network->has_noted_absent &= memcmp(network->coach.rehearsal.absent, absent, sizeof *absent) == 0;
+    *network->coach.rehearsal.absent = *absent;
+}
+
+/* Return by how much a class's share of the members' samples exceeds its share of this board's, in CLASSES_WHOLE. */
+static uint32_t classes_lack(const gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint32_t held = 0;
+    for (uint32_t place = 0; place < fleet->keep.count; ++place) {
+        held += fleet->keep.labels[place] == label;
+    }
+    const uint32_t of_members = CLASSES_WHOLE * bursts->sources[label].present / bursts->total.present;
+    const uint32_t of_board = CLASSES_WHOLE * held / fleet->keep.count;
+    return of_members > of_board ? of_members - of_board : 0;
+}
+
+static void classes_plan_balance(gs_fleet_t *fleet, gs_plan_t *plan)
+{
+    gs_network_t *network = gs_network_of(fleet);
+    gs_absent_t absent = {0};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        uint16_t samples[GS_REHEARSAL_PLACES_MAX];
+        const uint32_t outlined = classes_count_outlined(fleet, label, 0, samples);
+        const uint32_t lack = classes_lack(fleet, label);
+        for (uint32_t place = 0; outlined > 0 && place < GS_REHEARSAL_PLACES_MAX; ++place) {
+            samples[place] = (uint16_t)(lack * samples[place] / outlined);
+            absent.outlined += samples[place];
+        }
+        absent.others += outlined > 0 ? 0 : lack;
+        classes_weigh_outlines(network, label, samples);
+    }
+    classes_set_absent(network, &absent);
+    if (absent.outlined + absent.others >= CLASSES_LACK_MIN) {
+        plan->flags |= GS_PLAN_BALANCES;
+        plan->attendance =
+            1.0f - CLASSES_BALANCED_SHARE * (float)(absent.outlined + absent.others) / (float)CLASSES_WHOLE;
+    }
+}
+
 /* Returns false if there is nothing to rehearse. */
-static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan)
+static bool classes_plan_rehearsal(gs_fleet_t *fleet, uint64_t members, gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_network_t *network = gs_network_of(fleet);
@@ -127,11 +188,15 @@ static bool classes_plan_rehearsal(gs_fleet_t *fleet, gs_plan_t *plan)
             absent.others += source->in_weights;
         }
     }
-    network->has_noted_absent &= memcmp(network->coach.rehearsal.absent, &absent, sizeof absent) == 0;
-    *network->coach.rehearsal.absent = absent;
     const uint32_t present = bursts->total.present > bursts->samples ? bursts->total.present : bursts->samples;
     const uint32_t rehearsed = bursts->total.outlined + absent.others;
     if (rehearsed > 0) {
+        for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+            uint16_t samples[GS_REHEARSAL_PLACES_MAX];
+            (void)classes_count_outlined(fleet, label, members, samples);
+            classes_weigh_outlines(network, label, samples);
+        }
+        classes_set_absent(network, &absent);
         plan->flags |= GS_PLAN_REHEARSES | (recalls_given ? GS_PLAN_RECALLS_GIVEN : 0u);
         plan->attendance = (float)present / (float)(present + rehearsed);
     }
@@ -169,18 +234,23 @@ static uint32_t classes_choose_start(const gs_fleet_t *fleet, const gs_plan_t *p
         return GS_PLAN_FROM_GIVEN;
     }
     /* Many bursts on the same samples would learn each of them by heart, even those with wrong labels. Smaller weights undo
-       that, but also what absent teachers and given weights have left. Running statistics must not be scaled. */
-    const bool can_shrink = fleet->config->init != GS_INIT_GIVEN && !fleet->config->model.batchwise &&
-                            total->present > total->away && !gs_plan_has(plan, GS_PLAN_REHEARSES) &&
-                            gs_set_count(plan->spared) == 0 && classes_has_result(fleet);
+       that, but also what absent teachers and given weights have left. Running statistics must not be scaled. Adaptive
+       training has a weight decay instead. */
+    const bool can_shrink = !gs_effort_is_adaptive(fleet) && fleet->config->init != GS_INIT_GIVEN &&
+                            !fleet->config->model.batchwise && total->present > total->away &&
+                            !gs_plan_has(plan, GS_PLAN_REHEARSES) && gs_set_count(plan->spared) == 0 &&
+                            classes_has_result(fleet);
     const bool is_old = gs_maturity_samples(bursts->stored.result.maturity) / CLASSES_SHRINKS_AFTER > samples;
     return can_shrink && is_old ? GS_PLAN_SHRINKS : 0u;
 }
 
-void gs_classes_plan(gs_fleet_t *fleet, gs_plan_t *plan)
+void gs_classes_plan(gs_fleet_t *fleet, uint64_t members, gs_plan_t *plan)
 {
-    if (!classes_can_rehearse(fleet) || !classes_plan_rehearsal(fleet, plan)) {
+    if (!classes_can_rehearse(fleet) || !classes_plan_rehearsal(fleet, members, plan)) {
         classes_plan_sparing(fleet, plan);
+    }
+    if (classes_can_rehearse(fleet) && gs_effort_is_high(fleet) && fleet->keep.count > 0) {
+        classes_plan_balance(fleet, plan);
     }
     if (gs_plan_has(plan, GS_PLAN_NEW_RUN) && !fleet->config->bursts.has_means) {
         plan->flags |= classes_choose_start(fleet, plan);

@@ -82,6 +82,13 @@ static bool outlines_are_in_use(const gs_fleet_t *fleet)
            gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_REHEARSES);
 }
 
+/* Members balance in ordinary bursts, which must not hold outlines up: a teacher may be switched off right afterwards. */
+static bool outlines_is_drawn_from(const gs_fleet_t *fleet, const gs_outline_t *outline)
+{
+    return outline->absent > 0 && fleet->node.phase == GS_PHASE_TRAIN &&
+           gs_plan_has(&gs_network_of(fleet)->coach.plan, GS_PLAN_BALANCES);
+}
+
 static void outlines_store(gs_fleet_t *fleet, gs_outline_t *outline)
 {
     gs_network_t *network = gs_network_of(fleet);
@@ -362,7 +369,8 @@ static bool outlines_take_one(gs_fleet_t *fleet, const gs_frame_t *frame, const 
     const gs_outline_t *held = outlines_find(fleet, label, head.board);
     const uint32_t place = held ? held->place : outlines_find_free(fleet, label, 0);
     if (place < rehearsal->places && head.version > (held ? held->version : 0) &&
-        outlines_is_valid(fleet, label, &head) && !outlines_are_in_use(fleet)) {
+        outlines_is_valid(fleet, label, &head) && !outlines_are_in_use(fleet) &&
+        !outlines_is_drawn_from(fleet, gs_rehearsal_outline(rehearsal, label, place))) {
         gs_outline_t *outline = memcpy(gs_rehearsal_outline(rehearsal, label, place), data, rehearsal->outline_bytes);
         outline->place = (uint8_t)place;
         outlines_store(fleet, outline);

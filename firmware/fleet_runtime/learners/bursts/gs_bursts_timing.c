@@ -34,8 +34,8 @@ static uint32_t timing_training_ms(const gs_config_t *config)
     return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, GS_BURST_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
 }
 
-/* All teachers send their messages over one radio channel, once for each hop. Returns 0 if this board is the only one. */
-static uint32_t timing_air_ms(const gs_fleet_t *fleet)
+/* All teachers send their messages over one radio channel, once for each hop. */
+uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
 {
     uint16_t teachers[GS_AROUND_MAX];
     const uint32_t others = gs_routes_list_teachers(fleet, teachers);
@@ -55,7 +55,7 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t all = bursts->tallies.census.samples;
     const uint32_t news = bursts->tallies.changed;
-    const uint32_t air_ms = timing_air_ms(fleet);
+    const uint32_t air_ms = gs_timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
     const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
                                       GS_BURST_SPLIT_MS_MAX / round_ms);
@@ -66,7 +66,7 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
 uint32_t gs_timing_split(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint32_t round_ms = timing_at_least(timing_air_ms(fleet), timing_training_ms(fleet->config));
+    const uint32_t round_ms = timing_at_least(gs_timing_air_ms(fleet), timing_training_ms(fleet->config));
     const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
     /* Beside stand-ins, lessons get only part of each batch. */
     const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? GS_BURST_GIVEN_SAMPLES : 0;

@@ -12,6 +12,8 @@ typedef struct {
     gs_plan_t plan;
 } gs_round_note_t;
 
+#define GS_ROUND_NOTE_PLAIN_BYTES offsetof(gs_round_note_t, plan.local_steps) /* without adaptive training */
+
 typedef struct {
     gs_plan_t plan; /* It comes first, so that the objective finds the coach from it. */
     const gs_config_t *config;

@@ -370,7 +370,7 @@ bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan)
         return false;
     }
     const gs_round_note_t note = {fleet->round, keep->count, *plan};
-    gs_notes_add(fleet, GS_NOTE_ROUND, &note, sizeof note);
+    gs_notes_add(fleet, GS_NOTE_ROUND, &note, plan->local_steps > 0 ? sizeof note : GS_ROUND_NOTE_PLAIN_BYTES);
     gs_coach_prepare(&gs_network_of(fleet)->coach, &fleet->node, plan);
     fleet->is_stepping = gs_fleet_tell(fleet, GS_MESSAGE_ROUND, NULL, 0) == GS_OK;
     fleet->stage = fleet->is_stepping ? LEARNING : RESTING;

@@ -328,6 +328,28 @@ static void rehearsal_replace_at_random(const gs_rehearsal_t *rehearsal, gs_node
     }
 }
 
+/* --- stand-ins for other members -------------------------------------------------------------------------------- */
+
+/* The real samples teach these classes elsewhere, so the targets are just the answers from the start of the round. A class
+   without an outline gets uniform noise within two spreads of the features' mean. */
+static void rehearsal_replace_to_balance(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
+                                         const uint8_t *outline_rows, uint32_t place)
+{
+    const uint32_t classes = node->config.model.classes;
+    const uint32_t width = node->config.row_bytes;
+    uint8_t *row = rehearsal->features + (size_t)place * width;
+    float *targets = rehearsal->targets + (size_t)place * classes;
+    if (outline_rows) {
+        rehearsal_draw_outlined_row(draws, outline_rows, width, row);
+    } else {
+        for (uint32_t i = 0; i < width; ++i) {
+            row[i] = (uint8_t)(REHEARSAL_ZERO + (rehearsal_draw_noise(draws, i) - 128) / 2);
+        }
+    }
+    memcpy(targets, rehearsal_logits(node, node->start, row), sizeof(float) * classes);
+    rehearsal_softmax(targets, classes);
+}
+
 /* --- a step ----------------------------------------------------------------------------------------------------- */
 
 /* Round the share at random, so that a few absent samples count too. One sample is always real. */
@@ -358,8 +380,11 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
         if (place >= stand_ins) {
             continue;
         }
-        rehearsal_choice_t choice;
-        if (rehearsal_choose_outline(rehearsal, node, rehearsal_draw(&draws, absent), &choice)) {
+        rehearsal_choice_t choice = {0};
+        const bool is_outlined = rehearsal_choose_outline(rehearsal, node, rehearsal_draw(&draws, absent), &choice);
+        if (gs_plan_has(plan, GS_PLAN_BALANCES)) {
+            rehearsal_replace_to_balance(rehearsal, node, &draws, choice.rows, place);
+        } else if (is_outlined) {
             rehearsal_replace_by_outline(rehearsal, node, &draws, &choice, place);
         } else {
             rehearsal_replace_at_random(rehearsal, node, &draws, sample, place);

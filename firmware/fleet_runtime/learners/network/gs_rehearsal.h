@@ -2,7 +2,9 @@
 
    A network that trains only on the samples at hand forgets the others. So part of each batch consists of stand-ins, which
    are drawn from the absent teachers' outlines. For samples without an outline they are random rows, whose targets are the
-   probabilities that earlier weights give them. That is pseudorehearsal (Robins, 1995). */
+   probabilities that earlier weights give them. That is pseudorehearsal (Robins, 1995).
+
+   Within a round, a board likewise forgets the classes that only the other members have. BALANCES adds stand-ins for those. */
 #ifndef GS_REHEARSAL_H
 #define GS_REHEARSAL_H
 
@@ -48,6 +50,11 @@ static inline gs_outline_t *gs_rehearsal_outline(const gs_rehearsal_t *rehearsal
 {
     uint8_t *outlines = (uint8_t *)(rehearsal->absent + 1);
     return (gs_outline_t *)(void *)(outlines + (label * rehearsal->places + place) * rehearsal->outline_bytes);
+}
+
+static inline bool gs_rehearsal_is_planned(const gs_plan_t *plan)
+{
+    return gs_plan_has(plan, GS_PLAN_REHEARSES | GS_PLAN_BALANCES);
 }
 
 /* Whether the image holds all first weights as one vector, so that a plan can have RECALLS_GIVEN. */
