@@ -25,6 +25,8 @@ _KEEP_USUAL: Final = 200
 _HIDDEN_USUAL: Final = 32
 _WEIGHTS_MAX: Final = 5000  # So many fit into a board's RAM beside its rows and Wi-Fi.
 _WEIGHTS_PER_FEATURE: Final = 3  # A feature's buffers take as much RAM as so many weights.
+_WIDE_FEATURES: Final = 100  # From here on, the usual network takes five teachers over a minute.
+_HIDDEN_WIDE: Final = 16
 _HIDDEN_MIN: Final = 4
 _IRIS: Final = (
     "The rows are the lengths and widths in cm of the flowers of three species of iris, and each board knows only two "
@@ -51,9 +53,11 @@ class BoardTables:
 
     @property
     def narrow_layers(self) -> list[int] | None:
-        """Return the widths of a smaller network, if the usual one would not fit a board."""
+        """Return the widths of a smaller network, if the usual one would not fit a board or its radio."""
         features, classes = len(self.samples.features), len(self.samples.classes)
         hidden = max(_HIDDEN_MIN, (_WEIGHTS_MAX - _WEIGHTS_PER_FEATURE * features) // (features + classes))
+        if features >= _WIDE_FEATURES:
+            hidden = min(hidden, max(_HIDDEN_WIDE, classes))
         return [features, hidden, classes] if hidden < _HIDDEN_USUAL else None
 
 

@@ -41,7 +41,7 @@ def write_tables(fleet_file: Path, tables: BoardTables) -> None:
         _replace(fleet_file, rf"(?<=^{key} = )\[.*?\]", f"[{', '.join(map(as_toml, names))}]")
     _replace(fleet_file, r"(?<=^keep = )\d+", str(tables.keep))
     if layers := tables.narrow_layers:
-        line = f"layers = {layers} # features, hidden units and classes; more units may not fit a board's RAM"
+        line = f"layers = {layers} # features, hidden units and classes; more units need more RAM and airtime"
         _replace(fleet_file, r"^# The network has .*", line)
     _replace(fleet_file.with_name("README.md"), _IN_README, tables.origin)
 

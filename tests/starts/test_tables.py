@@ -356,3 +356,13 @@ def test_boards_far_behind_a_forest_are_told_how_to_export_it(capsys):
     (command,) = re.findall(r"behind the forest.*\n +gossamer (.*)", capsys.readouterr().out)
     assert main(shlex.split(command)) == 0 and "forest_predict" in Path("mine/forest/forest.h").read_text()
     assert load_fleet("mine/fleet.toml").rules.model.weights is None
+
+
+@pytest.mark.parametrize("layers", [(99, 32, 2), (100, 16, 2), (100, 20, 20)])
+def test_a_wide_table_gets_fewer_units_but_one_for_each_class(layers):
+    features, _, classes = layers
+    rows = np.column_stack([np.random.default_rng(0).normal(size=(200, features)), np.arange(200) % classes])
+    header = ",".join([*(f"x{at}" for at in range(features)), "label"])
+    np.savetxt("wide.csv", rows, "%.4g", ",", header=header, comments="")
+    begin(Path("mine"), "arduino", tables=dealt("wide.csv"))
+    assert load_fleet("mine/fleet.toml").rules.model.layers == layers
