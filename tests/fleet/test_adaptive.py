@@ -114,6 +114,18 @@ def test_a_slow_board_takes_no_further_steps_and_says_once_that_it_skips_rounds(
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None, None]
 
 
+@pytest.mark.long
+def test_an_outline_that_a_board_has_drawn_from_is_renewed(tmp_path):
+    air = two_boards(tmp_path, WIDE)
+    air.is_timed = True
+    with air:
+        teach(air, b"0" * 40, b"1" * 40)
+        teach(air, b"0" * 60, b"")
+    (count,) = struct.unpack_from("<40x10xH", notes_of(air.boards[1].folder, Note.ABSENT)[-1])
+    assert count > 60
+    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None, None]
+
+
 def points_behind_forest(folder, repeats, seed=0, options=()):
     """Teach five boards two digits each, in rows that have each column so many times."""
     table = table_of("digits", by_range=True)
