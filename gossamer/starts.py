@@ -105,10 +105,10 @@ STARTS: Final[Mapping[str, Start]] = {
 }
 
 
-def begin(folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTables | None = None) -> tuple[str, ...]:
+def begin(folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTables | None = None, *, with_data: bool = True) -> tuple[str, ...]:
     """Write a new folder, for these named `boards` if it is a fleet; return the next commands. Raises RunError.
 
-    `tables` replace the example of a starter that takes tables.
+    `tables` replace the example of a starter that takes tables. Without `with_data`, it gets neither.
     """
     start = STARTS.get(kind)
     if start is None:
@@ -130,7 +130,8 @@ def begin(folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTabl
     if kinds:
         write_boards(file, kind, kinds)
     if start.takes_tables:
-        write_tables(file, tables or example_tables())
+        if with_data:
+            write_tables(file, tables or example_tables())
         write_ci(folder, start.file, start.thresholds, has_chip_job=False)
     else:
         write_ci(folder, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")

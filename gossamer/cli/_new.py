@@ -8,6 +8,8 @@ from pathlib import Path
 
 from gossamer._start_boards import board_notes
 from gossamer._start_ci import NO_ADDRESS, REQUIREMENTS
+from gossamer._start_signals import Plan, Request, make_plan, read_signals
+from gossamer.cli._new_signals import learn_signals
 from gossamer._start_tables import BoardTables, deal, example_tables, read_tables
 from gossamer.cli._new_tables import learn_tables
 from gossamer.errors import RunError
@@ -26,16 +28,20 @@ def new(
     label: str | None = None,
     columns: Sequence[str] = (),
     is_blank: bool = False,
+    taken_as: str | None = None,
+    rate_hz: float | None = None,
 ) -> None:
     """Write the folder and print what to do next."""
-    tables = _tables_for(kind, files, label, columns)
-    if is_blank and tables is None:
+    plan = _plan_for(kind, files, Request(taken_as, label, columns, rate_hz))
+    tables = None if plan else _tables_for(kind, files, label, columns)
+    if is_blank and tables is None and plan is None:
         raise RunError("applies only to the starter arduino", "--blank", "leave it out")
-    commands = begin(folder, kind, boards, tables)
+    commands = begin(folder, kind, boards, tables, with_data=plan is None)
+    report = learn_signals(folder / STARTS[kind].file, plan, is_blank) if plan else []
     link_project(folder / STARTS[kind].file)
     for path in sorted(folder.iterdir()):
         print(path)
-    for line in board_notes(kind, boards):
+    for line in *board_notes(kind, boards), *report:
         print(line)
     if tables is not None:
         learn_tables(folder / STARTS[kind].file, tables, is_blank)
@@ -44,6 +50,18 @@ def new(
     if NO_ADDRESS in (folder / REQUIREMENTS).read_text("utf-8"):
         print(f"For CI, replace {NO_ADDRESS} in {folder / REQUIREMENTS} with the URL of Gossamer's repository.")
     print("next:", *(f"  {command}" for command in commands), sep="\n")
+
+
+def _plan_for(kind: str, files: Sequence[Path], request: Request) -> Plan | None:
+    """Return how to learn the files if they are recordings, before anything is written. Raises GossamerError."""
+    if request.kind == "rows" and request.rate_hz:
+        raise RunError("does not apply to rows", "--rate", "leave it out")
+    if (request.kind or request.rate_hz) and not files:
+        raise RunError("needs files", "--as" if request.kind else "--rate", "name your recordings after the folder")
+    if not (files and kind in STARTS and STARTS[kind].takes_tables):
+        return None
+    signals = read_signals(files, request, print)
+    return make_plan(signals, request) if signals else None
 
 
 def _tables_for(kind: str, files: Sequence[Path], label: str | None, columns: Sequence[str]) -> BoardTables | None:

@@ -73,7 +73,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
     from gossamer.fleet._traces.by_row import takes_rows
     from gossamer.fleet._traces.entries import Entry
-    from gossamer.fleet._traces.folders import in_order, is_held_out
+    from gossamer.fleet._traces.folders import in_order, is_held_out, stated_labels
+    from gossamer.fleet._traces.formats import is_edge_impulse, split_name
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
     from gossamer.fleet._traces.rows import NOBODY, PINS
     from gossamer.fleet._trying.baseline import beats_constant

@@ -345,16 +345,21 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept, ids)
 
 
+def _is_of_sketch(fleet: Fleet) -> bool:
+    return bool(fleet.own.features) or fleet.own.traces.scored_from_s is not None
+
+
 def _derives_numbers(fleet: Fleet, app: Path) -> bool:
-    """Tell whether this is a sketch's fleet, which has rows and no application, and its file names no board."""
-    return bool(fleet.own.features) and app == IDLE_APP and not needs_numbers(fleet)
+    """Tell whether this is a sketch's fleet, which has no application, and its file names no board."""
+    return _is_of_sketch(fleet) and app == IDLE_APP and not needs_numbers(fleet)
 
 
 def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
     """Return the application, the image, each board's trace, and whether those are synthetic. Raises GossamerError."""
     app = request.app or fleet.path.parent / "main"
-    if request.app is None and not app.exists() and takes_rows(fleet.own.front) and not request.chip:
-        say(f"there is no folder {app}, so the boards run an application that only takes the rows")
+    has_rows = takes_rows(fleet.own.front)
+    if request.app is None and not app.exists() and (has_rows or _is_of_sketch(fleet)) and not request.chip:
+        say(f"there is no folder {app}, so the boards run an application that only takes the {'rows' if has_rows else 'signal'}")
         app = IDLE_APP
     check_backbone(fleet)
     if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         taper,
     )
     from gossamer.spec._fronts.model import Model
+    from gossamer.spec._fronts.motion import Motion
     from gossamer.spec._fronts.rows import ROW_FEATURES_MAX, row_readings
     from gossamer.spec._fronts.words import LEVELS, Words
     from gossamer.spec._frugal import FrugalNodes

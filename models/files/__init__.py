@@ -22,7 +22,7 @@ from gossamer.models.files._blocks import (
 from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._class_files import FILENAME
+from gossamer.models.files._class_files import FILENAME, class_names
 from gossamer.models.files._csv import first_cells
 from gossamer.models.files._dates import (
     day_order,
@@ -37,6 +37,7 @@ from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._layout import with_file_groups, with_newest_held_out
 from gossamer.models.files._leaf import read_leaf
+from gossamer.models.files._monitor import as_capture
 from gossamer.models.files._npz import read_npz
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers
 from gossamer.models.files._parquet import parquet_table

@@ -40,6 +40,7 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer._fitting.preview": ({"gossamer", "models"}, {"numpy", "sklearn"}),
     "gossamer.cli._new_tables": ({"gossamer"}, {"joblib"}),
     "gossamer._start_tables": ({"gossamer", "models"}, {"numpy", "sklearn"}),
+    "gossamer._start_signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn", "cbor2"}),
     "gossamer._reader": ({"gossamer", "models"}, {"numpy", "orjson", "matplotlib"}),
     "gossamer.door._torch_datasets": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.door._datasets": ({"gossamer", "models"}, {"numpy"}),
@@ -143,7 +144,7 @@ LAYERS = """
     twin_emu twin_emu._checks
     runs
     _exporting _schemas
-    _fitting _speech
+    _fitting _speech _start_signals
     cli door
     _testing
     _pytest_plugin

@@ -6,7 +6,7 @@ import json
 import textwrap
 from typing import Final
 
-from gossamer._exporting.arduino.sources import count_features
+from gossamer._exporting.arduino.sources import count_features, takes_floats
 from gossamer.experiment import Fleet
 
 EXAMPLE: Final = "Learn"
@@ -37,8 +37,8 @@ void loop() {
 }
 """
 _SENSOR: Final = """
-// This is called GOSSAMER_RATE_HZ times a second. Read your own sensor here, in the units of the fleet's traces.
-bool readSensor(int16_t *channels) {
+// This is called GOSSAMER_RATE_HZ times a second. Read your own sensor here, in the units of your recordings.
+bool readSensor(TYPE *channels) {
   for (int i = 0; i < GOSSAMER_CHANNELS; i++) channels[i] = analogRead(1 + i);
   return true;
 }
@@ -135,7 +135,10 @@ def _sketch(fleet: Fleet, name: str) -> str:
     upload = "Upload this to every board, and open the serial monitor."
     if not count_features(fleet):
         usage = f"{upload} Send the name of a class to teach that the last {_LESSON_MS // 1000} seconds were of it."
-        body = (_MICROPHONE if own.front.is_sound else _SENSOR) + _ANSWERING
+        sensor = _SENSOR.replace("TYPE", "float" if takes_floats(fleet) else "int16_t")
+        body = (_MICROPHONE if own.front.is_sound else sensor) + _ANSWERING
+        if own.traces.channels:
+            usage += f" Channels: {', '.join(own.traces.channels)}."
         return f"{_comment(usage, classes)}#include <{name}.h>\n{body}"
     usage = f"{upload} Send a row of numbers, separated by commas, to ask for its class. Add a class to teach it."
     names = ", ".join(own.features) if isinstance(own.features, tuple) else f"{own.features} numbers"

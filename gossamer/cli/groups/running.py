@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
 
@@ -49,8 +49,8 @@ def new(
             metavar="digits|csv|rules|sensor|words|camera|machine|meter|arduino",
             help="The template. Experiments: a built-in data set (digits), your own table (csv) or your own algorithm"
             " (rules). Fleets: boards that learn knocks (sensor), spoken words (words), pictures (camera), a"
-            " machine's vibration (machine), from a power meter when an appliance has finished (meter), or rows of"
-            " your own features in an Arduino sketch (arduino).",
+            " machine's vibration (machine), from a power meter when an appliance has finished (meter), or your own"
+            " tables or recordings in an Arduino sketch (arduino).",
         ),
     ] = "digits",
     board: Annotated[
@@ -66,7 +66,7 @@ def new(
         list[Path] | None,
         typer.Argument(
             metavar="[TABLES]...",
-            help="For arduino: your CSV files, one per board, one per class or one for all, or their folder. A file"
+            help="For arduino: your tables or recordings (CSV, or Edge Impulse's exports), or their folder. A file"
             " with `test` in its name is only tested on. [default: a small example]",
             show_default=False,
         ),
@@ -91,6 +91,21 @@ def new(
     blank: Annotated[
         bool, typer.Option("--blank", help="For arduino: boards start untaught, instead of knowing the tables.")
     ] = False,
+    taken_as: Annotated[
+        Literal["rows", "events", "states"] | None,
+        typer.Option(
+            "--as",
+            help="What the files hold: a sample in each row, recordings of events such as gestures, or recordings of"
+            " lasting states such as walking. [default: detected]",
+            show_default=False,
+        ),
+    ] = None,
+    rate: Annotated[
+        float | None,
+        typer.Option(
+            metavar="HZ", min=1, max=100_000, help="The recordings' sample rate. [default: detected]", show_default=False
+        ),
+    ] = None,
 ) -> None:
     """Create a project folder from a template.
 
@@ -98,7 +113,7 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind, board or [], tables or [], label, column or [], blank)
+    begin(name, kind, board or [], tables or [], label, column or [], blank, taken_as, rate)
 
 
 def run(

@@ -62,3 +62,10 @@ class TracesSection(Section):
     """For the front end `levels` and traces without labels: which run of the appliance, such as a wash, is taught."""
     labels_per_class: Count | None = None
     """Maximum number of labels per class for each of these boards. By default, there is no limit."""
+    scored_from_s: Annotated[int, Field(ge=0)] | None = None
+    """Second of the traces at which their test recordings begin. `fleet try` scores from there on, and then needs no
+    application. By default, it chooses a time after the lessons."""
+    steady_channels: tuple[Annotated[int, Field(ge=0, le=31)], ...] = ()
+    """Channels, counted from 0, whose vector has a steady magnitude, as gravity gives an accelerometer's."""
+    steady_magnitude: Annotated[float, Field(ge=0, le=1e30)] = 0.0
+    """That magnitude in the files' units. The Arduino library warns if a sketch's floats are far from it."""

@@ -47,6 +47,7 @@ class Windows:
         )
         self.first_ms = trace.ms[self._first]
         self.middle_ms = trace.ms[self._middle]
+        self.last_ms = trace.ms[self._last]
 
     def __len__(self) -> int:
         return len(self.starts)

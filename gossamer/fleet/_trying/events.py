@@ -37,6 +37,13 @@ def count_reports(guesses: Guesses, events: Truths, limit: float) -> Outcome:
     return Outcome(int(events.is_asked[sorted(found)].sum()), len(mistaken), len(alarms))
 
 
+def count_repeats(guesses: Guesses, events: Truths, limit: float) -> int:
+    """Count the reports of any class during events that already have one."""
+    first, end = events.overlapped(guesses.ms[_utterances(guesses, limit)[0]], guesses.span_ms)
+    reported = first[end == first + 1]
+    return len(reported) - len(np.unique(reported))
+
+
 def count_by_limit(guesses: Guesses, events: Truths) -> tuple[Outcome, ...]:
     """Return `count_reports` for each of `LIMITS`. Limits that leave equally many windows leave the same ones."""
     windows = [np.count_nonzero(_naming(guesses, limit)) for limit in LIMITS]

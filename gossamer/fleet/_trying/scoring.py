@@ -17,6 +17,7 @@ from gossamer.fleet._trying.events import (
     confuse_reports,
     count_by_limit,
     count_named,
+    count_repeats,
     count_reports,
     explain_ignored,
     list_mistakes,
@@ -167,6 +168,8 @@ def _scored_time(
     last_ms = int(trace.ms[-1])
     if fleet.learner.learns_normal:
         return 0, "outside the learning times", []
+    if (from_s := fleet.own.traces.scored_from_s) is not None:
+        return 1000 * from_s, "on the recordings that no board was taught", []
     if taught_ms == 0:
         return 0, "with typed commands alone, as no board is taught", []
     if trace.tested_from_ms:
@@ -236,6 +239,8 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         names = (probability > 0) & ((likeliest != background) | (verdicts == Verdict.WAKE))
         guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms, verdicts, bool(own.wake_word))
         _count_events(score, guesses, events, own.unknown_below)
+        if own.traces.scored_from_s is not None and (repeats := count_repeats(guesses, events, own.unknown_below)):
+            score.notes += (f"gave {counted(repeats, 'answer')} to events that had one; raise fleet.unknown_below",)
     return score
 
 

@@ -38,6 +38,7 @@ constexpr uint32_t COMPLAIN_AGAIN_MS = 5000;
 constexpr uint32_t START_MS = 30000; // Repairing a damaged store erases all of it.
 constexpr uint32_t ANNOUNCE_MS = 100;
 constexpr uint32_t POLL_MS = 10;
+constexpr uint32_t REPEATS_MAX = 3;
 constexpr int POWER_DBM_MIN = 2;
 constexpr int POWER_DBM_MAX = 20;
 constexpr uint16_t NUMBER_MAX = 65533;
@@ -65,6 +66,7 @@ const gs_sketch_fleet_t &fleet = gs_sketch_fleet;
 const char *obstacle = "the board has not started; call Gossamer.begin() in setup()"; // It is null once it starts.
 gossamer_app_t app;
 bool (*read_sensor)(int16_t *channels);
+bool (*read_floats)(float *reading);
 QueueHandle_t newest_guess;
 bool has_number;
 uint8_t channel = 1;
@@ -172,6 +174,46 @@ bool succeeded(gossamer_err_t err)
     return err == GOSSAMER_OK;
 }
 
+// --- floats ----------------------------------------------------------------------------------------------------------
+
+bool takes_floats()
+{
+    if (!takes_signal()) {
+        return false;
+    }
+    if (!fleet.signal.counts_per_unit) {
+        COMPLAIN("this fleet takes whole counts; pass int16_t, or set fleet.traces.counts_per_unit");
+    }
+    return fleet.signal.counts_per_unit;
+}
+
+bool convert(const float *reading, int16_t *counts)
+{
+    static gs_sketch_checks_t checks;
+    if (!gs_sketch_convert(&fleet.signal, &checks, reading, millis(), counts)) {
+        COMPLAIN("a reading is NaN or infinite, and is left out; check the sensor");
+        return false;
+    }
+    return true;
+}
+
+// A sensor's clock differs from the board's, so it sometimes has nothing new. A gap would then discard the whole window.
+bool read_and_convert(int16_t *counts)
+{
+    static int16_t newest[GS_SKETCH_CHANNELS_MAX];
+    static uint32_t repeats_left;
+    float reading[GS_SKETCH_CHANNELS_MAX] = {};
+    if (read_floats(reading) && convert(reading, newest)) {
+        repeats_left = REPEATS_MAX;
+    } else if (repeats_left > 0) {
+        --repeats_left;
+    } else {
+        return false;
+    }
+    memcpy(counts, newest, fleet.signal.channels * sizeof *counts);
+    return true;
+}
+
 // --- the start -------------------------------------------------------------------------------------------------------
 
 void on_joined(arduino_event_id_t)
@@ -248,13 +290,28 @@ bool on_read(void *, int16_t *channels)
     return read_sensor(channels);
 }
 
+// An event is reported some windows after its best one. Return the best probability in its class's latest run of windows.
+float track_confidence(const gossamer_guess_t &guess)
+{
+    static uint8_t percent[UINT8_MAX + 1];
+    static uint8_t previous = GOSSAMER_UNKNOWN;
+    const uint8_t newest = static_cast<uint8_t>(ceilf(100 * guess.probability));
+    if (guess.label != previous || newest > percent[guess.label]) {
+        percent[guess.label] = newest;
+    }
+    previous = guess.event == GOSSAMER_UNKNOWN ? guess.label : static_cast<uint8_t>(GOSSAMER_UNKNOWN);
+    return percent[guess.event] ? percent[guess.event] / 100.0f : guess.probability;
+}
+
 void on_window(void *, const gossamer_guess_t *guess)
 {
+    const float confidence = track_confidence(*guess);
     if (!fleet.has_events) {
         (void)xQueueOverwrite(newest_guess, guess);
     } else if (guess->event != GOSSAMER_UNKNOWN) {
         gossamer_guess_t event = *guess;
         event.label = guess->event;
+        event.probability = confidence;
         (void)xQueueOverwrite(newest_guess, &event);
     }
 }
@@ -316,6 +373,15 @@ bool GossamerClass::begin(bool (*read)(int16_t *channels))
     return await_start();
 }
 
+bool GossamerClass::beginWithFloats(bool (*read)(float *reading))
+{
+    if (!read) {
+        return begin();
+    }
+    read_floats = read;
+    return takes_floats() && begin(read_and_convert);
+}
+
 bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
 {
     const uint8_t at = runs() && is_row(row, count) ? position_of(label) : GOSSAMER_UNKNOWN;
@@ -345,6 +411,32 @@ bool GossamerClass::feed(const int16_t *readings, size_t count)
         return false;
     }
     return runs() && takes_signal() && succeeded(gossamer_feed(readings, count));
+}
+
+bool GossamerClass::feedFloats(const float *readings, size_t count)
+{
+    if (!readings || read_sensor) {
+        return feed(nullptr, 0);
+    }
+    if (!runs() || !takes_floats()) {
+        return false;
+    }
+    bool are_taken = true;
+    for (size_t i = 0; i < count; ++i) {
+        int16_t counts[GS_SKETCH_CHANNELS_MAX];
+        are_taken &= convert(readings + i * fleet.signal.channels, counts) && feed(counts, 1);
+    }
+    return are_taken;
+}
+
+bool GossamerClass::hasChannels(size_t count)
+{
+    if (takes_floats() && count != fleet.signal.channels) {
+        COMPLAIN("the reading has %u values, but the fleet has %u channels; declare it as float "
+                 "reading[GOSSAMER_CHANNELS]",
+                 static_cast<unsigned>(count), static_cast<unsigned>(fleet.signal.channels));
+    }
+    return count == fleet.signal.channels;
 }
 
 bool GossamerClass::teachLast(uint32_t ms, GossamerLabel label)

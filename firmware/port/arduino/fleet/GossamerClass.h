@@ -42,6 +42,13 @@ class GossamerClass
     // value per channel, and returns false if there is no reading.
     bool begin(bool (*read)(int16_t *channels));
 
+    // Do the same with floats in the units of the recordings. Another unit or rate gets one warning. The calls for floats
+    // are templates only so that a null pointer is not ambiguous.
+    template <typename = void> bool begin(bool (*read)(float *reading))
+    {
+        return beginWithFloats(read);
+    }
+
     // Store a row of features with its class. Once this returns true, the row survives a restart or a deep sleep.
     bool teach(const float *row, size_t count, GossamerLabel label);
     template <size_t N> bool teach(const float (&row)[N], GossamerLabel label)
@@ -66,6 +73,16 @@ class GossamerClass
 
     // Supply `count` readings of a signal, oldest first, in place of a function `read`.
     bool feed(const int16_t *readings, size_t count);
+    template <typename = void> bool feed(const float *readings, size_t count)
+    {
+        return feedFloats(readings, count);
+    }
+
+    // Supply one reading, with a float for each channel.
+    template <size_t N> bool feed(const float (&reading)[N])
+    {
+        return hasChannels(N) && feedFloats(reading, 1);
+    }
 
     // Give a class to the last `ms` milliseconds of the signal.
     bool teachLast(uint32_t ms, GossamerLabel label);
@@ -96,6 +113,11 @@ class GossamerClass
 
     // Before begin(): limit the transmit power to 2 to 20 dBm. Some small boards are heard only at about 8.
     void setPower(int dbm);
+
+  private:
+    bool beginWithFloats(bool (*read)(float *reading));
+    bool feedFloats(const float *readings, size_t count);
+    bool hasChannels(size_t count);
 };
 
 extern GossamerClass Gossamer;

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "gs_sketch_signal.h"
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -21,6 +23,7 @@ typedef struct {
     const uint8_t *image;
     size_t image_len;
     const uint8_t *key;
+    gs_sketch_signal_t signal;
 } gs_sketch_fleet_t;
 
 extern const gs_sketch_fleet_t gs_sketch_fleet;

@@ -1,0 +1,20 @@
+"""Turn recordings of a signal into a project of the starter `arduino` (docs/fleets/traces.md)."""
+
+from gossamer._start_signals.planning import Plan, make_plan
+from gossamer._start_signals.preview import Preview, preview
+from gossamer._start_signals.reading import read_signals
+from gossamer._start_signals.recordings import Request
+from gossamer._start_signals.training import train
+from gossamer._start_signals.writing import write_checks, write_project
+
+__all__ = [
+    "Plan",
+    "Preview",
+    "Request",
+    "make_plan",
+    "preview",
+    "read_signals",
+    "train",
+    "write_checks",
+    "write_project",
+]

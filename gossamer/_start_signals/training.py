@@ -1,0 +1,65 @@
+"""Learn the weights that boards start from, on the features that their front end computes."""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._start_signals.planning import Plan
+from gossamer._start_signals.windows import training_windows
+from gossamer.experiment import Fleet
+from gossamer.fleet import BYTES_PER_UNIT, Given, scaling_for_spread
+from gossamer.spec.front import to_bytes
+from gossamer.spec.nn import F32
+
+_BATCH_WINDOWS: Final = 512
+_EPOCHS: Final = 30
+_RATE: Final = 0.002
+_WEIGHT_DECAY: Final = 0.1
+
+
+def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
+    """Train the fleet's network, and outline its classes so that later lessons do not displace them."""
+    from sklearn.neural_network import MLPClassifier  # This import takes a second.
+
+    windows = training_windows(plan, np.random.default_rng(seed))
+    batches = []
+    names = []
+    while batch := list(islice(windows, _BATCH_WINDOWS)):
+        counts = plan.sensor.counts(np.stack([window for window, _ in batch]))
+        batches.append(fleet.own.front.definition.read(counts)[0])
+        names += [name for _, name in batch]
+    features = np.concatenate(batches)
+    scaling = np.array(scaling_for_spread(features.mean(axis=0, dtype=float), features.std(axis=0, dtype=float)))
+    samples = to_bytes(features, *scaling)
+    inputs = inputs_of(samples)
+    labels = np.array([plan.classes.index(name) for name in names])
+
+    hidden = fleet.rules.values()["model"]["layers"][1:-1]
+    state = np.random.RandomState(seed)
+    network = MLPClassifier(hidden, alpha=_WEIGHT_DECAY, learning_rate_init=_RATE, random_state=state)
+    late_weights = []
+    for epoch in range(_EPOCHS):
+        network.partial_fit(inputs, labels, classes=np.arange(len(plan.classes)))
+        if 3 * epoch >= 2 * _EPOCHS:  # The mean of the last epochs has less noise than any one of them.
+            late_weights.append(_flattened(network.coefs_, network.intercepts_))
+    weights = np.mean(late_weights, axis=0, dtype=np.float32)
+    return Given.of_fleet(fleet, scaling, weights).with_outlines(samples, np.array(names))
+
+
+def inputs_of(samples: NDArray[np.uint8]) -> F32:
+    """Return the network's inputs for features as a board stores them."""
+    return (samples.astype(np.float32) - np.float32(128)) / np.float32(BYTES_PER_UNIT)
+
+
+def _flattened(matrices: list[F32], biases: list[F32]) -> F32:
+    """Put scikit-learn's layers into a board's order."""
+    parts = []
+    for matrix, bias in zip(matrices, biases, strict=True):
+        # For two classes, scikit-learn has one logit, which is the difference of a board's two.
+        shares = np.array([-0.5, 0.5] if len(bias) == 1 else [1], np.float32)
+        parts += [(matrix * shares).T.ravel(), bias * shares]
+    return np.concatenate(parts)
