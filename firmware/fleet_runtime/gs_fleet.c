@@ -263,6 +263,14 @@ static bool is_quiet(const gs_fleet_t *fleet, const uint8_t *features)
     return guess.round == 0 || guess.likeliest == fleet->fleet.background;
 }
 
+/* Given weights that come with outlines have learned a signal's background, and rehearse it. Quiet samples would only
+   start bursts that change the answers of a fleet that nobody has taught. */
+static bool knows_background(const gs_fleet_t *fleet)
+{
+    size_t bytes;
+    return !fleet->rows && gs_config_block(fleet->config, GS_BLOCK_OUTLINES, &bytes);
+}
+
 /* The window whose place is due leaves; nobody said anything about it, so now and then it is one of the background. */
 static void keep_background(gs_fleet_t *fleet)
 {
@@ -270,7 +278,7 @@ static void keep_background(gs_fleet_t *fleet)
     const uint32_t class = fleet->fleet.background;
     gs_rng_t rng;
     if (!window || window->is_named || !fleet->fleet.has_background || fleet->wishes_count > GS_FLEET_WISHES / 2 ||
-        fleet->recent.count % stride(fleet)) {
+        fleet->recent.count % stride(fleet) || knows_background(fleet)) {
         return;
     }
     const uint8_t *features = gs_recent_features(&fleet->recent, window);

@@ -60,7 +60,7 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     """Decide how boards learn the recordings. Raises RunError."""
     notes = list(signals.notes)
     rate_hz, recordings = _at_one_rate(signals, request, notes)
-    recordings = _without_copies(recordings, notes)
+    recordings = _without_test_only_classes(_without_copies(recordings, notes), notes)
     activity = activity_by_class(recordings)
     if not 1 < len(activity) < _CLASSES_MAX:
         raise RunError(f"the recordings have {len(activity)} classes", "--label", "name the column of the classes")
@@ -128,6 +128,16 @@ def _without_copies(recordings: Sequence[Recording], notes: list[str]) -> list[R
     if copies := len(recordings) - len(distinct):
         notes.append(f"left out {counted(copies, 'duplicate recording')}")
     return list(distinct.values())
+
+
+def _without_test_only_classes(recordings: list[Recording], notes: list[str]) -> list[Recording]:
+    """Drop the test recordings whose class has no others, such as Edge Impulse's unlabelled `testing`."""
+    taught = {recording.label for recording in recordings if not recording.is_test}
+    if len(taught) < 2:
+        return recordings
+    if others := sorted(by_class(recordings).keys() - taught):
+        notes.append(f"left out the classes that only test files have: {listed(others)}")
+    return [recording for recording in recordings if recording.label in taught]
 
 
 def _window(lengths: Sequence[int], rate_hz: int, has_events: bool, is_repeated: bool) -> int:

@@ -16,6 +16,7 @@ _STEADY_RATIO: Final = 1.8  # between the large and the small magnitudes of the 
 _OFFSET_MIN: Final = 0.4  # A smaller mean, relative to the readings, is what remains of a movement around zero.
 _NOISE: Final = (0.001, 0.1)  # relative to a channel's spread
 _BIAS: Final = 0.05
+_TILT_RAD: Final = 0.12  # the standard deviation about each axis
 
 
 @dataclass(frozen=True, eq=False)
@@ -45,6 +46,16 @@ class Sensor:
         """Convert readings as the Arduino library does."""
         counts: NDArray[np.int16] = np.rint(readings * self.counts_per_unit).clip(-32768, 32767).astype(np.int16)
         return counts
+
+    def tilted(self, readings: F64, rng: np.random.Generator) -> F64:
+        """Return what sensors of three axes would have read if they had been held a little differently."""
+        from scipy.spatial.transform import Rotation  # This import is slow.
+
+        if len(self.steady) != 3 or readings.shape[1] % 3:
+            return readings
+        rotation = Rotation.from_rotvec(rng.normal(0, _TILT_RAD, 3)).as_matrix()
+        rotated: F64 = (readings.reshape(-1, 3) @ rotation).reshape(readings.shape)
+        return rotated
 
     def any_pose(self, rng: np.random.Generator) -> F64:
         """Return a reading at rest, in a random orientation."""

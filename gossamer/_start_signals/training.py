@@ -16,16 +16,19 @@ from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32
 
 _BATCH_WINDOWS: Final = 512
-_EPOCHS: Final = 30
+_EPOCHS: Final = 21
 _RATE: Final = 0.002
 _WEIGHT_DECAY: Final = 0.1
+_INPUT_NOISE: Final = 0.4  # in standard deviations of a feature
+_REST_IN_SCALING: Final = 0.1  # With all windows of rest, the differences between movements would look small.
 
 
 def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
     """Train the fleet's network, and outline its classes so that later lessons do not displace them."""
     from sklearn.neural_network import MLPClassifier  # This import takes a second.
 
-    windows = training_windows(plan, np.random.default_rng(seed))
+    rng = np.random.default_rng(seed)
+    windows = training_windows(plan, rng)
     batches = []
     names = []
     while batch := list(islice(windows, _BATCH_WINDOWS)):
@@ -33,7 +36,8 @@ def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
         batches.append(fleet.own.front.definition.read(counts)[0])
         names += [name for _, name in batch]
     features = np.concatenate(batches)
-    scaling = np.array(scaling_for_spread(features.mean(axis=0, dtype=float), features.std(axis=0, dtype=float)))
+    measured = features[(np.array(names) != plan.rest) | (rng.random(len(names)) < _REST_IN_SCALING)].astype(np.float64)
+    scaling = np.array(scaling_for_spread(measured.mean(axis=0), measured.std(axis=0)))
     samples = to_bytes(features, *scaling)
     inputs = inputs_of(samples)
     labels = np.array([plan.classes.index(name) for name in names])
@@ -43,7 +47,8 @@ def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
     network = MLPClassifier(hidden, alpha=_WEIGHT_DECAY, learning_rate_init=_RATE, random_state=state)
     late_weights = []
     for epoch in range(_EPOCHS):
-        network.partial_fit(inputs, labels, classes=np.arange(len(plan.classes)))
+        noisy = inputs + _INPUT_NOISE * rng.standard_normal(inputs.shape, np.float32)
+        network.partial_fit(noisy, labels, classes=np.arange(len(plan.classes)))
         if 3 * epoch >= 2 * _EPOCHS:  # The mean of the last epochs has less noise than any one of them.
             late_weights.append(_flattened(network.coefs_, network.intercepts_))
     weights = np.mean(late_weights, axis=0, dtype=np.float32)

@@ -18,9 +18,11 @@ from gossamer._start_signals.sensor import eased
 
 _SCENES: Final = 1500  # The recordings are varied until all classes together have at least so many.
 _STATE_WINDOWS: Final = 4000
-_REST_WINDOWS: Final = 1200
-_CENTRED: Final = 0.16  # This and the next are offsets from the best window, in windows.
-_OFF_CENTRE: Final = (0.45, 1.0)
+_REST_WINDOWS: Final = 3600
+# These two are offsets from the centred window, in windows.
+_REACH: Final = np.repeat([0.2, 0.6, 1.0], [3, 5, 2])  # of each window that is drawn from a scene
+_FADING: Final = (0.15, 0.45)  # In this range, the chance of the gesture's label falls from 1 to 0.
+_MOVING: Final = 0.01  # of a recording's high energies
 _VARIATION: Final = 0.12  # The standard deviation of the logarithms of a gesture's speed and strength.
 
 
@@ -69,18 +71,22 @@ def _varied(readings: F64, rng: np.random.Generator) -> F64:
     return varied
 
 
+def _middle_of_movement(plan: Plan, readings: F64) -> int:
+    """Return the index halfway between the start and the end of a movement. Its peak would vary far more."""
+    energy = np.square((readings - np.median(readings, axis=0)) * plan.sensor.counts_per_unit).sum(axis=1)
+    moving = np.flatnonzero(energy >= _MOVING * np.quantile(energy, 0.95))
+    return int(moving[0] + moving[-1]) // 2
+
+
 def _event_windows(plan: Plan, recording: Recording, rng: np.random.Generator) -> Iterator[tuple[F64, str]]:
     assert plan.rest is not None
     window = plan.window
-    readings = _varied(recording.readings, rng)
+    readings = plan.sensor.tilted(_varied(recording.readings, rng), rng)
     poses = [_some_pose(plan, readings, edge, rng) for edge in (0, -1)]
     scene = between_rests(plan, readings, poses, 2 * window, rng)
-    # A lesson on a board also takes the window that has the most energy near its middle.
-    energy = np.square((readings - np.median(readings, axis=0)) * plan.sensor.counts_per_unit).sum(axis=1)
-    best = window + 1 + int(np.convolve(energy, np.hanning(window)).argmax())
-    offsets = [(offset, recording.label) for offset in rng.uniform(-_CENTRED, _CENTRED, 3)]
-    offsets += [(side * rng.uniform(*_OFF_CENTRE), plan.rest) for side in (-1, 1)]
-    for offset, label in offsets:
+    best = 2 * window + _middle_of_movement(plan, readings) - window // 2
+    for offset in rng.uniform(-_REACH, _REACH):
+        label = recording.label if abs(offset) < rng.uniform(*_FADING) else plan.rest
         first = best + int(offset * window)
         yield scene[first : first + window], label
 
@@ -96,15 +102,15 @@ def _state_windows(plan: Plan, group: Sequence[Recording], wanted: int, rng: np.
 
 
 def _rest_window(plan: Plan, rng: np.random.Generator) -> F64:
-    """Return rest in any orientation. In a third of the windows, the board is turned to another."""
+    """Return rest in any orientation. In half of the windows, the board is turned to another."""
     sensor = plan.sensor
     readings = plan.split.training[rng.integers(len(plan.split.training))].readings
     pose = sensor.any_pose(rng) if rng.random() < 0.6 else _some_pose(plan, readings, -1, rng)
     window = sensor.rest(pose, plan.window, rng)
     if rng.random() < 0.05:  # A coarse sensor has no noise at rest.
         window[:] = pose
-    if rng.random() < 1 / 3:
-        duration = plan.window ** rng.random()
+    if rng.random() < 0.5:
+        duration = plan.window ** rng.uniform(-0.7, 1)  # Many turns are abrupt, which is the hardest case.
         progress = np.clip((np.arange(plan.window) - rng.integers(plan.window)) / duration + 0.5, 0, 1)
         window += progress[:, None] * (sensor.any_pose(rng) - pose)
     return window

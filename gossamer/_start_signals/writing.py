@@ -12,8 +12,10 @@ from gossamer.experiment import as_toml, as_toml_line
 from gossamer.spec import Motion
 
 _HIDDEN: Final = (8, 32)
-_WEIGHTS_MAX: Final = 5400  # With more, training may not fit a board's RAM.
-_CONFIDENCE_MIN: Final = 0.6
+_WEIGHTS_MAX: Final = 6500  # So many fit into a board's RAM beside Wi-Fi.
+_WEIGHTS_PER_FEATURE: Final = 6  # A feature's samples and buffers take as much RAM as so many weights.
+_KEEP: Final = 100
+_CONFIDENCE_MIN: Final = 0.5
 _README: Final = """\
 # Boards that recognize a signal in an Arduino sketch
 
@@ -83,7 +85,7 @@ def _model_lines(plan: Plan, is_blank: bool) -> list[str]:
         return ["means = true # one dense layer, which needs only a few lessons per class"]
     front = Motion(len(plan.channels), plan.window, pose=True, shape=plan.has_events)
     classes = len(plan.classes)
-    hidden = min(max(_HIDDEN[0], _WEIGHTS_MAX // (front.features + classes)), _HIDDEN[1])
+    hidden = min(max(_HIDDEN[0], (_WEIGHTS_MAX - _WEIGHTS_PER_FEATURE * front.features) // (front.features + classes)), _HIDDEN[1])
     return [
         "bursts = true # after a lesson, the boards train the network together, with Gist and AdaStair",
         f"layers = [{front.features}, {hidden}, {classes}] # features, hidden units and classes",
@@ -96,6 +98,7 @@ def _fleet_lines(plan: Plan, is_blank: bool) -> list[str]:
         f"classes = {as_toml_line(plan.classes)} # the sketch teaches them by these names",
         f'front = {{ kind = "motion", {sizes}, pose = true }}',
         'scaling = "data" # the traces that `fleet try` plays',
+        f"keep = {_KEEP} # samples that each board stores",
     ]
     if not plan.has_events:
         return [*lines, 'labels = "state" # every window gets an answer']
@@ -109,7 +112,7 @@ def _traces_lines(plan: Plan) -> list[str]:
     sensor = plan.sensor
     lines = [
         f"channels = {as_toml_line(plan.channels)} # in the order in which the sketch passes them",
-        f"counts_per_unit = {sensor.counts_per_unit.tolist()} # the library converts the sketch's floats with these",
+        f"counts_per_unit = {sensor.counts_per_unit.tolist()} # they convert the sketch's floats; do not change",
     ]
     if sensor.steady:
         lines += [

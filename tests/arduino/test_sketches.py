@@ -12,11 +12,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer.cli import main
 from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
 from tests.arduino.fleets import PLANTS, write_library, write_light_library
 from tests.docs.tutorials import BLOCK, follow
 from tests.link.test_mqtt import until
 from tests.pages import DOCS
+from tests.starts.signals import gesture, write_blocks
 
 pytestmark = [pytest.mark.long, needs_builder]
 
@@ -338,3 +340,34 @@ def test_the_example_for_a_signal_learns_from_its_sensor(build: Build, plug: Plu
     board.upload(program, {"STUB_LEVEL": "200"})
     board.wait_for("dark (")
     assert "bright (" not in board.said
+
+
+def test_a_sketch_passes_floats_and_gets_one_answer_per_gesture(build: Build, plug: Plug, tmp_path: Path) -> None:
+    project, library = tmp_path / "moves", tmp_path / "moves_fleet"
+    assert main(["new", str(project), "--from", "arduino", str(write_blocks(tmp_path / "in"))]) == 0
+    assert main(["fleet", "build", str(project / "fleet.toml"), "--package", "arduino", "-o", str(library)]) == 0
+    example = library / "examples/Learn/Learn.ino"
+    assert len(example.read_text().splitlines()) < 30
+    in_counts = plug(None)
+    in_counts.upload(build.link(example, tmp_path / "learn", library), {"STUB_LEVEL": "2000"})
+
+    signal = np.concatenate([gesture(name, 50, 60 if name else 200) for name in ("", "wave", "", "poke", "")])
+    (tmp_path / "own.ino").write_text(f"""
+    const float readings[][3] = {str(signal.tolist()).replace("[", "{").replace("]", "}")};
+    void setup() {{
+      Serial.begin(115200);
+      Gossamer.begin(NULL);
+      for (const auto &reading : readings) {{
+        GossamerAnswer answer;
+        Gossamer.feed(reading);
+        if (Gossamer.nextAnswer(answer)) Serial.printf("%s %d\\n", answer.name, answer.confidence > 0.7f);
+        delay(10);
+      }}
+      Serial.println("end");
+    }}
+    void loop() {{ delay(100); }}""")
+    board = plug(build.link(tmp_path / "own.ino", tmp_path / "own", library), "f412fa000005")
+    board.wait_for("\nend")
+    assert [line for line in board.said.splitlines() if ":" not in line] == ["wave 1", "poke 1", "end"]
+    in_counts.wait_for("in the unit")
+    assert "in the unit" not in board.said

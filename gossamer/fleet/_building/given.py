@@ -45,7 +45,9 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
     for note in given.notes:
         say(f"model.weights: {note}")
     scaling = given.scaling
-    if given.front is None or (fleet.path.parent / fleet.own.scaling).exists():
+    # The test traces of a project from recordings are mostly rest, which says nothing about the scaling.
+    has_traces = (fleet.path.parent / fleet.own.scaling).exists() and fleet.own.traces.scored_from_s is None
+    if given.front is None or has_traces:
         measured = measure_scaling(fleet, read)
         _check_columns(fleet, given)
         scaling = _checked_scaling(fleet, given, measured)

@@ -20,7 +20,9 @@ static void check_rate(const gs_sketch_signal_t *signal, gs_sketch_checks_t *che
     const float ratio = rate_hz / (float)signal->rate_hz;
     const bool is_off = ratio > RATE_RATIO_MAX || ratio < 1.0f / RATE_RATIO_MAX;
     checks->off_rate_periods = is_off ? checks->off_rate_periods + 1 : 0;
-    if (checks->off_rate_periods == OFF_RATE_PERIODS && !checks->has_warned_of_rate) {
+    const bool is_even = fabsf(rate_hz - checks->previous_hz) < 0.1f * rate_hz;
+    checks->previous_hz = rate_hz;
+    if (checks->off_rate_periods >= (is_even ? OFF_RATE_PERIODS : 2 * OFF_RATE_PERIODS) && !checks->has_warned_of_rate) {
         checks->has_warned_of_rate = true;
         gs_sketch_say("readings arrive at a rate of %.0f Hz, but the fleet expects %u Hz; supply them at that rate, also "
                       "at rest, or state the recordings' true rate with `gossamer new --rate`",

@@ -35,6 +35,7 @@ typedef struct {
     float others_peak; /* The largest reading of the other channels so far, in counts. */
     uint32_t moving_periods;
     uint32_t off_rate_periods; /* in a row */
+    float previous_hz;
     bool has_warned_of_unit;
     bool has_warned_of_rate;
 } gs_sketch_checks_t;

@@ -1,0 +1,36 @@
+"""Made-up gestures of an accelerometer in g, at 100 Hz."""
+
+from collections.abc import Iterable
+from pathlib import Path
+
+import numpy as np
+from numpy.typing import NDArray
+
+AXES = {"poke": 0, "wave": 1, "lift": 2}
+HEADER = "ax,ay,az"
+
+
+def gesture(name: str, take: int, length: int = 60) -> NDArray[np.float64]:
+    """Return a swing along the gesture's axis. Any other name gives rest."""
+    rng = np.random.default_rng([take, *name.encode()])
+    readings = rng.normal([0, 0, 1], 0.01, (length, 3))
+    if name in AXES:
+        readings[:, AXES[name]] += rng.uniform(1, 1.5) * np.sin(np.arange(length) * np.pi / 15)
+    return readings.round(3)
+
+
+def lines(readings: NDArray[np.float64], form: str = "{row}", step: float = 10, start: float = 0) -> list[str]:
+    return [form.format(row=",".join(map(str, row)), time=start + step * index) for index, row in enumerate(readings)]
+
+
+def write(path: Path, rows: Iterable[str], header: str = HEADER) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("\n".join([header, *rows, ""]))
+
+
+def write_blocks(folder: Path, length: int = 60, form: str = "{row}", separator: tuple[str, ...] = ("",)) -> Path:
+    """Write eight pokes and four waves, with one file per class."""
+    for name, takes in ("poke", 8), ("wave", 4):
+        blocks = ([*lines(gesture(name, take, length), form), *separator] for take in range(takes))
+        write(folder / f"{name}.csv", (line for block in blocks for line in block))
+    return folder
