@@ -105,7 +105,9 @@ STARTS: Final[Mapping[str, Start]] = {
 }
 
 
-def begin(folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTables | None = None, *, with_data: bool = True) -> tuple[str, ...]:
+def begin(
+    folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTables | None = None, *, with_data: bool = True
+) -> tuple[str, ...]:
     """Write a new folder, for these named `boards` if it is a fleet; return the next commands. Raises RunError.
 
     `tables` replace the example of a starter that takes tables. Without `with_data`, it gets neither.

@@ -263,12 +263,12 @@ static bool is_quiet(const gs_fleet_t *fleet, const uint8_t *features)
     return guess.round == 0 || guess.likeliest == fleet->fleet.background;
 }
 
-/* Given weights that come with outlines have learned a signal's background, and rehearse it. Quiet samples would only
-   start bursts that change the answers of a fleet that nobody has taught. */
+/* Given weights that come with outlines have learned a signal's background, so on an untaught board, quiet samples
+   would only start bursts that change its answers. Beside lessons, they prevent false alarms. */
 static bool knows_background(const gs_fleet_t *fleet)
 {
     size_t bytes;
-    return !fleet->rows && gs_config_block(fleet->config, GS_BLOCK_OUTLINES, &bytes);
+    return !fleet->rows && fleet->samples == 0 && gs_config_block(fleet->config, GS_BLOCK_OUTLINES, &bytes);
 }
 
 /* The window whose place is due leaves; nobody said anything about it, so now and then it is one of the background. */

@@ -26,6 +26,8 @@ def find_files(given: Sequence[Path]) -> list[Path]:
     files: list[Path] = []
     sounds: list[Path] = []
     for path in given:
+        if path.suffix.lower() == ".zip" and path.is_file():
+            raise RunError("is an archive", str(path), "unpack it, and name its folder")
         found = _below(path, _DEPTH_MAX) if path.is_dir() else matching(Path(), str(path), by_number=True)
         sounds += [file for file in found if split_name(file)[1] in AUDIO]
         if path.is_dir():

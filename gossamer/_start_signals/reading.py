@@ -31,7 +31,9 @@ from gossamer.fleet import split_name
 from gossamer.models.files import Findings, Remedies, UnreadableError, first_cells, folded
 from gossamer.words import counted
 
-_MOTION_NAME: Final = re.compile(r"(a|g|.*acc[a-z]*|.*gyr[a-z]*)?[ _.-]?[xyz]( ?[(\[].*)?|[xyz][ _-]?(acc|gyr|axis).*", re.I)
+_MOTION_NAME: Final = re.compile(
+    r"(a|g|.*acc[a-z]*|.*gyr[a-z]*)?[ _.-]?[xyz]( ?[(\[].*)?|[xyz][ _-]?(acc|gyr|axis).*", re.I
+)
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
 _SLOW_HZ: Final = 8
 _FAST_HZ: Final = 15  # Between the two rates, the readings decide.

@@ -42,7 +42,9 @@ _NUMBERED: Final = r"([ _.-]?(id|name|no|nr|num|number|index|idx))?"
 _CLASS_NAME: Final = re.compile(
     rf"(labels?|class(es)?|target|category|truth|gesture|activity|action|movement|exercise|state){_NUMBERED}", re.I
 )
-_TIME_NAME: Final = re.compile(r".*time.*|(t|ts|ms|us|millis|micros|seconds|elapsed|epoch|zeit|tiempo)([ _(\[].*)?", re.I)
+_TIME_NAME: Final = re.compile(
+    r".*time.*|(t|ts|ms|us|millis|micros|seconds|elapsed|epoch|zeit|tiempo)([ _(\[].*)?", re.I
+)
 _ID_NAME: Final = re.compile(
     rf"(session|record(ing)?|trial|take|run|rep(etition)?|sample|segment|window|series|seq(uence)?){_NUMBERED}"
     r"|(.*[ _])?id|unnamed: 0",

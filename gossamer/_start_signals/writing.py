@@ -85,7 +85,10 @@ def _model_lines(plan: Plan, is_blank: bool) -> list[str]:
         return ["means = true # one dense layer, which needs only a few lessons per class"]
     front = Motion(len(plan.channels), plan.window, pose=True, shape=plan.has_events)
     classes = len(plan.classes)
-    hidden = min(max(_HIDDEN[0], (_WEIGHTS_MAX - _WEIGHTS_PER_FEATURE * front.features) // (front.features + classes)), _HIDDEN[1])
+    hidden = min(
+        max(_HIDDEN[0], (_WEIGHTS_MAX - _WEIGHTS_PER_FEATURE * front.features) // (front.features + classes)),
+        _HIDDEN[1],
+    )
     return [
         "bursts = true # after a lesson, the boards train the network together, with Gist and AdaStair",
         f"layers = [{front.features}, {hidden}, {classes}] # features, hidden units and classes",

@@ -9,8 +9,8 @@ from pathlib import Path
 from gossamer._start_boards import board_notes
 from gossamer._start_ci import NO_ADDRESS, REQUIREMENTS
 from gossamer._start_signals import Plan, Request, make_plan, read_signals
-from gossamer.cli._new_signals import learn_signals
 from gossamer._start_tables import BoardTables, deal, example_tables, read_tables
+from gossamer.cli._new_signals import learn_signals
 from gossamer.cli._new_tables import learn_tables
 from gossamer.errors import RunError
 from gossamer.files import bundled

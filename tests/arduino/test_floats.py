@@ -14,7 +14,9 @@ from gossamer.native import executable
 
 @pytest.fixture(scope="module")
 def program() -> Path:
-    return executable("floats", [Path(__file__).with_name("floats.c"), PORT / "gs_sketch_signal.c"], [f"-I{PORT}", "-lm"])
+    return executable(
+        "floats", [Path(__file__).with_name("floats.c"), PORT / "gs_sketch_signal.c"], [f"-I{PORT}", "-lm"]
+    )
 
 
 def convert(program: Path, text: str) -> tuple[list[str], list[str]]:

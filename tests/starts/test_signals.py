@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections import Counter
 from pathlib import Path
 
@@ -61,7 +60,9 @@ def test_a_garbled_line_does_not_split_a_recording(tmp_path: Path) -> None:
     rows = (write_blocks(tmp_path) / "poke.csv").read_text().splitlines()
     write(tmp_path / "poke.csv", [*rows[1:30], "0.5,0.2", "0.5,ovf,1", *rows[30:]])
     plan = plan_of(tmp_path)
-    assert np.array_equal(plan.split.training[0].readings, gesture("poke", 0)) and "2 lines of poke.csv" in plan.notes[0]
+    assert (
+        np.array_equal(plan.split.training[0].readings, gesture("poke", 0)) and "2 lines of poke.csv" in plan.notes[0]
+    )
 
 
 @pytest.mark.parametrize("path", ["{name}/{person}_{take}.csv", "{person}/{name}/{take}.csv"])
@@ -155,9 +156,9 @@ def test_lessons_on_one_board_reach_another_and_keep_the_rest(tmp_path: Path) ->
     fleet.write_text(fleet.read_text().replace("scored_from_s = 0", "scored_from_s = 100"))
     pupil = gossamer.try_fleet(fleet, out=tmp_path / "run").scores[-1]
     assert (pupil.told, pupil.events, pupil.found, pupil.mistaken, pupil.alarms) == (0, 12, 12, 0, 0)
-    assert not pupil.notes
     (fleet.parent / "data/taught.csv").unlink()
-    assert gossamer.try_fleet(fleet, out=tmp_path / "alone").scores[-1].found == 8
+    (alone,) = gossamer.try_fleet(fleet, out=tmp_path / "alone").scores
+    assert (alone.found, alone.notes) == (8, ())
 
 
 @pytest.mark.long

@@ -103,7 +103,11 @@ def new(
     rate: Annotated[
         float | None,
         typer.Option(
-            metavar="HZ", min=1, max=100_000, help="The recordings' sample rate. [default: detected]", show_default=False
+            metavar="HZ",
+            min=1,
+            max=100_000,
+            help="The recordings' sample rate. [default: detected]",
+            show_default=False,
         ),
     ] = None,
 ) -> None:

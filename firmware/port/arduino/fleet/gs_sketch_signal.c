@@ -22,11 +22,13 @@ static void check_rate(const gs_sketch_signal_t *signal, gs_sketch_checks_t *che
     checks->off_rate_periods = is_off ? checks->off_rate_periods + 1 : 0;
     const bool is_even = fabsf(rate_hz - checks->previous_hz) < 0.1f * rate_hz;
     checks->previous_hz = rate_hz;
-    if (checks->off_rate_periods >= (is_even ? OFF_RATE_PERIODS : 2 * OFF_RATE_PERIODS) && !checks->has_warned_of_rate) {
+    if (checks->off_rate_periods >= (is_even ? OFF_RATE_PERIODS : 2 * OFF_RATE_PERIODS) &&
+        !checks->has_warned_of_rate) {
         checks->has_warned_of_rate = true;
-        gs_sketch_say("readings arrive at a rate of %.0f Hz, but the fleet expects %u Hz; supply them at that rate, also "
-                      "at rest, or state the recordings' true rate with `gossamer new --rate`",
-                      (double)rate_hz, (unsigned)signal->rate_hz);
+        gs_sketch_say(
+            "readings arrive at a rate of %.0f Hz, but the fleet expects %u Hz; supply them at that rate, also "
+            "at rest, or state the recordings' true rate with `gossamer new --rate`",
+            (double)rate_hz, (unsigned)signal->rate_hz);
     }
 }
 
@@ -37,9 +39,10 @@ static bool check_unit(const gs_sketch_signal_t *signal, gs_sketch_checks_t *che
     const float expected = signal->steady_magnitude;
     const float magnitude = period->steady_sum / (float)period->readings;
     if (signal->steady_channels && (magnitude > UNIT_RATIO_MAX * expected || magnitude < expected / UNIT_RATIO_MAX)) {
-        gs_sketch_say("the readings have a magnitude of %.3g, but the recordings had %.3g; pass them in the unit and the "
-                      "order of the recordings (1 g is 9.81 m/s^2)",
-                      (double)magnitude, (double)expected);
+        gs_sketch_say(
+            "the readings have a magnitude of %.3g, but the recordings had %.3g; pass them in the unit and the "
+            "order of the recordings (1 g is 9.81 m/s^2)",
+            (double)magnitude, (double)expected);
         return true;
     }
     if (period->clipped > period->readings / 8) {
@@ -49,8 +52,9 @@ static bool check_unit(const gs_sketch_signal_t *signal, gs_sketch_checks_t *che
     /* A gyroscope reads zero at rest in any unit, so it is judged once the accelerometer has shown movement. */
     checks->moving_periods += period->steady_peak > MOVING_RATIO * magnitude;
     if (checks->moving_periods >= MOVING_PERIODS && checks->others_peak > 0.0f && checks->others_peak < FAINT_COUNTS) {
-        gs_sketch_say("the board moves, but some channels stay far smaller than in the recordings; pass them in the unit "
-                      "of the recordings (1 rad/s is 57.3 degrees/s)");
+        gs_sketch_say(
+            "the board moves, but some channels stay far smaller than in the recordings; pass them in the unit "
+            "of the recordings (1 rad/s is 57.3 degrees/s)");
         return true;
     }
     return false;
