@@ -38,7 +38,7 @@ class _Stretch:
 
 
 def write_traces(folder: Path, plan: Plan, is_blank: bool) -> int:
-    """Write an untaught board's trace and, for blank boards, a teacher's. Return the second at which the tests begin."""
+    """Write an untaught board's trace and, for blank boards, a teacher's. Return when the tests begin, in s."""
     rng = np.random.default_rng(1)
     folder.mkdir()
     tests = list(_tests(plan, rng))

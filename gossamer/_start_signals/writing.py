@@ -16,10 +16,11 @@ _WEIGHTS_MAX: Final = 6500  # So many fit into a board's RAM beside Wi-Fi.
 _WEIGHTS_PER_FEATURE: Final = 6  # A feature's samples and buffers take as much RAM as so many weights.
 _KEEP: Final = 100
 _CONFIDENCE_MIN: Final = 0.5
+_DEBOUNCE_WINDOWS: Final = 1.3  # A long gesture may still be recognized one window after its best one.
 _README: Final = """\
 # Boards that recognize a signal in an Arduino sketch
 
-{origin} Held out: {method}. `data/{trace}` plays these to a board that gets no lesson. Any rest between them is made up.
+{origin} Held out: {method}. `data/{trace}` plays these to an untaught board. The rest around them is synthetic.
 
 ```console
 $ gossamer fleet try fleet.toml                        # runs the boards' firmware on that trace
@@ -27,7 +28,7 @@ $ pytest                                               # fails if the untaught b
 $ gossamer fleet build fleet.toml --package arduino    # writes a library with an example sketch
 ```
 
-In the sketch, read your sensor in the units of the recordings. To teach all boards, make a movement, and send the name \
+In the sketch, read your sensor in the units of the recordings. To teach all boards, move one, and send the name \
 of its class in the serial monitor. To start again from more recordings, run `gossamer new NAME --from arduino FILE...`.
 
 The library and the folder `out/` hold the fleet's secret key, and keep it out of git. They and the weights also hold \
@@ -106,6 +107,8 @@ def _fleet_lines(plan: Plan, is_blank: bool) -> list[str]:
     if not plan.has_events:
         return [*lines, 'labels = "state" # every window gets an answer']
     lines += ['labels = "event" # one answer per event', f"background = {as_toml(plan.rest)} # it is never reported"]
+    debounce_s = _DEBOUNCE_WINDOWS * plan.window / plan.rate_hz
+    lines.append(f"debounce_s = {debounce_s:.3g} # the same class again within this time is the same event")
     if not is_blank:
         lines.append(f"unknown_below = {_CONFIDENCE_MIN} # raise it for fewer false alarms")
     return lines

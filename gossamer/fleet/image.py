@@ -108,8 +108,8 @@ def build_fleet_image(
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
     if own.unknown_beyond:
         behind += pack_block(Block.REACH, struct.pack("<f", own.unknown_beyond))
-    if own.hold_ms:
-        behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
+    if hold_ms := own.hold_ms or own.debounce_ms:
+        behind += pack_block(Block.HOLD, struct.pack("<I", hold_ms))
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
     if own.sensitivity_percent != 100:

@@ -359,9 +359,8 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
     app = request.app or fleet.path.parent / "main"
     has_rows = takes_rows(fleet.own.front)
     if request.app is None and not app.exists() and (has_rows or _is_of_sketch(fleet)) and not request.chip:
-        say(
-            f"there is no folder {app}, so the boards run an application that only takes the {'rows' if has_rows else 'signal'}"
-        )
+        taken = "rows" if has_rows else "signal"
+        say(f"there is no folder {app}, so the boards run an application that only takes the {taken}")
         app = IDLE_APP
     check_backbone(fleet)
     if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:

@@ -14,6 +14,10 @@ import gossamer
 from gossamer._start_signals import Plan, Request, make_plan, read_signals
 from gossamer.cli import main
 from gossamer.errors import RunError
+from gossamer.fleet import Line
+from gossamer.fleet.boards import Event
+from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.spec import UNKNOWN
 from tests.outside import outside
 from tests.starts.signals import HEADER, gesture, lines, write, write_blocks
 
@@ -131,7 +135,11 @@ def test_sound_gets_its_own_commands(tmp_path: Path) -> None:
 def test_an_untaught_board_finds_real_gestures_as_previewed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["new", str(tmp_path / "p"), "--from", "arduino", str(outside("makers/gestures"))]) == 0
     printed = capsys.readouterr().out
-    (score,) = gossamer.try_fleet(tmp_path / "p/fleet.toml", out=tmp_path / "run").scores
+    events: list[Event] = []
+    request = TryRequest(tmp_path / "p/fleet.toml", [], None, None, None, None, tmp_path / "run", 0.8)
+    (score,) = try_boards(request, print, lambda event, _: events.append(event)).scores
+    answers = sum(event.kind == Line.WINDOW and event.more[-1] != UNKNOWN for event in events)
+    assert answers == score.found + score.mistaken <= 65 and not score.notes
     assert f"{score.found / 65:.1%}  board" in printed and "89.2%  forest" in printed
     assert score.events == 65 and score.found >= 0.93 * 65
     assert score.alarms == score.rounds == 0 and score.quiet_h > 10 / 60
@@ -156,6 +164,7 @@ def test_lessons_on_one_board_reach_another_and_keep_the_rest(tmp_path: Path) ->
     fleet.write_text(fleet.read_text().replace("scored_from_s = 0", "scored_from_s = 100"))
     pupil = gossamer.try_fleet(fleet, out=tmp_path / "run").scores[-1]
     assert (pupil.told, pupil.events, pupil.found, pupil.mistaken, pupil.alarms) == (0, 12, 12, 0, 0)
+    assert not pupil.notes
     (fleet.parent / "data/taught.csv").unlink()
     (alone,) = gossamer.try_fleet(fleet, out=tmp_path / "alone").scores
     assert (alone.found, alone.notes) == (8, ())

@@ -57,14 +57,18 @@ static uint8_t spot_event(gs_fleet_t *fleet, const gossamer_guess_t *guess, uint
     if (!has_waited || spot->ms != before.ms || spot->likeness != before.likeness) {
         show->verdict = guess->verdict;
     }
-    if (event == GOSSAMER_UNKNOWN ||
-        !gs_wake_hear(&show->wake, verdict, has_waited ? before.ms : now_ms, spot->span_ms)) {
+    const uint32_t event_ms = has_waited ? before.ms : now_ms;
+    if (event == GOSSAMER_UNKNOWN || !gs_wake_hear(&show->wake, verdict, event_ms, spot->span_ms)) {
         return GOSSAMER_UNKNOWN;
     }
     if (verdict != GOSSAMER_VERDICT_CLEAR) {
         gs_signals_verdict(fleet, verdict);
         return GOSSAMER_UNKNOWN;
     }
+    if (show->events > 0 && event == show->event && event_ms - show->event_ms < fleet->fleet.hold_ms) {
+        return GOSSAMER_UNKNOWN; /* For events, the hold time is `debounce_s`. */
+    }
+    show->event_ms = event_ms;
     return event;
 }
 

@@ -25,6 +25,7 @@ typedef struct {
     uint32_t trouble;    /* GS_TROUBLE_... */
     uint32_t distance;   /* of the last window, in thousandths */
     int32_t event;       /* the class of the last event; -1: there was none */
+    uint32_t event_ms;   /* of the last event's best window */
     uint32_t events;     /* since the start */
     uint32_t learning_s; /* for how much longer the board takes what it senses as normal */
     gs_lesson_t lesson;

@@ -146,6 +146,8 @@ class FleetSection(LearnerOptions):
     """A row of `features` is `GOSSAMER_UNKNOWN` if it is more standard deviations than this from the mean, as a root
     mean square, and unlike every board's lessons. 0 disables this. `gossamer new` chooses a value that covers every
     class of its tables."""
+    debounce_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
+    """An event is not reported if the last reported one has its class, and lies less than this many seconds back."""
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None
@@ -220,6 +222,11 @@ class FleetSection(LearnerOptions):
     def hold_ms(self) -> int:
         """Return the hold time as the image has it."""
         return round(1000 * self.hold_s)
+
+    @property
+    def debounce_ms(self) -> int:
+        """`debounce_s` as the image stores it."""
+        return round(1000 * self.debounce_s)
 
     @property
     def has_states(self) -> bool:
@@ -434,6 +441,8 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
         )
     elif fleet.peers_max > PEERS_MAX:
         found.append((("fleet", "links"), f"gives a board {fleet.peers_max} neighbours", f"allowed {PEERS_MAX}"))
+    if fleet.debounce_s and (fleet.labels != "event" or fleet.learn_normal_s is not None):
+        found.append((("fleet", "debounce_s"), "applies only to events", "use hold_s"))
     if fleet.hold_s and fleet.labels == "event" and fleet.learn_normal_s is None:
         found.append((("fleet", "hold_s"), "does not apply to events", 'remove it, or set labels = "state"'))
     elif fleet.hold_s and fleet.ask is not None:

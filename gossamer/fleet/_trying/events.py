@@ -100,7 +100,22 @@ def _utterances(guesses: Guesses, limit: float) -> tuple[NDArray[np.int64], NDAr
     if guesses.has_wake_word:
         is_meant = heard_awake(guesses.ms[at], verdicts, guesses.span_ms)
     is_scored = guesses.is_scored[at]
+    if guesses.debounce_ms:
+        is_scored &= ~np.isin(at, _bounces(guesses, at[is_meant & (verdicts == Verdict.CLEAR)]))
     return at[is_scored], verdicts[is_scored], is_meant[is_scored]
+
+
+def _bounces(guesses: Guesses, events: NDArray[np.int64]) -> list[int]:
+    """Return the events that `fleet.debounce_s` suppresses, by their best windows (SPEC.md 15.15)."""
+    bounces = []
+    last = None
+    for event in events.tolist():
+        is_soon = last is not None and guesses.ms[event] - guesses.ms[last] < guesses.debounce_ms
+        if is_soon and guesses.likeliest[event] == guesses.likeliest[last]:
+            bounces.append(event)
+        else:
+            last = event
+    return bounces
 
 
 def explain_ignored(guesses: Guesses, events: Truths, limit: float) -> Iterator[str]:

@@ -27,6 +27,7 @@ class Guesses:
     step_ms: int
     verdicts: NDArray[np.uint8] | None = None  # None stands for `Verdict.CLEAR` in all windows.
     has_wake_word: bool = False
+    debounce_ms: int = 0
 
 
 @dataclass(frozen=True)

@@ -237,10 +237,21 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         likeness = np.float32(1) - distance if fleet.has_distance else probability
         verdicts = np.asarray(answers.verdicts)
         names = (probability > 0) & ((likeliest != background) | (verdicts == Verdict.WAKE))
-        guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms, verdicts, bool(own.wake_word))
+        guesses = Guesses(
+            ms,
+            likeliest,
+            likeness,
+            names,
+            is_scored,
+            window_ms,
+            step_ms,
+            verdicts,
+            bool(own.wake_word),
+            own.debounce_ms,
+        )
         _count_events(score, guesses, events, own.unknown_below)
         if own.traces.scored_from_s is not None and (repeats := count_repeats(guesses, events, own.unknown_below)):
-            score.notes += (f"gave {counted(repeats, 'answer')} to events that had one; raise fleet.unknown_below",)
+            score.notes += (f"gave {counted(repeats, 'answer')} to events that had one; raise fleet.debounce_s",)
     return score
 
 
