@@ -33,7 +33,7 @@ def read_export(path: Path) -> Signals:
         raise RunError(f"has no {error}", str(path), _FIX) from error
     except (ValueError, TypeError, AttributeError, RecursionError, cbor2.CBORError) as error:
         raise RunError(f"cannot be read: {error}", str(path), _FIX) from error
-    if not (0 < interval_ms < np.inf and np.isfinite(readings).all()):
-        raise RunError("has a reading that is no number, or no positive interval_ms", str(path), _FIX)
+    if not (0 < interval_ms < np.inf and readings.size and np.isfinite(readings).all()):
+        raise RunError("lacks finite readings or a positive interval_ms", str(path), _FIX)
     recording = Recording(readings, rate_hz=1000 / interval_ms)
     return Signals([recording], channels, "an export of Edge Impulse", is_rate_stated=True)

@@ -23,6 +23,7 @@ from gossamer._start_signals.recordings import (
     Request,
     Signals,
     activity_by_class,
+    spread_of,
 )
 from gossamer._start_signals.tables import read_table
 from gossamer._start_tables import listed
@@ -125,7 +126,7 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
         raise RunError(f"has {len(channels)} channels", str(files[0]), fix)
     notes = [f"left out {error}" for error in errors]
     notes += dict.fromkeys(note for signals in read.values() for note in signals.notes)
-    recordings = _labelled(read, channels, request)
+    recordings = _labelled(read, channels, request, notes)
     whole = [recording for recording in recordings if len(recording.readings) >= READINGS_MIN]
     if 2 * len(whole) <= len(recordings):
         what = f"most recordings have fewer than {READINGS_MIN} consecutive readings of one class"
@@ -143,13 +144,18 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
     return _as_in_tutorial(Signals(whole, names, layout, is_stated, notes))
 
 
-def _labelled(read: Mapping[Path, Signals], channels: Sequence[str], request: Request) -> list[Recording]:
+def _labelled(
+    read: Mapping[Path, Signals], channels: Sequence[str], request: Request, notes: list[str]
+) -> list[Recording]:
     """Join the files' recordings, with one order of the channels, and add what their paths say."""
     root = os.path.commonpath([file.parent for file in read])
     has_labels = len({recording.label for signals in read.values() for recording in signals.recordings} - {""}) > 1
     may_be_numbers = bool(request.label or request.kind) or _names_motion(channels)
     recordings = []
-    for (file, signals), named in zip(read.items(), classes_of(list(read), may_be_numbers), strict=True):
+    names = classes_of(list(read), may_be_numbers)
+    if not has_labels and request.label is None:
+        names = _names_or_folders(read, channels, names, notes)
+    for (file, signals), named in zip(read.items(), names, strict=True):
         order = _order(signals.channels, channels, file)
         relative = file.relative_to(root)
         for recording in signals.recordings:
@@ -158,6 +164,26 @@ def _labelled(read: Mapping[Path, Signals], channels: Sequence[str], request: Re
             readings = recording.readings[:, order]
             recordings.append(Recording(readings, label, person, recording.rate_hz, is_test(relative)))
     return recordings
+
+
+def _names_or_folders(
+    read: Mapping[Path, Signals], channels: Sequence[str], names: list[str], notes: list[str]
+) -> list[str]:
+    """Tell ann/wave_1.csv from wave/ann_1.csv: the classes are the grouping within which files are more alike."""
+    folders = [file.parent.name for file in read]
+    are_crossed = len(set(zip(folders, names, strict=True))) > max(len(set(folders)), len(set(names)))
+    if not are_crossed or any(is_test(Path(folder)) for folder in folders):
+        return names
+    spreads = np.log([spread_of(one.recordings)[_order(one.channels, channels, file)] for file, one in read.items()])
+
+    def variance_within(groups: list[str]) -> float:
+        parts = [spreads[np.array(groups) == group] for group in sorted(set(groups))]
+        return float(sum(len(part) * part.var(axis=0).sum() for part in parts) / (len(groups) - len(parts)))
+
+    if variance_within(names) <= variance_within(folders):
+        return names
+    notes.append("the folders are taken for the classes, as their files are alike; --label filename takes the names")
+    return folders
 
 
 def _order(names: Sequence[str], channels: Sequence[str], file: Path) -> list[int]:

@@ -69,7 +69,9 @@ def test_a_garbled_line_does_not_split_a_recording(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.parametrize("path", ["{name}/{person}_{take}.csv", "{person}/{name}/{take}.csv"])
+@pytest.mark.parametrize(
+    "path", ["{name}/{person}_{take}.csv", "{person}/{name}_{take}.csv", "{person}/{name}/{take}.csv"]
+)
 def test_whole_persons_are_held_out(tmp_path: Path, path: str) -> None:
     for take, person in enumerate(["ann", "bob", "cy"] * 3):
         for name in NAMES:

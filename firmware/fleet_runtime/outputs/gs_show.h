@@ -25,7 +25,6 @@ typedef struct {
     uint32_t trouble;    /* GS_TROUBLE_... */
     uint32_t distance;   /* of the last window, in thousandths */
     int32_t event;       /* the class of the last event; -1: there was none */
-    uint32_t event_ms;   /* of the last event's best window */
     uint32_t events;     /* since the start */
     uint32_t learning_s; /* for how much longer the board takes what it senses as normal */
     gs_lesson_t lesson;
@@ -51,6 +50,7 @@ typedef struct {
     /* Of the task that learns. */
     gs_status_t sent;
     uint32_t sent_ms;
+    uint32_t event_ms; /* of the last event's best window */
 } gs_show_t;
 
 /* Behind the guard: note the guess of a window that ends now, apply the hold time to its label, and fill in its event. */
