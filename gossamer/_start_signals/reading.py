@@ -29,7 +29,7 @@ from gossamer._start_signals.tables import read_table
 from gossamer._start_tables import listed
 from gossamer.errors import RunError
 from gossamer.fleet import split_name
-from gossamer.models.files import Findings, Remedies, UnreadableError, first_cells, folded
+from gossamer.models.files import FOLDERNAME, Findings, Remedies, UnreadableError, first_cells, folded, folder_classes
 from gossamer.words import counted
 
 _MOTION_NAME: Final = re.compile(
@@ -141,7 +141,7 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
     layout = Counter(signals.layout for signals in read.values()).most_common(1)[0][0]
     names = tuple(f"column_{name}" if name.isdecimal() else name for name in channels)
     is_stated = all(signals.is_rate_stated for signals in read.values())
-    return _as_in_tutorial(Signals(whole, names, layout, is_stated, notes))
+    return _as_in_tutorial(_without_constants(Signals(whole, names, layout, is_stated, notes), request))
 
 
 def _labelled(
@@ -153,7 +153,9 @@ def _labelled(
     may_be_numbers = bool(request.label or request.kind) or _names_motion(channels)
     recordings = []
     names = classes_of(list(read), may_be_numbers)
-    if not has_labels and request.label is None:
+    if request.label == FOLDERNAME:
+        names = folder_classes(list(map(str, read))) or [""] * len(read)
+    elif not has_labels and request.label is None:
         names = _names_or_folders(read, channels, names, notes)
     for (file, signals), named in zip(read.items(), names, strict=True):
         order = _order(signals.channels, channels, file)
@@ -195,6 +197,20 @@ def _order(names: Sequence[str], channels: Sequence[str], file: Path) -> list[in
         return list(range(len(names)))
     what = f"has the channels {listed(names)}, but other files have {listed(channels)}"
     raise RunError(what, str(file), "rename its columns, or remove it")
+
+
+def _without_constants(signals: Signals, request: Request) -> Signals:
+    """Leave out the columns that never change within a recording. They may give the class away."""
+    kept = {folded(text.removeprefix("+")) for text in request.columns}
+    ranges = np.max([np.ptp(recording.readings, axis=0) for recording in signals.recordings], axis=0)
+    has_one_value = np.ptp([recording.readings[0] for recording in signals.recordings], axis=0) == 0
+    stays = (ranges > 0) | has_one_value | [folded(name) in kept for name in signals.channels]
+    if stays.all() or not stays.any():
+        return signals
+    names = np.array(signals.channels)
+    note = f"left out what is constant in each recording: {listed(names[~stays].tolist())}; --column +NAME keeps it"
+    recordings = [replace(recording, readings=recording.readings[:, stays]) for recording in signals.recordings]
+    return replace(signals, recordings=recordings, channels=tuple(names[stays].tolist()), notes=[*signals.notes, note])
 
 
 def _as_in_tutorial(signals: Signals) -> Signals:

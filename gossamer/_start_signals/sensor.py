@@ -74,7 +74,8 @@ class Sensor:
     def rest(self, pose: F64, count: int, rng: np.random.Generator) -> F64:
         """Return readings around a pose, with white noise and a slow tremor of random strengths."""
         channels = len(pose)
-        white, tremor = np.exp(rng.uniform(*np.log(_NOISE), size=(2, 1)) + rng.normal(0, 0.4, (2, channels)))
+        low, high = np.log(_NOISE)
+        white, tremor = np.exp(rng.uniform(low, high, size=(2, 1)) + rng.normal(0, 0.4, (2, channels)))
         knots = rng.normal(size=(channels, count // int(rng.integers(4, 32)) + 2))
         times = np.linspace(0, knots.shape[1] - 1, count)
         slow = np.column_stack([np.interp(times, np.arange(len(values)), values) for values in knots])

@@ -18,6 +18,7 @@ from gossamer._start_tables import OWNER_NAME
 from gossamer.errors import RunError
 from gossamer.models.files import (
     FILENAME,
+    FOLDERNAME,
     MISSING,
     Findings,
     Mark,
@@ -84,7 +85,7 @@ def read_table(path: Path, request: Request, findings: Findings) -> Signals:
     if not channels:
         raise RunError("has no column of readings", str(path), "write one reading per line, as numbers")
     readings = np.column_stack([columns.values[name] for name in channels])
-    is_read = np.isfinite(readings).all(axis=1)
+    is_read = np.asarray(np.isfinite(readings).all(axis=1))
     lost = columns.garbled + int((~is_read).sum())
     if lost > _LOST_SHARE_MAX * len(readings):
         raise RunError(f"has {lost} lines without a whole reading", str(path), "write all channels in every line")
@@ -146,7 +147,9 @@ def _read_columns(sheet: Sheet, findings: Findings) -> _Columns:
 
 
 def _numbers(cells: Sequence[str], mark: Mark) -> F64:
-    return np.array(numbers(cells, mark) or [number(cell, mark) for cell in cells], np.float64)
+    if plain := numbers(cells, mark):
+        return np.array(plain, np.float64)
+    return np.array([number(cell, mark) for cell in cells], np.float64)
 
 
 def _class_of(cell: str) -> str:
@@ -158,7 +161,7 @@ def _label_column(columns: _Columns, names: Sequence[str], asked: str | None, pa
     if asked is not None:
         known = {str(index): name for index, name in enumerate(columns.cells, 1)}
         known |= {folded(name): name for name in columns.cells}
-        if folded(asked) not in known and asked != FILENAME:
+        if folded(asked) not in known and asked not in (FILENAME, FOLDERNAME):
             raise RunError(f"{path.name} has no column {asked!r}", "--label", meant(asked, list(columns.cells)))
         return known.get(folded(asked))
     if named := list(filter(_CLASS_NAME.fullmatch, names)):

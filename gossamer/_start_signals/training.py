@@ -51,7 +51,7 @@ def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
         network.partial_fit(noisy, labels, classes=np.arange(len(plan.classes)))
         if 3 * epoch >= 2 * _EPOCHS:  # The mean of the last epochs has less noise than any one of them.
             late_weights.append(_flattened(network.coefs_, network.intercepts_))
-    weights = np.mean(late_weights, axis=0, dtype=np.float32)
+    weights = np.asarray(np.mean(late_weights, axis=0), np.float32)
     return Given.of_fleet(fleet, scaling, weights).with_outlines(samples, np.array(names))
 
 

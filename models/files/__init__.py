@@ -22,7 +22,7 @@ from gossamer.models.files._blocks import (
 from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._class_files import FILENAME, class_names
+from gossamer.models.files._class_files import FILENAME, FOLDERNAME, class_names, folder_classes
 from gossamer.models.files._csv import first_cells
 from gossamer.models.files._dates import (
     day_order,

@@ -75,11 +75,12 @@ def test_a_garbled_line_does_not_split_a_recording(tmp_path: Path) -> None:
 def test_whole_persons_are_held_out(tmp_path: Path, path: str) -> None:
     for take, person in enumerate(["ann", "bob", "cy"] * 3):
         for name in NAMES:
-            rows = lines(gesture(name, take), "{time},{row}", 20)
-            write(tmp_path / path.format(name=name, person=person, take=take), rows, f"timestamp,{HEADER}")
+            rows = lines(gesture(name, take), f"{{time}},{{row}},{take}", 20)
+            write(tmp_path / path.format(name=name, person=person, take=take), rows, f"timestamp,{HEADER},battery")
     plan = plan_of(tmp_path)
     assert [recording.person for recording in plan.split.tests] == ["cy"] * 6 and len(plan.split.training) == 12
     assert (plan.rate_hz, plan.channels) == (50, ("ax", "ay", "az"))
+    assert ("ann" in plan_of(tmp_path, Request(label="foldername")).classes) == ("{name}_" in path)
 
 
 @pytest.mark.parametrize("suffix", ["json", "cbor"])
