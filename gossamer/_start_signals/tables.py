@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer._start_signals.clocks import Clock, read_clock
 from gossamer._start_signals.recordings import CHANNELS_MAX, F64, READINGS_MIN, REST, Recording, Request, Signals
-from gossamer._start_tables import OWNER_NAME
+from gossamer._start_tables import OWNER_NAME, listed
 from gossamer.errors import RunError
 from gossamer.models.files import (
     FILENAME,
@@ -99,6 +99,8 @@ def read_table(path: Path, request: Request, findings: Findings) -> Signals:
         person = str(columns.cells[persons[0]][first]) if persons else ""
         recordings.append(Recording(readings[first:end][is_read[first:end]], name, person, clock.rate_hz))
     notes = [f"left out {counted(lost, 'line')} of {path.name} without a whole reading"] if lost else []
+    if texts := [name for name in names if name not in others and name not in channels]:
+        notes.append(f"left out the columns that do not hold plain numbers: {listed(texts)}")
     if label and request.label is None and label.lower() != "label":
         notes.append(f"the classes are taken from column {label!r}; --label names another")
     return Signals(recordings, channels, layout, clock.is_stated, notes)

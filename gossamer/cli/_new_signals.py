@@ -22,7 +22,7 @@ def learn_signals(fleet_file: Path, plan: Plan, is_blank: bool) -> list[str]:
     lines = _describe(plan)
     if is_blank:
         write_checks(fleet_file, plan, _BLANK_ACCURACY)
-        return [*lines, "boards start blank; `gossamer fleet try` teaches one, and scores what another learns from it"]
+        return [*lines, "boards start blank, so expect false alarms; `gossamer fleet try` teaches one, and scores all"]
     given = train(load_fleet(fleet_file), plan)
     write_weights(fleet_file, given.dumps())
     found = preview(load_fleet(fleet_file), plan, given)
