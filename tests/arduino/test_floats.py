@@ -49,3 +49,9 @@ def test_another_unit_or_rate_gets_one_warning(
     waves = np.sin(np.arange(4000) / 9)
     text = "".join(f"{ms} {gravity + swing * wave} {turn * wave}\n" for ms, wave in zip(times, waves, strict=True))
     assert [str(warning) in line for line in convert(program, text)[1]] == ([True] if warning else [])
+
+
+def test_a_wrong_rate_with_jitter_is_reported_within_seven_seconds(program: Path) -> None:
+    times = [*range(0, 3000, 20), *range(3000, 7000, 21)]
+    (warning,) = convert(program, "".join(f"{ms} 1 0\n" for ms in times))[1]
+    assert "rate of 48 Hz" in warning
