@@ -50,6 +50,7 @@ typedef struct {
     /* Of the task that learns. */
     gs_status_t sent;
     uint32_t sent_ms;
+    uint32_t event_ms; /* of the last event's best window */
 } gs_show_t;
 
 /* Behind the guard: note the guess of a window that ends now, apply the hold time to its label, and fill in its event. */

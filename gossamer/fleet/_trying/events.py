@@ -37,6 +37,13 @@ def count_reports(guesses: Guesses, events: Truths, limit: float) -> Outcome:
     return Outcome(int(events.is_asked[sorted(found)].sum()), len(mistaken), len(alarms))
 
 
+def count_repeats(guesses: Guesses, events: Truths, limit: float) -> int:
+    """Count the reports of any class during events that already have one."""
+    first, end = events.overlapped(guesses.ms[_utterances(guesses, limit)[0]], guesses.span_ms)
+    reported = first[end == first + 1]
+    return len(reported) - len(np.unique(reported))
+
+
 def count_by_limit(guesses: Guesses, events: Truths) -> tuple[Outcome, ...]:
     """Return `count_reports` for each of `LIMITS`. Limits that leave equally many windows leave the same ones."""
     windows = [np.count_nonzero(_naming(guesses, limit)) for limit in LIMITS]
@@ -93,7 +100,22 @@ def _utterances(guesses: Guesses, limit: float) -> tuple[NDArray[np.int64], NDAr
     if guesses.has_wake_word:
         is_meant = heard_awake(guesses.ms[at], verdicts, guesses.span_ms)
     is_scored = guesses.is_scored[at]
+    if guesses.debounce_ms:
+        is_scored &= ~np.isin(at, _bounces(guesses, at[is_meant & (verdicts == Verdict.CLEAR)]))
     return at[is_scored], verdicts[is_scored], is_meant[is_scored]
+
+
+def _bounces(guesses: Guesses, events: NDArray[np.int64]) -> list[int]:
+    """Return the events that `fleet.debounce_s` suppresses, by their best windows (SPEC.md 15.15)."""
+    bounces = []
+    last = None
+    for event in events.tolist():
+        is_soon = last is not None and guesses.ms[event] - guesses.ms[last] < guesses.debounce_ms
+        if is_soon and guesses.likeliest[event] == guesses.likeliest[last]:
+            bounces.append(event)
+        else:
+            last = event
+    return bounces
 
 
 def explain_ignored(guesses: Guesses, events: Truths, limit: float) -> Iterator[str]:
