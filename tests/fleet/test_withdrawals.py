@@ -112,3 +112,30 @@ def test_forget_does_not_wait_while_bursts_are_spaced_out(tmp_path):
         before = school.house.costs(0).rounds
         withdraw(school, "forget", 0, school.numbers[1])
         assert school.said("spaced out") and school.house.costs(0).rounds > before
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize("is_given", [False, True])
+def test_a_board_that_forgot_its_lessons_elsewhere_does_not_reset_the_fleet(is_given, tmp_path):
+    with GivenSchool(tmp_path, 4) if is_given else School(tmp_path, table_of("wine"), 4) as school:
+        school.house.say("group", 3, 1)
+        school.teach(3, school.pick(70))
+        lose_teacher(school, (6, 12, 9))
+        learned = school.house.state(1).weights
+        withdraw(school, "forget", 3, school.numbers[3])
+        school.house.say("group", 3, 0)
+        school.house.run(300_000)
+        assert [school.house.state(board).weights == learned for board in (1, 2, 3)] == [True] * 3
+        assert school.house.traffic(300_000)[0] == 0
+
+
+def test_a_board_that_missed_the_forgetting_does_not_bring_its_weights_back(tmp_path):
+    with School(tmp_path, table_of("wine"), 2) as school:
+        school.teach(0, school.pick(30))
+        school.settle()
+        school.stop(1)
+        withdraw(school, "forget", 0, school.numbers[0])
+        rounds = school.house.costs(0).rounds
+        school.start(1)
+        school.settle()
+        assert set(school.answers(1, school.table.test_rows)) == {UNKNOWN} and school.house.costs(0).rounds == rounds

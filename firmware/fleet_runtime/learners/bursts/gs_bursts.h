@@ -512,8 +512,8 @@ bool gs_outlines_take(gs_fleet_t *fleet, const gs_frame_t *frame);
 
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 
-/* A neighbour has these weights; fetch them if they are the best so far. */
-void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result);
+/* A neighbour has these weights; fetch them if they are the best so far. `digests` are those of its tallies. */
+void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result, const uint8_t *digests);
 
 /* Take WANT or PIECE; returns whether it is well formed. */
 bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len);

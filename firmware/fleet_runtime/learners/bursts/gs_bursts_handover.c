@@ -56,7 +56,20 @@ static bool handover_is_better(const gs_result_t *a, const gs_result_t *b)
     return a->rank != b->rank ? a->rank > b->rank : memcmp(a, b, sizeof *a) > 0;
 }
 
-void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result)
+/* A board that returned to the initial weights may not have known of lessons that still count. Equal tallies show that no
+   withdrawal of those is under way, and this board's result then moves ahead of the other's. */
+static void handover_overrule_reset(gs_fleet_t *fleet, const gs_result_t *reset, const uint8_t *digests)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts->phase == GS_BURST_RESTING &&
+        memcmp(digests, bursts->tallies.digests, sizeof(uint32_t) * fleet->config->model.classes) == 0) {
+        gs_bursts_record_t record = bursts->stored;
+        record.result.maturity = gs_maturity_after(reset->maturity, 0);
+        gs_bursts_store(fleet, &record);
+    }
+}
+
+void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result, const uint8_t *digests)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_handover_t *handover = &bursts->handover;
@@ -64,6 +77,11 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
     if ((!is_fetching && bursts->phase != GS_BURST_RESTING) || result->maturity == 0 ||
         gs_bursts_expects_better(fleet, result) || result->crc == handover->refused_crc ||
         !handover_is_better(result, &bursts->stored.result)) {
+        return;
+    }
+    if (!gs_bursts_is_trained(fleet, result) && gs_bursts_is_trained(fleet, &bursts->stored.result) &&
+        gs_bursts_has_lessons(fleet)) {
+        handover_overrule_reset(fleet, result, digests);
         return;
     }
     if (memcmp(result, &handover->result, sizeof *result) == 0) {

@@ -237,7 +237,7 @@ static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
     }
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
     gs_lists_compare(fleet, frame, message + sizeof notice);
-    gs_handover_offer(fleet, from, &notice.result);
+    gs_handover_offer(fleet, from, &notice.result, message + sizeof notice);
     gs_bursts_report(fleet);
     gs_topic_hear(&gs_bursts_of(fleet)->radio.topic, from, radio_agrees(fleet, message));
     if (notice.asks) {
