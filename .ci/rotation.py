@@ -26,7 +26,7 @@ class Subsystem:
 
 
 def git(*arguments: str) -> set[str]:
-    """Return the paths that a git command lists."""
+    """Return the lines that a git command prints."""
     return set(subprocess.check_output(["git", *arguments], cwd=ROOT, encoding="utf-8").splitlines())
 
 
@@ -34,6 +34,11 @@ def changed_since(commit: str) -> set[str]:
     """Return the files that differ from a commit, also those that are not committed."""
     untracked = git("ls-files", "--others", "--exclude-standard")
     return git("diff", "--name-only", "--no-renames", commit, "--") | untracked
+
+
+def has_lost_lines(commit: str, paths: Sequence[str]) -> bool:
+    """Tell whether a line of these files was changed or removed since a commit."""
+    return any(line.split()[1] != "0" for line in git("diff", "--numstat", commit, "--", *paths))
 
 
 def matching(paths: Iterable[str], patterns: Sequence[str]) -> set[str]:
@@ -47,7 +52,7 @@ def rotated_out() -> list[str]:
     turns = rules.pop("turns")
     releases = re.findall(r'"([0-9a-f]{7,})",', (ROOT / "tests/compatibility/releases.py").read_text("utf-8"))
     changed = changed_since(releases[-1])
-    if matching(changed, rules.pop("shared_sources")):
+    if has_lost_lines(releases[-1], rules.pop("shared_sources")):
         return []
     test_files = git("ls-files", "tests/*/test_*.py")
     rotating: set[str] = set()

@@ -41,7 +41,7 @@ def write(path: Path, text: str) -> None:
 @pytest.fixture
 def clone(tmp_path: Path) -> Path:
     """Return a repository at its latest release."""
-    for name in FRAMES, PICTURES, "tests/radio/test_whole.py", "tests/other/test_a.py", "radio/deep/send.c":
+    for name in FRAMES, PICTURES, "tests/radio/test_whole.py", "tests/other/test_a.py", "radio/deep/send.c", "pins.txt":
         write(tmp_path / name, name)
     write(tmp_path / ".ci/rotation.toml", RULES)
     shutil.copy(ROOT / ".ci/rotation.py", tmp_path / ".ci")
@@ -73,6 +73,11 @@ def left_out_in_three_turns(clone: Path) -> list[str]:
 def test_what_a_change_concerns_runs_in_every_turn_and_the_rest_in_one(clone, changed, rotating) -> None:
     write(clone / changed, "changed")
     assert left_out_in_three_turns(clone) == sorted(2 * rotating)
+
+
+def test_an_added_pin_leaves_the_rotation_alone(clone: Path) -> None:
+    write(clone / "pins.txt", "added==1\n" + (clone / "pins.txt").read_text())
+    assert left_out_in_three_turns(clone) == sorted(2 * [FRAMES, PICTURES, "tf"])
 
 
 def test_a_source_that_an_earlier_commit_moved_away_is_a_change(clone: Path) -> None:
