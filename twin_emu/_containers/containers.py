@@ -270,6 +270,8 @@ def how_it_ended(container: Any, limit: str) -> str | None:
     if state["ExitCode"] > 128:  # as shells count
         with contextlib.suppress(ValueError):
             how = f"was ended by {signal.Signals(state['ExitCode'] - 128).name}"
+    if how.endswith("SIGKILL"):  # Docker can report the exit before it learns that memory ran out.
+        how += f" (perhaps killed for taking more memory than {limit})"
     return how
 
 
