@@ -103,9 +103,9 @@ struct gs_fleet {
     uint16_t id;
 
     /* Of the task that senses. */
+    bool is_silent;
     gs_sense_t sense;
     uint32_t silent_ms; /* the first gap or flat sound since the last good window */
-    bool is_silent;
 
     /* Of all tasks, behind the guard. */
     gs_recent_t recent;
@@ -154,6 +154,7 @@ struct gs_fleet {
     bool has_saved;
     bool is_new;            /* it knows nothing yet that others should hear */
     bool is_stepping;       /* the node has work */
+    bool was_empty;         /* its flash knew of no data frame at the start */
     uint8_t asked_for;      /* GS_ASK_... that wait */
     uint32_t ask_seq;       /* of the owner's last */
     float *ranges;          /* of the layers' outputs, while an answer is made */
@@ -167,7 +168,6 @@ struct gs_fleet {
 
     gs_asking_t *asking; /* NULL: the board asks nobody */
     uint32_t used_until; /* the greatest number of a data frame that a neighbour remembers of this board */
-    bool was_empty;      /* its flash knew of no data frame at the start */
 
     uint32_t sealed; /* the counter of a network's last encrypted message, whether a question or part of a burst */
 

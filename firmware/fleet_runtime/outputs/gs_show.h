@@ -35,16 +35,16 @@ typedef struct {
     /* Behind the guard; these are as gs_status_t has them. */
     gs_spot_t spot;
     uint32_t distance;
-    uint8_t event;
     uint32_t events;
     uint32_t learning_s;
     gs_lesson_t lesson;
     gs_level_t level;
     const uint8_t *held; /* The state of a learner that applies the hold time itself, or NULL. */
     gs_hold_t hold;
+    uint32_t window_ms; /* when the hold took its last window */
     bool is_holding;    /* the hold has started */
-    uint32_t window_ms; /* when it took its last window */
     uint8_t verdict;    /* of the candidate in `spot` */
+    uint8_t event;
     gs_wake_t wake;
 
     /* Of the task that learns. */

@@ -14,10 +14,10 @@ typedef struct {
     uint32_t span_ms; /* of the readings that one guess depends on */
     uint32_t step_ms; /* between guesses */
     bool is_state;
-    enum { GS_SPOT_IDLE, GS_SPOT_WAITING, GS_SPOT_REPORTED } phase;
     uint8_t label; /* this and the next two: of the candidate, or of the last window of a state */
     float likeness;
     uint32_t ms;
+    enum { GS_SPOT_IDLE, GS_SPOT_WAITING, GS_SPOT_REPORTED } phase;
 } gs_spot_t;
 
 static inline uint8_t gs_spot_state(gs_spot_t *spot, uint32_t now_ms, uint8_t label)

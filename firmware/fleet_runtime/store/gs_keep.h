@@ -63,7 +63,6 @@ enum { GS_BY_PERSON, GS_BY_NOBODY, GS_BY_MODEL }; /* who labelled a sample */
 
 typedef struct {
     const gs_config_t *config;
-    uint16_t node;
     uint32_t count;
     uint32_t newest;   /* the greatest number so far */
     uint8_t *features; /* and the others: by place */
@@ -77,9 +76,10 @@ typedef struct {
     gs_log_t log;
     bool is_mounted;
     bool has_stamp;
-    bool has_failed;      /* to write the last sample */
-    bool has_labels;      /* false while the flash is read: `labels` holds class ids then, and `held_out` all marks */
-    uint8_t changes;      /* GS_KEEP_... */
+    bool has_failed; /* to write the last sample */
+    bool has_labels; /* false while the flash is read: `labels` holds class ids then, and `held_out` all marks */
+    uint8_t changes; /* GS_KEEP_... */
+    uint16_t node;
     uint8_t *ids;         /* of each label's class */
     uint8_t seen[32];     /* a bit for each class id that the flash has */
     uint8_t recorded[32]; /* and for each one that it has a record of */
