@@ -33,6 +33,7 @@ RELEASED = (
     "5272d93a",
     "dfd4dec9",
     "d831f449",
+    "7632c31a",
 )
 ROOT = Path(__file__).parents[2]
 
