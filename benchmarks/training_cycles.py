@@ -12,23 +12,12 @@ from pathlib import Path
 from gossamer import toolchain
 from gossamer.cli._check import prepare
 from gossamer.job import Job
-from gossamer.spec.constants import PHASES
-from gossamer.timing import predict
-from gossamer.timing._tuned import OTHER_CYCLES
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
-from gossamer.twin_emu._cycles.training import TrainingCycles, time_training
+from gossamer.twin_emu._cycles.training import time_training
 
 EXAMPLES = [Path(__file__).parents[1] / "examples" / f"{name}.toml" for name in ("digits_gist", "digits_cnn")]
 UNTUNED = (*toolchain.WIDE_LOADS, "-DGS_TUNED=0")
 FUNCTIONS_SHOWN = 10
-
-
-def cycles_per_instruction(job: Job, cycles: TrainingCycles) -> float:
-    """Return a round's cycles per instruction of the cost table; validation is taken to gain as much as the test."""
-    phases = dict(zip(PHASES, predict(job).mean(axis=0), strict=True))
-    computing = cycles.train + cycles.test * (1 + phases["validate"] / phases["evaluate"])
-    others = sum(count for phase, count in phases.items() if phase not in ("train", "validate", "evaluate"))
-    return float((computing + OTHER_CYCLES * others) / sum(phases.values()))
 
 
 def calibration_set() -> Iterator[tuple[str, Job]]:
@@ -51,8 +40,8 @@ def main() -> None:
     parser.add_argument("--calibration-set", action="store_true", help="measure many small models instead")
     arguments = parser.parse_args()
     jobs = ((path.stem, prepare(path, [], quiet=True)) for path in arguments.experiments)
-    print("| experiment | local steps, untuned | tuned | test, untuned | tuned | `cycles_per_instruction` |")
-    print("|---" * 6 + "|")
+    print("| experiment | local steps, untuned | tuned | test, untuned | tuned |")
+    print("|---" * 5 + "|")
     for name, job in (*calibration_set(), *held_out()) if arguments.calibration_set else jobs:
         before, after = time_training(job, UNTUNED), time_training(job, profile=arguments.functions)
         for symbol, counts in [*after.by_function.items()][:FUNCTIONS_SHOWN]:
@@ -60,7 +49,6 @@ def main() -> None:
         if after.result != before.result:
             raise SystemExit(f"{name}: the tuned build ends with other weights or another loss")
         figures = [cycles / 1e6 for cycles in (before.train, after.train, before.test, after.test)]
-        figures.append(cycles_per_instruction(job, after))
         print(f"| `{name}` | {' | '.join(f'{figure:.2f}' for figure in figures)} |", flush=True)
 
 

@@ -28,10 +28,11 @@ static double exp_of(double x)
         coefficient *= n;
         sum = sum * r + coefficient;
     }
-    const uint64_t bits = (uint64_t)(k + 1023) << 52;
-    double power;
-    memcpy(&power, &bits, sizeof power);
-    return sum / coefficient * power;
+    const union {
+        uint64_t bits;
+        double value;
+    } power = {(uint64_t)(k + 1023) << 52};
+    return sum / coefficient * power.value;
 }
 
 static void decode_axis(const float *encoding, const float *anchor, float centre_scale, float size_scale, float *box)

@@ -239,8 +239,7 @@ GS_INLINE void block(const int8_t *weights, int32_t terms, const gs_q8_column_t 
 {
     const int32_t row_bytes = gs_q8_matrix_row_bytes(terms, of.bits);
     const int32_t step = GROUP * 8 / of.bits;
-    gs_sums_t sums[ROWS * COLUMNS];
-    memset(sums, 0, sizeof sums);
+    gs_sums_t sums[ROWS * COLUMNS] = {0}; /* A call of memset would keep them out of registers. */
     const int8_t *in[COLUMNS];
     GS_UNROLL for (int32_t c = 0; c < of.columns; ++c)
     {

@@ -3,8 +3,12 @@
 #include <stddef.h>
 #include <string.h>
 
-/* From this many bytes on, a call of memcpy costs less than a loop. */
+/* From this many bytes on, a call of memcpy costs less than a loop. Under ESP-IDF, every memcpy on Xtensa is a call. */
+#ifdef __XTENSA__
+#define LONG_RUN 8
+#else
 #define LONG_RUN 64
+#endif
 
 /* memcpy of a constant size is a load and a store where the processor needs no alignment. */
 static inline void copy_run(uint8_t *out, const uint8_t *in, uint32_t run_bytes)

@@ -28,11 +28,18 @@ from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain
 from gossamer.toolchain._install import cache_folder
 
+# ESP-IDF compiles every file with these, and Arduino inherits them. So even a memcpy of four bytes is a call.
+# Source: ESP-IDF's CMakeLists.txt and components/soc/project_include.cmake, at 6.0.2.
+_IDF_FLAGS: Final = (
+    *("-fno-builtin-memcpy", "-fno-builtin-memset", "-fno-builtin-bzero"),
+    *("-fno-jump-tables", "-fno-tree-switch-conversion", "-fstrict-volatile-bitfields"),
+)
+# -fbuiltin: -ffreestanding is only for the headers. As under ESP-IDF, GCC may turn a loop into a call of memset.
 # -mauto-litpools: constants come by `movi`; loads of float constants from memory make GCC 13 fail in some functions.
 FLAGS: Final = (
     *("-std=c11", "-O2", "-mabi=call0", "-mlongcalls", "-mauto-litpools", "-ffp-contract=off", "-ffreestanding"),
     *("-ffunction-sections", "-fdata-sections", "-fno-common", "-fno-math-errno", "-fno-trapping-math"),
-    *("-Wall", "-Wextra", "-Werror"),
+    *("-fbuiltin", *_IDF_FLAGS, "-Wall", "-Wextra", "-Werror"),
 )
 # Lets training use ee.ldf.128 (gs_panel_xtensa.h). QEMU's processor traps there, and a handler steps in.
 WIDE_LOADS: Final = ("-DGS_WIDE_LOADS",)

@@ -31,8 +31,6 @@ bool released_read(const gs_picture_t *picture, const gs_camera_frame_t *frame, 
     return gs_picture_read(picture, frame, view, out);
 }
 """
-# What ESP-IDF adds to a user's file, beside the level.
-IDF_FLAGS = ("-fno-builtin-memcpy", "-fno-builtin-memset", "-fno-jump-tables", "-fno-tree-switch-conversion")
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +63,7 @@ def test_a_frame_is_read_in_time(chain: Toolchain, shape: tuple[int, ...], level
     data = model(typed("x", (1, *shape), DType.INT8, 1 / 255, -128), typed("y", (4,), DType.FLOAT32))
     program = compile_graph(parse_model(data, "ends"), Settings(name="model", target=Target.ESP32S3), "ends")
     sources = [Source(fit=fit) for fit in ("CROP", "LETTERBOX", "STRETCH")]
-    for timing in time_frames(program, camera_of(program, "0..1"), np.zeros(4), DEFAULT, sources, (level, *IDF_FLAGS)):
+    for timing in time_frames(program, camera_of(program, "0..1"), np.zeros(4), DEFAULT, sources, (level,)):
         assert 0.5 * most_ms < DEFAULT.ms(timing.read_cycles) < most_ms, timing
 
 

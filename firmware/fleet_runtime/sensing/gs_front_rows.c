@@ -16,7 +16,7 @@ static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, 
     (void)oldest;
     for (uint32_t feature = 0; feature < fleet->features; ++feature) {
         const uint32_t bits = (uint16_t)readings[2 * feature] | (uint32_t)(uint16_t)readings[2 * feature + 1] << 16;
-        memcpy(&room[feature], &bits, sizeof bits);
+        room[feature] = gs_float_of(bits);
         features[feature] = gs_front_byte(fleet, feature, room[feature]);
     }
     return 0.0f;

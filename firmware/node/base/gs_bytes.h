@@ -32,18 +32,23 @@ static inline void gs_store_u32(uint8_t *p, uint32_t v)
     gs_store_u16(p + 2, (uint16_t)(v >> 16));
 }
 
+/* ESP-IDF and Arduino compile every memcpy as a call, which would double the time of an Adam step. */
+typedef union {
+    uint32_t bits;
+    float value;
+} gs_binary32_t;
+
 static inline float gs_float_of(uint32_t bits)
 {
-    float value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
+    const gs_binary32_t number = {bits};
+    return number.value;
 }
 
 static inline uint32_t gs_bits_of(float value)
 {
-    uint32_t bits;
-    memcpy(&bits, &value, sizeof bits);
-    return bits;
+    gs_binary32_t number;
+    number.value = value;
+    return number.bits;
 }
 
 static inline float gs_load_f32(const uint8_t *p)

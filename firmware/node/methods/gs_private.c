@@ -51,10 +51,7 @@ static void private_open_stream(gs_chacha_t *stream, const gs_node_t *node, uint
 /* A number from -1 to 1: the word as a signed integer, divided by 2^31. */
 static float private_uniform(gs_chacha_t *stream)
 {
-    const uint32_t word = gs_chacha_next(stream);
-    int32_t whole;
-    memcpy(&whole, &word, sizeof whole);
-    return (float)whole * 0x1p-31f;
+    return (float)(int32_t)gs_chacha_next(stream) * 0x1p-31f;
 }
 
 /* Start the sum with the noise, by Marsaglia's polar method. */

@@ -157,11 +157,10 @@ uint64_t __fixunssfdi(float x)
     return exponent >= 0 ? (uint64_t)mantissa << exponent : exponent > -24 ? mantissa >> -exponent : 0;
 }
 
-/* The compiler must not turn these loops into calls of what they define; their names stand in brackets, as string.h has macros
-   of them. */
+/* The compiler must not turn these loops into calls of what they define. */
 #define PLAIN __attribute__((optimize("no-tree-loop-distribute-patterns")))
 
-PLAIN void *(memcpy)(void *restrict to, const void *restrict from, size_t count)
+PLAIN void *memcpy(void *restrict to, const void *restrict from, size_t count)
 {
     uint8_t *a = to;
     const uint8_t *b = from;
@@ -176,7 +175,7 @@ PLAIN void *(memcpy)(void *restrict to, const void *restrict from, size_t count)
     return to;
 }
 
-PLAIN void *(memmove)(void *to, const void *from, size_t count)
+PLAIN void *memmove(void *to, const void *from, size_t count)
 {
     uint8_t *a = to;
     const uint8_t *b = from;
@@ -189,7 +188,7 @@ PLAIN void *(memmove)(void *to, const void *from, size_t count)
     return to;
 }
 
-PLAIN void *(memset)(void *to, int value, size_t count)
+PLAIN void *memset(void *to, int value, size_t count)
 {
     uint8_t *a = to;
     const uint32_t word = (uint8_t)value * 0x01010101u;
@@ -204,7 +203,7 @@ PLAIN void *(memset)(void *to, int value, size_t count)
     return to;
 }
 
-PLAIN int(memcmp)(const void *a, const void *b, size_t count)
+PLAIN int memcmp(const void *a, const void *b, size_t count)
 {
     const uint8_t *x = a;
     const uint8_t *y = b;

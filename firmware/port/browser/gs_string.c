@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
-int(memcmp)(const void *a, const void *b, size_t count)
+int memcmp(const void *a, const void *b, size_t count)
 {
     const uint8_t *left = a;
     const uint8_t *right = b;

@@ -18,6 +18,7 @@ _FLAGS: Final = (
     "-g0",
     "-fno-math-errno",
     "-nostdlib",
+    *(f"-D{name}=__builtin_{name}" for name in ("memcpy", "memmove", "memset")),  # These are instructions here.
     *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS),
     "-Wl,--no-entry,--strip-all,-z,stack-size=65536",
 )
