@@ -1,4 +1,4 @@
-"""Measure the processor time of the README's `gossamer fleet try`, with the starter `sensor` (docs/results/speed.md).
+"""Measure the processor time of the README's `gossamer fleet try`, with the starter `sensor`.
 
 Run: python benchmarks/trial_speed.py [OTHER_CHECKOUT ...] [--runs 3]
 
