@@ -5,7 +5,7 @@
 #define TEXT(line) TEXT_OF(line)
 
 /* Only a constant times 0 is a null pointer constant, which takes the type of the other branch. */
-#define CONSTANT_OR(count, other) _Generic(1 ? (void *)((size_t)(count) * 0) : (int *)0, int *: (count), default: other)
+#define CONSTANT_OR(count, other) _Generic(1 ? (void *)((size_t)(count)*0) : (int *)0, int * : (count), default : other)
 #define REPORT(count) \
     (void)sizeof(struct { \
         _Static_assert(CONSTANT_OR(count, 17) > 16, "short copy at <" __FILE__ ":" TEXT(__LINE__) ">"); \
