@@ -35,8 +35,10 @@ def test_inner_loops_have_no_short_calls_of_the_library(tmp_path: Path) -> None:
     sources = [path for folder in FOLDERS for path in sorted((FIRMWARE / folder).rglob("*.c"))]
     folders = (*NODE_FOLDERS, *(FIRMWARE / name for name in ("toolchain/include", "fleet/include", "f32", "q8")))
     flags = ["-std=c11", "-fsyntax-only", "-ffreestanding", *AS_ON_THE_CHIP, *(f"-I{folder}" for folder in folders)]
-    command = [*find_compiler().command, *flags, "-include", Path(__file__).with_name("short_copies.h"), *sources]
-    output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stderr
+    command = [*find_compiler().command, *flags, "-include", Path(__file__).with_name("short_copies.h")]
+    output = "".join(  # Given several files, zig stops at the first one with an error.
+        subprocess.run([*command, source], cwd=tmp_path, capture_output=True, text=True).stderr for source in sources
+    )
     assert "fatal error" not in output
     calls = set(re.findall(r"short copy at <.*?(\w+\.[ch]):(\d+)>", output))
     assert Counter(file for file, _ in calls) == OUTSIDE_INNER_LOOPS, str(sorted(calls))
