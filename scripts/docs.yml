@@ -25,7 +25,7 @@ markdown_extensions: # as close to a git host's rendering as possible
 plugins:
   search: {}
   redirects:
-    redirect_maps: # the addresses that pages had in release 0.2.0
+    redirect_maps: # the addresses that pages had in earlier releases
       docs/adding-a-policy.md: docs/experiments/rules.md#adding-a-policy
       docs/anomalies.md: docs/fleets/fleet-examples.md#anomalies-without-labels
       docs/architectures.md: docs/experiments/tasks.md#architectures
@@ -60,6 +60,8 @@ plugins:
       docs/fleet-watching.md: docs/fleets/fleet-watching.md
       docs/fleet-weights.md: docs/fleets/fleet-tuning.md#starting-a-fleet-from-trained-weights
       docs/fleets.md: docs/fleets/fleets.md
+      docs/fleets/applications.md: docs/fleets/devices.md
+      docs/fleets/simulating.md: docs/fleets/fleet-tuning.md
       docs/forest-speed.md: docs/results/speed.md#size-and-speed-of-forests
       docs/forests.md: docs/models/forests.md
       docs/free-running.md: docs/experiments/faults.md#free-running-nodes
@@ -83,6 +85,7 @@ plugins:
       docs/python.md: docs/experiments/python.md
       docs/pytorch.md: docs/models/onnx.md#pytorch
       docs/radio.md: docs/experiments/faults.md#a-shared-radio
+      docs/reference/editors.md: docs/start/installing.md#editor-support
       docs/renode.md: docs/hardware/emulation.md#renode
       docs/rules.md: docs/experiments/rules.md
       docs/senses.md: docs/results/senses.md

@@ -199,7 +199,7 @@ def test_options_that_do_not_suit_a_fleet_are_refused(override: str, pattern: st
 @pytest.mark.long
 def test_the_files_of_the_manual_work_with_the_starter_whose_labels_are_presses() -> None:
     assert main(["new", "doors", "--from", "sensor"]) == 0
-    page = (Path(__file__).parents[2] / "docs/fleets/simulating.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs/fleets/fleet-tuning.md").read_text("utf-8")
     for name, text in re.findall(r"```toml\n# (\S+)\n(.*?)```", page, re.DOTALL):
         Path("doors", name).write_text(text)
     knocks = models.deal(load_experiment("doors/sim.toml")).counts()[:, 1]

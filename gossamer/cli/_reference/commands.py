@@ -24,7 +24,7 @@ def commands_page() -> Iterator[str]:
     yield "# Commands"
     yield (
         "`gossamer COMMAND --help` prints the same descriptions, and `gossamer --version` prints the version."
-        " The [exit codes](../start/ci.md#exit-codes) are the same for all commands."
+        " The [exit codes](checks.md#exit-codes) are the same for all commands."
     )
     for heading, names in headings().items():
         commands = [found for name in names for found in _leaves(f"gossamer {name}", root.commands[name])]

@@ -1,4 +1,4 @@
-"""Translate between a fleet file and an experiment that names it as `data.file` (docs/fleets/simulating.md)."""
+"""Translate between a fleet file and an experiment that names it as `data.file` (docs/fleets/fleet-tuning.md)."""
 
 from __future__ import annotations
 

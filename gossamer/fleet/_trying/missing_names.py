@@ -15,7 +15,7 @@ _MISSING: Final = re.compile(
     r"|undefined symbol: _?(\w+)"
     r'|"_(\w+)", referenced from'
 )
-_PAGE: Final = "docs/fleets/applications.md"
+_PAGE: Final = "docs/fleets/devices.md"
 
 
 def build_remedy(output: str) -> str:
