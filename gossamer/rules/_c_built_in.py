@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -17,12 +16,11 @@ from gossamer.rules._read_class import ReadClass
 
 _MATH_INCLUDE: Final = '#include "../rules/gs_rules_math.h"\n'
 _POLICY_INCLUDES: Final = f'#include "../exchange/gs_pull.h"\n{_MATH_INCLUDE}#include "gs_rank.h"\n'
-_GIST_ENTRY: Final = re.compile(r"^static (\w+) (gist_(?:bytes|share|message_weight|own_weight)\()", re.MULTILINE)
 
 
 def gist_file(read: ReadClass) -> str:
     """Return gs_gist.c, which exports the functions that gs_gist.h declares."""
-    code = [_GIST_ENTRY.sub(r"\1 gs_\2", paragraph) for paragraph in policy_code(read, "gist")]
+    code = policy_code(read, "gist", exported=("bytes", "share", "message_weight", "own_weight"))
     header = '#include "gs_gist.h" /* The entry points, whose names also have the prefix gs_. */\n'
     return "\n".join([_opening(read, "gist"), header, _POLICY_INCLUDES, class_comment(read), *code])
 

@@ -64,7 +64,7 @@ class Function:
         self._used = _used(method)
         self._types = {piece.name: piece.type for piece in tree.inside(method) if isinstance(piece, tree.Local)}
 
-    def text(self, entry: bool, node: str = "gs_rules_node_t") -> str:
+    def text(self, entry: bool, node: str = "gs_rules_node_t", *, is_exported: bool = False) -> str:
         """Return the function, which takes a node of that type; an entry begins with its budget of steps."""
         method = self._method
         for piece in tree.inside(method):  # so that the author's names give way to them
@@ -85,7 +85,8 @@ class Function:
         if not steps and not re.search(r"\bnode\b", without_comments(body)):
             unused.insert(0, "node")
         ignored = "".join(f"    (void){name};\n" for name in unused)
-        head = f"static {C_TYPES[method.result]} {self._prefix}_{safe(method.name)}({node} *node{arguments})"
+        declared = declaration(C_TYPES[method.result], f"{self._prefix}_{safe(method.name)}", is_exported=is_exported)
+        head = f"{declared}({node} *node{arguments})"
         return f"{comment(docstring(method.at))}{head}\n{{\n{steps}{ignored}{body}{chr(10) if body else ''}}}\n"
 
     def _budget(self) -> str:
@@ -431,6 +432,11 @@ def literal(value: tree.Literal) -> str:
     if math.isfinite(number):
         return f"{np.float32(number)!s}f"
     return f"gs_float_of(0x{np.float32(number).view(np.uint32) if number == number else 0x7FC00000:08x}u)"
+
+
+def declaration(result: str, name: str, *, is_exported: bool) -> str:
+    """Declare a function up to its arguments. One that other files call gets the firmware's prefix."""
+    return f"{result} gs_{name}" if is_exported else f"static {result} {name}"
 
 
 def text(value: str) -> str:

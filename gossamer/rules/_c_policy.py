@@ -6,12 +6,12 @@ tested with it, so they do neither: they take no more memory or time than C by h
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c_comments import comment, field_remarks
-from gossamer.rules._c_function import ATOM, C_TYPES, TrustedFunction, literal
+from gossamer.rules._c_function import ATOM, C_TYPES, TrustedFunction, declaration, literal
 from gossamer.rules._c_names import Constants
 from gossamer.rules._layout import WIDTHS, arrays
 from gossamer.rules._read_class import ReadClass
@@ -41,23 +41,27 @@ _DRAWS: Final = {"draw": "gs_rng_at(&{}, {})", "choose": "gs_rng_choose(&{}, nod
 _PLUS: Final = " +\n        "  # A sum of sizes has one term per line.
 
 
-def policy_code(read: ReadClass, prefix: str) -> list[str]:
-    """Return the constants and functions of a policy as paragraphs of C, whose names begin with `prefix`."""
+def policy_code(read: ReadClass, prefix: str, exported: Collection[str] = ()) -> list[str]:
+    """Return the constants and functions of a policy as paragraphs of C, whose names begin with `prefix`.
+
+    `exported` names the functions that only other files call: methods, and `bytes` for the size of the arrays.
+    """
     constants = Constants(prefix, {})
-    functions = list(_functions(prefix, read, constants))
-    return [*constants.definitions(), *_memory(prefix, read), *functions]
+    functions = list(_functions(prefix, read, constants, exported))
+    return [*constants.definitions(), *_memory(prefix, read, exported), *functions]
 
 
-def _functions(prefix: str, read: ReadClass, constants: Constants) -> Iterator[str]:
+def _functions(prefix: str, read: ReadClass, constants: Constants, exported: Collection[str]) -> Iterator[str]:
     acting: set[str] = set(_VERBS)  # and the methods that use them; to the others the node is const
     for method in read.methods:
         if any(isinstance(piece, tree.Verb | tree.Helper) and piece.name in acting for piece in tree.inside(method)):
             acting.add(method.name)
         node = "gs_node_t" if method.name in acting else "const gs_node_t"
-        yield _CoreFunction(prefix, method, read.sources[method.name], constants).text(entry=False, node=node)
+        function = _CoreFunction(prefix, method, read.sources[method.name], constants)
+        yield function.text(entry=False, node=node, is_exported=method.name in exported)
 
 
-def _memory(prefix: str, read: ReadClass) -> Iterator[str]:
+def _memory(prefix: str, read: ReadClass, exported: Collection[str]) -> Iterator[str]:
     """Yield functions that find the arrays of a round in node->policy, wide ones first, and one for their bytes."""
     kinds = {name: TYPE_NAMES[item.type] for name, item in arrays(read, "scratch").items()}
     remarks = field_remarks(read)
@@ -70,7 +74,8 @@ def _memory(prefix: str, read: ReadClass) -> Iterator[str]:
         ahead.append(f"sizeof({kind}) * {_length(read.sizes[name])}")
     if ahead:
         about = comment("The bytes that the arrays of a round take in node->policy.")
-        head = f"{about}static size_t {prefix}_bytes(const gs_config_t *config)"
+        declared = declaration("size_t", f"{prefix}_bytes", is_exported="bytes" in exported)
+        head = f"{about}{declared}(const gs_config_t *config)"
         yield f"{head}\n{{\n    return {_PLUS.join(ahead)};\n}}\n"
 
 
