@@ -124,7 +124,7 @@ jobs:
       - uses: arduino/setup-arduino-cli@v2
       - run: arduino-cli core update-index && arduino-cli core install esp32:esp32@${{ matrix.version }}
       - run: pip install --editable '.[hil]' pytest pytest-xdist hypothesis
-      - run: python -m pytest tests/arduino/test_real_core.py
+      - run: python -m pytest -n 2 tests/arduino/test_real_core.py
 
   nightly:
     name: nightly ${{ matrix.steps }}

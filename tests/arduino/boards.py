@@ -47,6 +47,16 @@ def run(*words: object) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def chip_flags(chip: str) -> list[str]:
+    """Return the options of a chip's sdkconfig.h that the library reads."""
+    flags = [f'-DCONFIG_IDF_TARGET="{chip.lower()}"', f"-DCONFIG_IDF_TARGET_{chip}"]
+    if chip not in ("ESP32H2", "ESP32P4"):
+        flags.append("-DCONFIG_SOC_WIFI_SUPPORTED")
+    if chip not in ("ESP32", "ESP32S3", "ESP32P4"):
+        flags.append("-DCONFIG_FREERTOS_UNICORE")
+    return flags
+
+
 class Build:
     """A library's example, as Arduino's builder compiles it."""
 
@@ -68,14 +78,14 @@ class Build:
         )
         self.example = self._folder / "sketch.elf"
 
-    def link(self, sketch: Path, program: Path, other: Path | None = None) -> Path:
+    def link(self, sketch: Path, program: Path, other: Path | None = None, chip: str = "ESP32S3") -> Path:
         """Link another sketch with the compiled library, or with the fleet of an `other` one, which saves a build."""
         library = other or self.library
         objects = [path for path in self._folder.glob("libraries/**/*.o") if path.name != "gs_sketch_fleet.c.o"]
         fleet = program.with_suffix(".o")
         flags = ["-Wall", "-Wextra", "-Werror", f"-I{self._core}", *_INCLUDES, f"-I{library / 'src'}"]
         run("gcc", *flags, "-c", library / "src/gossamer/gs_sketch_fleet.c", "-o", fleet)
-        source = ["-include", next(library.glob("src/*.h")), "-x", "c++", sketch, "-x", "none"]
+        source = [*chip_flags(chip), "-include", next(library.glob("src/*.h")), "-x", "c++", sketch, "-x", "none"]
         run("g++", *flags, *source, fleet, *objects, self._folder / "core/core.a", *_LINKING, "-o", program)
         return program
 
@@ -86,6 +96,7 @@ class Board:
     def __init__(self, folder: Path, mac: str, scheme: str = DEFAULT_SCHEME) -> None:
         self.flash = folder / f"{mac}.bin"
         self.flash.write_bytes(b"\xff" * FLASH_BYTES)
+        self.button = folder / f"{mac}.boot"  # BOOT is held down while this file exists.
         self._serial = folder / f"{mac}.log"
         (folder / f"{mac}.csv").write_text(scheme)
         (folder / "air").mkdir(exist_ok=True)

@@ -111,7 +111,7 @@ def test_an_old_core_gets_one_error() -> None:
         subprocess.run([*words, f"-DESP_IDF_VERSION={version}"], capture_output=True, text=True, timeout=300)
         for version in (0x40407, 0x50302)
     )
-    assert old.returncode and "pioarduino" in old.stderr and not new.returncode
+    assert old.stderr.count("error:") == 1 and "pioarduino" in old.stderr and not new.returncode
 
 
 @pytest.mark.parametrize(
@@ -190,6 +190,7 @@ def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
     sources = [
         *FIRMWARE.rglob("gs_bursts_routes.c"),
         FIRMWARE / "fleet_runtime/gs_owner.c",
+        FIRMWARE / "fleet_runtime/gossamer.c",
         *FIRMWARE.glob("port/esp_idf/components/*/src/*.c"),
     ]
     text = "".join(path.read_text("utf-8") for path in sources)
@@ -207,4 +208,4 @@ def test_a_sketch_has_the_flash_that_the_build_checks_a_fleet_against() -> None:
 @pytest.mark.long
 def test_a_network_that_may_not_fit_is_warned_of(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     write_library(tmp_path, PLANTS + "[model]\nlayers = [2, 96, 96, 3]\n")
-    assert "bytes of RAM" in capsys.readouterr().out
+    assert "bytes of RAM, and with Wi-Fi" in capsys.readouterr().out

@@ -5,12 +5,14 @@ from __future__ import annotations
 import gzip
 import re
 import struct
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
 import numpy as np
 import pytest
+from numpy.typing import NDArray
 
 from gossamer.cli import main
 from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
@@ -18,7 +20,7 @@ from tests.arduino.fleets import PLANTS, write_library, write_light_library
 from tests.docs.tutorials import BLOCK, follow
 from tests.link.test_mqtt import until
 from tests.pages import DOCS
-from tests.starts.signals import gesture, write_blocks
+from tests.starts.signals import gesture, lines, write, write_blocks
 
 pytestmark = [pytest.mark.long, needs_builder]
 
@@ -84,15 +86,36 @@ def test_an_untaught_board_learns_from_another_and_lessons_survive_an_upload(bui
         assert set(flash[: FILES.start] + flash[FILES.stop :]) == {0xFF}
 
 
-def test_the_tutorial(build: Build, plug: Plug, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("ARDUINO_DIRECTORIES_USER", str(tmp_path))
-    follow("arduino.md", tmp_path)
+def blocks_of_tutorial(language: str) -> list[str]:
     blocks = BLOCK.findall((DOCS / "start/arduino.md").read_text("utf-8"))
-    (question, answer), lessons, sketch = (text.splitlines() for *_, kind, text in blocks if kind != "console")
-    library = tmp_path / "libraries/flowers_fleet"
+    return [text for *_, kind, text in blocks if kind == language]
+
+
+def six_channels(name: str, take: int, length: int = 119) -> NDArray[np.float64]:
+    """Return a gesture of the tutorial, or rest, from an accelerometer and a gyroscope."""
+    readings = gesture({"punch": "poke", "flex": "wave"}.get(name, ""), take, length)
+    return np.hstack([readings, 100 * (readings - [0, 0, 1])]).round(3)
+
+
+@pytest.fixture(scope="module")
+def tutorial(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Run the tutorial's commands, and return their folder."""
+    folder = tmp_path_factory.mktemp("tutorial")
+    for name in "punch", "flex":
+        rows = (row for take in range(6) for row in [*lines(six_channels(name, take)), ""])
+        write(folder / f"{name}.csv", rows, "aX,aY,aZ,gX,gY,gZ")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("ARDUINO_DIRECTORIES_USER", str(folder))
+        follow("arduino.md", folder)
+    return folder
+
+
+def test_the_tutorial(build: Build, plug: Plug, tutorial: Path, tmp_path: Path) -> None:
+    (question, answer), lessons = (text.splitlines() for text in blocks_of_tutorial("text"))
+    library = tutorial / "libraries/flowers_fleet"
     example = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library)
     teacher, pupil = plug(example), plug(example, "f412fa000005")
-    _, *table = (tmp_path / "flowers/data/board_0.csv").read_text("utf-8").splitlines()
+    _, *table = (tutorial / "flowers/data/board_0.csv").read_text("utf-8").splitlines()
     assert pupil.send([question])[0].split()[0] == answer.split()[0]
     nonsense = [",".join(map(str, row)) for row in np.random.default_rng(0).uniform(0, 20, (200, 4))]
     assert sum(not line.startswith("unknown") for line in pupil.send(nonsense)) <= 10
@@ -100,10 +123,65 @@ def test_the_tutorial(build: Build, plug: Plug, tmp_path: Path, monkeypatch: pyt
     assert set(lessons) <= set(table) and len(teacher.send([*lessons, "19,19,19,19,setosa"])) == 3
     until(lambda: not pupil.send(["19,18.5,19,19"])[0].startswith("unknown"), PATIENCE_S)
 
-    (tmp_path / "own.ino").write_text("\n".join(sketch))
-    teacher.upload(build.link(tmp_path / "own.ino", tmp_path / "own", library), {"STUB_LEVEL": "2000"})
-    until(lambda: len(teacher.said.splitlines()) > 2, PATIENCE_S)
-    assert "stored samples" in teacher.said and "no class" not in teacher.said
+
+@pytest.mark.parametrize("chip", ["ESP32S3", "ESP32", "ESP32C3"])
+def test_the_tutorials_sensors_and_button_teach(
+    build: Build, plug: Plug, tutorial: Path, tmp_path: Path, chip: str
+) -> None:
+    (tmp_path / "own.ino").write_text(blocks_of_tutorial("cpp")[0])
+    program = build.link(tmp_path / "own.ino", tmp_path / "own", tutorial / "libraries/flowers_fleet", chip)
+    board = plug(None)
+    board.button.touch()
+    board.upload(program, {"STUB_LEVEL": "2000"})
+    until(lambda: len(board.said.splitlines()) > 3 or "ADC1" in board.said, PATIENCE_S)
+    board.upload(program, {"STUB_LEVEL": "2000"})
+    board.wait_for("stored sample")
+    assert "with 0 stored" not in board.said
+
+
+def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(
+    build: Build, plug: Plug, tutorial: Path, tmp_path: Path
+) -> None:
+    signal = np.concatenate([six_channels(name, 50, 119 if name else 400) for name in ("", "flex", "", "punch", "")])
+    (tmp_path / "own.ino").write_text(f"""
+    const float readings[][6] = {str(signal.tolist()).replace("[", "{").replace("]", "}")};
+    bool readSensor(float *channels) {{
+      static int at;
+      for (int i = 0; i < 6; i++) channels[i] = readings[at][i];
+      if (++at == {len(signal)}) at -= 400;
+      return true;
+    }}
+    #define teachLast(...) teachLast(__VA_ARGS__) && Serial.println("taught")
+    {blocks_of_tutorial("cpp")[1]}""")
+    board = plug(build.link(tmp_path / "own.ino", tmp_path / "own", tutorial / "libraries/wand_fleet", "ESP32C3"))
+    board.wait_for("\npunch")
+    board.button.touch()
+    board.wait_for("\ntaught")
+    time.sleep(1)
+    assert [line for line in board.said.splitlines() if ":" not in line] == ["flex", "punch", "taught"]
+
+
+def test_gestures_start_in_a_classic_chips_memory_with_psram_or_blank(
+    build: Build, plug: Plug, tutorial: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def example_of(project: Path) -> Path:
+        library = tmp_path / f"{project.name}_fleet"
+        assert main(["fleet", "build", str(project / "fleet.toml"), "--package=arduino", "-o", str(library)]) == 0
+        return build.link(library / "examples/Learn/Learn.ino", library / "learn", library, "ESP32")
+
+    board, classic = plug(None), {"STUB_LEVEL": "1", "STUB_RAM": "60000,110580,100000"}
+    program = example_of(tutorial / "wand")
+    (noted,) = re.findall(r"needs ([\d,]+) bytes of RAM in one block.*PSRAM.*--blank", capsys.readouterr().out)
+    board.upload(program, classic)
+    board.wait_for("not enough free RAM")
+    assert f"{noted.replace(',', '')} bytes are needed in one piece" in board.said and "PSRAM" in board.said
+    board.upload(program, classic | {"STUB_PSRAM": "4000000"})
+    board.wait_for("stored samples")
+
+    assert main(["new", str(tmp_path / "blank"), "--from=arduino", "--blank", *map(str, tutorial.glob("*.csv"))]) == 0
+    board.upload(example_of(tmp_path / "blank"), classic)
+    board.wait_for("stored samples")
+    assert "classic" not in capsys.readouterr().out
 
 
 def test_a_row_is_in_flash_when_teach_returns(build: Build, plug: Plug, tmp_path: Path) -> None:

@@ -73,16 +73,39 @@ extern Stream Serial;
 
 unsigned long millis();
 void delay(uint32_t ms);
-uint16_t analogRead(uint8_t pin);
 
-// Every button is held down.
-enum { LOW, INPUT_PULLUP };
+// The pins of the chip that a sketch is compiled for, which is an ESP32-S3 by default. Source: the data sheets.
+#ifndef CONFIG_IDF_TARGET
+#define CONFIG_IDF_TARGET_ESP32S3 1
+#endif
+#if defined(CONFIG_IDF_TARGET_ESP32)
+constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 32, STUB_ADC1_LAST = 39;
+#elif defined(CONFIG_IDF_TARGET_ESP32C3)
+constexpr uint8_t BOOT_PIN = 9, STUB_ADC1_FIRST = 0, STUB_ADC1_LAST = 4;
+#elif defined(CONFIG_IDF_TARGET_ESP32C5)
+constexpr uint8_t BOOT_PIN = 28, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 6;
+#elif defined(CONFIG_IDF_TARGET_ESP32C6)
+constexpr uint8_t BOOT_PIN = 9, STUB_ADC1_FIRST = 0, STUB_ADC1_LAST = 6;
+#else
+constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 10;
+#endif
+#define gpioNumberToDigitalPin(gpio) (gpio)
+
+uint16_t stub_analog_level(bool is_adc1);
+bool stub_is_boot_pressed();
+
+static inline uint16_t analogRead(int pin)
+{
+    return stub_analog_level(pin >= STUB_ADC1_FIRST && pin <= STUB_ADC1_LAST);
+}
+
+enum { LOW, HIGH, INPUT_PULLUP };
 inline void pinMode(uint8_t, uint8_t)
 {
 }
-inline int digitalRead(uint8_t)
+static inline int digitalRead(uint8_t pin)
 {
-    return LOW;
+    return pin == BOOT_PIN && stub_is_boot_pressed() ? LOW : HIGH;
 }
 
 void setup();

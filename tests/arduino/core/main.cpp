@@ -75,9 +75,15 @@ void delay(uint32_t ms)
     is_announcing = false;
 }
 
-// Every pin has the level STUB_LEVEL, and a little noise.
-uint16_t analogRead(uint8_t)
+bool stub_is_boot_pressed()
 {
+    return access((std::string(stub_environment("STUB_MAC")) + ".boot").c_str(), F_OK) == 0;
+}
+
+// Every pin has the level STUB_LEVEL, and a little noise.
+uint16_t stub_analog_level(bool is_adc1)
+{
+    require(is_adc1, "beside Wi-Fi, only the pins of ADC1 can be measured");
     return static_cast<uint16_t>(atoi(stub_environment("STUB_LEVEL")) + rand() % 8);
 }
 
