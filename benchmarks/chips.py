@@ -3,7 +3,7 @@
 Run: python scripts/install_riscv.py && PYTHONPATH=. python benchmarks/chips.py
 
 The step has 12 random samples. The ESP32-S3's cycle model also stands in for the classic ESP32, with the kernels that
-the library has for that chip. For the C3, qemu-user counts instructions with libgcc's software floats, and each counts as
+the library has for that chip. For the C3, qemu-user counts instructions with libgcc's software floats, and each takes
 one cycle. Nothing waits for flash. The C6 has other float routines in its ROM, which are not counted here.
 """
 
@@ -23,10 +23,12 @@ from gossamer.twin_emu._cycles import training
 from tests.arduino import riscv
 
 EXPERIMENT = """\
-experiment = { name = "chips", nodes = 2, rounds = 1 }
+experiment = { name = "chips", seed = 1, nodes = 2, rounds = 1 }
 data = { file = "rows.npz", partition = "iid", test_fraction = 0.13 }
 model = { layers = [219, 23, 3] }
 train = { batch = 12, local_steps = 1, lr = 0.05 }
+policy = { name = "dpsgd" }
+topology = { kind = "ring" }
 """
 BOARD = """\
 #include <unistd.h>
