@@ -35,7 +35,7 @@ front = { kind = "motion", channels = 3, rate_hz = 50, window = 32, step = 16, p
 """
 LEARNERS = {
     "hidden": "bursts = true\nlayers = [57, 4, 2]",
-    "adam": 'bursts = true\n[train]\noptimizer = "adam"\nlocal_steps = 4',
+    "adam": 'bursts = true\nlayers = [57, 2]\n[train]\noptimizer = "adam"\nlocal_steps = 4',
     "means": "means = true",
     "examples": 'kind = "examples"',
 }
