@@ -125,6 +125,8 @@ class HilPlace(RoutedPlace):
         rows = super().round(r)
         if self._bench.lasting:
             self.keep()
+        elif self._schedule.every > 1 and self._has_new_checkpoints:  # An emulator that is killed loses its flash.
+            self.save()
         return rows
 
     def save(self) -> None:

@@ -116,7 +116,7 @@ class EmuPlace(RoutedPlace):
         rows = super().round(r)
         for row in rows if self._counted else ():
             row["ticks"] = [round(cycles * INSTRUCTIONS_A_CYCLE) for cycles in row["ticks"]]
-        if self.revives:  # an emulator that is killed takes its flash along
+        if self.revives and self._has_new_checkpoints:  # an emulator that is killed takes its flash along
             self.save()
         return rows
 
@@ -173,6 +173,7 @@ class EmuPlace(RoutedPlace):
         if node in self._monitors and node not in self._paused:
             with contextlib.suppress(RunError):  # it ended just now, which the next round tells
                 self._read_flash(node, folder)
+                self._drop_kept(node)  # The copy from an earlier restart is outdated.
                 return
         for old, new in zip(self._stored(node), _slots(folder, node), strict=True):
             if old.exists():

@@ -31,6 +31,8 @@ class NativeCoordinator(Coordinator):
     Where a server has a part in the rounds, they are the ordinary ones.
     """
 
+    _is_simulated = True
+
     def __init__(self, job: Job, nodes: NativeNodes, key: bytes) -> None:
         super().__init__(job, nodes, key)
         self._nodes = nodes

@@ -103,7 +103,10 @@ void gs_node_hello(gs_node_t *node)
     gs_store_u32(hello + 12, node->slot_rounds[!newest]);
     gs_store_u32(hello + 16, (uint32_t)node->arena_len);
     memcpy(hello + 20, node->nonces, GS_NONCE_BYTES);
+    /* The payload fills the smallest frame, so the features go in the header's round, which is 0 until WELCOME. */
+    node->round = GS_FEATURE_SKIP_CHECKPOINT;
     gs_node_tell(node, GS_MESSAGE_HELLO, hello, sizeof hello);
+    node->round = 0;
 }
 
 /* Whether a WELCOME names our nonce and, once there is a session, its own. */
@@ -310,8 +313,12 @@ static gs_err_t on_sync(gs_node_t *node, uint32_t round)
     return GS_OK;
 }
 
-static gs_err_t on_commit(gs_node_t *node, uint32_t round)
+static gs_err_t on_commit(gs_node_t *node, uint32_t round, const uint8_t *payload, size_t len)
 {
+    const bool skips_save = len == 1 && payload[0] == GS_COMMIT_SKIP_CHECKPOINT;
+    if (len && !skips_save) {
+        return GS_ERR_MALFORMED;
+    }
     if (round != node->round) {
         return GS_ERR_STATE;
     }
@@ -319,12 +326,17 @@ static gs_err_t on_commit(gs_node_t *node, uint32_t round)
         return GS_OK; /* the answer is under way */
     }
     if (gs_round_is_committed(node) && node->reported) { /* after a restart the measurements are gone */
+        if (node->skips_save && !skips_save) {
+            node->skips_save = false;
+            gs_memory_save(node);
+        }
         gs_round_tell_metrics(node);
         return GS_OK;
     }
     if (!node->sharing_done || node->phase != GS_PHASE_IDLE) {
         return GS_ERR_STATE;
     }
+    node->skips_save = skips_save;
     node->phase = GS_PHASE_MERGE;
     return GS_OK;
 }
@@ -340,6 +352,8 @@ static gs_err_t on_control(gs_node_t *node, const gs_frame_t *frame, const uint8
         return on_peers(node, message, len);
     case GS_MESSAGE_ROUND:
         return on_round(node, frame->round, message, len);
+    case GS_MESSAGE_COMMIT:
+        return on_commit(node, frame->round, message, len);
     default:
         break;
     }
@@ -349,8 +363,6 @@ static gs_err_t on_control(gs_node_t *node, const gs_frame_t *frame, const uint8
     switch (frame->type) {
     case GS_MESSAGE_SYNC:
         return on_sync(node, frame->round);
-    case GS_MESSAGE_COMMIT:
-        return on_commit(node, frame->round);
     case GS_MESSAGE_STOP:
         node->phase = GS_PHASE_STOPPED;
         return GS_OK;

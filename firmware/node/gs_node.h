@@ -98,7 +98,8 @@ typedef struct {
     bool welcomed;
     bool provisioned;
     bool listens;            /* too few samples to learn from: it trains and says nothing, and merges */
-    bool reported;           /* `report` holds the METRICS of `round` or the one before */
+    bool reported : 1;       /* `report` holds the METRICS of `round` or the one before */
+    bool skips_save : 1;     /* the last COMMIT asked for no checkpoint */
     uint8_t slot;            /* the next checkpoint goes here */
     bool is_small;           /* gs_lend_is_small of the message that gs_node_on_message is to take next */
     uint32_t slot_rounds[2]; /* committed in each checkpoint; 0: none */

@@ -399,7 +399,9 @@ static void evaluate_some(gs_node_t *node)
     node->state->rounds_done = node->round + 1;
     node->sharing_done = false;
     node->phase = GS_PHASE_IDLE;
-    gs_memory_save(node);
+    if (!node->skips_save) {
+        gs_memory_save(node);
+    }
     make_report(node);
     gs_round_tell_metrics(node);
 }

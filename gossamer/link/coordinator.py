@@ -8,9 +8,11 @@ from __future__ import annotations
 import struct
 import time
 import zlib
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from collections import Counter
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
@@ -18,13 +20,18 @@ from numpy.typing import NDArray
 
 from gossamer.air.shaping import corrupt
 from gossamer.errors import NodeLostError
-from gossamer.experiment import metrics_of
+from gossamer.experiment import metrics_of, ranges
 from gossamer.job import Job
+from gossamer.link._checkpoints import CheckpointSchedule, LoggedRound, MessageLog
+from gossamer.link._exchange import PROGRESS_S, Exchange
+from gossamer.link._in_process import InProcess
 from gossamer.link.dialogue import Dialogue, Patience, Say, Transport, say_nothing
 from gossamer.link.server import Server
 from gossamer.outcome import SCORES
 from gossamer.place import Row
 from gossamer.spec.constants import (
+    COMMIT_SKIP_CHECKPOINT,
+    FEATURE_SKIP_CHECKPOINT,
     HEADER_BYTES,
     METRIC_WORDS,
     PHASES,
@@ -34,7 +41,7 @@ from gossamer.spec.constants import (
     PolicyKind,
 )
 from gossamer.spec.image import shard_bytes
-from gossamer.spec.messages import Ack, Done, Hello, Metrics, Peers, Provision
+from gossamer.spec.messages import Ack, Hello, Metrics, Peers, Provision
 from gossamer.spec.plan import Absence
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import Header
@@ -45,20 +52,11 @@ Revive = Callable[[int, NodeLostError, int], bool]
 Crcs = tuple[int, list[int]]  # of a node's weights, and of each tensor
 
 _PROVISION_HEADER_BYTES = 8
-_PROGRESS_S: Final = 10.0  # between lines about shards or messages under way
 _ABSENT: dict[str, Any] = {
     name: float("nan") if kind == "f" else 0
     for name, kind in METRIC_WORDS.items()
     if name not in ("round", "weights_crc")
 }
-
-
-@dataclass
-class _Delivery:
-    """The data frames for one node, and for each whether the node will count it as received."""
-
-    frames: list[bytes] = field(default_factory=list)
-    counts: list[bool] = field(default_factory=list)
 
 
 class Coordinator:
@@ -69,7 +67,12 @@ class Coordinator:
     end `FOREVER` lasts. With `revive`, a node that is lost in a round is brought back, if that returns True, and does
     its part of the round again, to the same bits; it is given the node, its loss, and how often the round lost it.
     With `window_frames`, a node gets only so many data frames before it has confirmed them.
+
+    A node that restarts between checkpoints first repeats the rounds since its last, from a log in `log_folder`.
+    `resumable` limits the numbers of rounds from which a run may continue.
     """
+
+    _is_simulated = False  # Simulated nodes have no flash and never restart.
 
     def __init__(
         self,
@@ -83,14 +86,14 @@ class Coordinator:
         revive: Revive | None = None,
         say: Say = say_nothing,
         window_frames: int | None = None,
+        log_folder: Path | None = None,
+        resumable: Container[int] | None = None,
     ) -> None:
-        self._window_frames = window_frames
         self.absences = list(absences)
         self._on_lost = on_lost
         self._revive = revive
         self._fallen: dict[int, NodeLostError] = {}  # nodes that this round lost, to be revived
         self._falls: Counter[int] = Counter()  # how often it lost each
-        self._delivered: list[dict[int, _Delivery]] = []  # what it delivered so far, by node
         self._job = job
         self._settings = settings = Settings.from_words(job.config)
         told = on_lost and self._lost
@@ -104,7 +107,14 @@ class Coordinator:
         self._server = Server(settings, self._dialogue.key) if settings.policy is PolicyKind.FEDAVG else None
         self._crcs = _initial_crcs(settings, job)  # as absent nodes repeat them
         self._kept_metrics = metrics_of(job.experiment)
-        self._begun = 0  # rounds that the run continues from
+        self._committed = 0  # A node that is lost now is absent from this round on.
+        self._new_exchange = partial(Exchange, settings, self._dialogue, window_frames, clock_s, say)
+        self._exchange = self._new_exchange()
+        is_simulated = self._is_simulated or isinstance(transport, InProcess)
+        self._schedule = CheckpointSchedule(job.plan, None if is_simulated else job.experiment.time.checkpoint_every)
+        self._log = MessageLog(log_folder)
+        self._resumable = resumable
+        self.has_new_checkpoints = False  # Whether any node saved in the last lockstep round.
         self.arena_bytes = 0
 
     @property
@@ -119,7 +129,7 @@ class Coordinator:
 
         Returns how many rounds that are. Raises RunError: a node is silent, or was built from something else.
         """
-        self._begun = committed
+        self._committed = committed
         everyone = range(self._settings.nodes)
         hellos = self._dialogue.listen(everyone, MessageType.HELLO, Hello.parse)
         self._want_all(lambda node: hellos.update(self._hello_of(node)))
@@ -129,18 +139,28 @@ class Coordinator:
         held = {node: {0, hello.newest_rounds, hello.older_rounds} for node, hello in hellos.items()}
         away = {absence.node for absence in self.absences if absence.end == FOREVER}
         rounds, from_ = self._common_round(held, committed, away)
-        self._begun = rounds
+        self._committed = rounds
         self._forget_absences_from(rounds)
         for node in everyone:
             if node in held and from_[node] in held[node]:
                 self._end_absence(node, rounds)
-                self._dialogue.welcome(node, from_[node])
+                self._welcome(node, from_[node])
             else:
                 self._dialogue.gone.add(node)
                 self._begin_absence(node, rounds)
         self._provision([node for node in held if node not in self._dialogue.gone])
         self._want_all(lambda node: self.rejoin(node, rounds))
+        if self._schedule.every != 1 and (older := [node for node in sorted(held) if not self._may_skip(node)]):
+            self._say(
+                f"note: older firmware ignores time.checkpoint_every and saves every round (node {ranges(older)}); "
+                "flash it again, or --resume after a failure may have to begin at round 0"
+            )
         return rounds
+
+    def _welcome(self, node: int, rounds: int) -> None:
+        self._dialogue.welcome(node, rounds)
+        if self._may_skip(node) and node not in self._log:
+            self._log.begin(node, rounds)
 
     def rejoin(self, node: int, committed: int) -> None:
         """Take back a node that started again after so many rounds; it continues as if nothing had been.
@@ -155,17 +175,21 @@ class Coordinator:
         except NodeLostError as error:
             self._dialogue.lose(error)
             return
-        rounds = int(self._present_before(committed)[committed, node])
         held = {0, hello.newest_rounds, hello.older_rounds}
+        if node in self._log:
+            rounds = self._log.restart_point(node, held)
+        else:
+            rounds = int(self._present_before(committed)[committed, node])
         if rounds not in held:
             kept = ", ".join(map(str, sorted(held - {0}))) or "none"
             what = f"it restarted without its checkpoint of {counted(rounds, 'round')}; it has: {kept}"
             mend = "--resume continues from the newest round that all nodes hold"
             self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {committed}", mend))
             return
-        self._dialogue.welcome(node, rounds)
+        self._welcome(node, rounds)
         self._provision([node])
         self._told.pop(node, None)
+        self._replay(node, self._log.since(node, rounds))
         if node not in self._dialogue.gone:
             self._end_absence(node, committed)
 
@@ -188,7 +212,7 @@ class Coordinator:
     def _lost(self, error: NodeLostError) -> None:
         assert self._on_lost is not None
         for node in error.nodes:
-            self._begin_absence(node, max(self._dialogue.round, self._begun))
+            self._begin_absence(node, self._committed)
             self._fallen[node] = error
         self._on_lost(error)
 
@@ -231,6 +255,9 @@ class Coordinator:
                 here[absence.node] = False
         return here
 
+    def _present_nodes(self, number: int) -> list[int]:
+        return list(np.flatnonzero(self._present(number)).tolist())
+
     def _present_before(self, committed: int) -> NDArray[np.int64]:
         """Return [r, node]: the round in which a node was last present before round r, plus one; 0 for never."""
         last = np.zeros((committed + 1, self._settings.nodes), np.int64)
@@ -242,11 +269,16 @@ class Coordinator:
         """Find the newest round to continue from, and for each node the round it was last present before it, plus one.
 
         A node that was away then holds the checkpoint of an earlier round; one that never was present begins at 0. The
-        nodes `away`, who were lost, need not hold theirs.
+        nodes `away`, who were lost, need not hold theirs. Nor do those whose batteries are empty, which never return.
         """
         last = self._present_before(committed)
         for rounds in range(committed, 0, -1):
+            if self._resumable is not None and rounds not in self._resumable:
+                continue
             from_: list[int] = last[rounds].tolist()
+            for node, first in self._job.plan.batteries.empty_from.items():
+                if first <= rounds and node in held:
+                    from_[node] = max(saved for saved in held[node] if saved <= from_[node])
             if all(from_[node] in own or node in away for node, own in held.items()):
                 return rounds, from_
         return 0, [0] * self._settings.nodes
@@ -273,7 +305,7 @@ class Coordinator:
         while missing:
             missing = self._provide(shards, missing, room)
             now_s = self._clock_s()
-            if missing and now_s - said_s >= _PROGRESS_S:
+            if missing and now_s - said_s >= PROGRESS_S:
                 said_s, least_bytes = now_s, min(missing.values())
                 left_s = (now_s - began_s) * (most_bytes / max(least_bytes, 1) - 1)
                 have = f"{least_bytes // 1000:,} of {most_bytes // 1000:,} KB"
@@ -296,87 +328,105 @@ class Coordinator:
 
     def round(self, number: int) -> list[Row]:
         """Run one round; return a row a node. Raises RunError and CoreError, which name the node."""
+        self._bring_back(partial(self.rejoin, committed=number))  # These were lost during a scheduled restart.
         for node in sorted(self._dialogue.returned):
             self.rejoin(node, number)
-        present = np.nonzero(self._present(number))[0].tolist()
+        present = self._present_nodes(number)
         lost = np.zeros(self._settings.nodes, np.int64)
         self._begin_round(number)
         self._tell_peers(number, present)
-        self._ask_done(MessageType.ROUND, present, 0)
+        self._exchange.train({node: self._round_payload(node) for node in present})
+        self._bring_back(self._repeat)
         if self._settings.pulls_parts:
-            self._deliver(self._present(number), lost)
-            self._ask_done(MessageType.SYNC, present, 1)
+            self._exchange.deliver(self._through(self._present(number), lost))
+            self._exchange.answer_pulls(self._present_nodes(number))
+            self._bring_back(self._repeat)
         here = self._present(number)
         if self._server is not None:
             left = np.nonzero(here)[0].tolist()
             arrived = [frame for frame, _, _ in self._through(here, lost)]
             self._dialogue.data += self._server.serve(number, arrived, left)
-        self._deliver(here, lost)
-        reports = self._commit(present)
+        self._exchange.deliver(self._through(here, lost))
+        reports = self._commit(number)
         return [self._row(node, reports.get(node), int(lost[node])) for node in range(self._settings.nodes)]
 
     def _begin_round(self, number: int) -> None:
         self._dialogue.begin_round(number)
-        self._fallen.clear()
-        self._falls.clear()
-        self._delivered.clear()
+        self._committed = number
+        self._exchange = self._new_exchange()
 
-    def _ask_done(self, question: MessageType, present: Sequence[int], phase: int) -> None:
-        self._put(question, present, phase)
-        self._bring_back()
+    def _round_payload(self, node: int) -> bytes:
+        charge = self._job.plan.batteries.charge
+        return b"" if charge is None else struct.pack("<f", charge[node])
 
-    def _put(self, question: MessageType, nodes: Sequence[int], phase: int) -> None:
-        """Let nodes do a part of the round. One whose frames did not all come is lost: its line loses them."""
-        payloads = dict.fromkeys(nodes, b"")
-        if question is MessageType.ROUND and (charge := self._job.plan.batteries.charge) is not None:
-            payloads = {node: struct.pack("<f", charge[node]) for node in nodes}
-        answers = self._dialogue.ask(
-            question, payloads, MessageType.DONE, Done.parse, lambda node, done: done.phase == phase
-        )
-        for node, done in answers.items():
-            missing = done.frames_sent - self._dialogue.heard[node]
-            if missing > 0:
-                self._blame_line(node, f"{missing} of the {done.frames_sent} data frames that it sent did not arrive")
-            else:
-                self._has_all(node, done.frames_received, phase)
-
-    def _commit(self, present: Sequence[int]) -> dict[int, Metrics]:
+    def _commit(self, number: int) -> dict[int, Metrics]:
+        savers = self._schedule.savers(number).tolist()
         reports: dict[int, Metrics] = {}
-        nodes = present
+        nodes = self._present_nodes(number)
         while nodes:
-            nothing = dict.fromkeys(nodes, b"")
-            answers = self._dialogue.ask(MessageType.COMMIT, nothing, MessageType.METRICS, Metrics.parse)
-            for node, report in answers.items():
-                if self._has_all(node, int(report.words["frames_received"]), len(self._delivered)):
-                    reports[node] = report
-            nodes = self._bring_back()
+            reports |= self._exchange.commit({node: self._commit_payload(node, savers[node]) for node in nodes})
+            nodes = [node for node in self._bring_back(self._repeat) if self._present(number)[node]]
+        saved = {node for node in reports if savers[node] or not self._may_skip(node)}
+        self._log_round(number, reports, saved)
+        self.has_new_checkpoints = bool(saved)
+        self._committed = number + 1
+        self._falls.clear()
         return reports
 
-    def _has_all(self, node: int, frames: int, deliveries: int) -> bool:
-        """Tell whether a node took what was delivered to it so often; lose it if not."""
-        return self._has_taken(node, frames, self._due(node, deliveries))
+    # --- checkpoints -------------------------------------------------------------------------------------------------
 
-    def _due(self, node: int, deliveries: int) -> int:
-        """Count the frames that a node ought to take of the round's first deliveries."""
-        return sum(sum(delivery[node].counts) for delivery in self._delivered[:deliveries] if node in delivery)
+    def _may_skip(self, node: int) -> bool:
+        return self._schedule.every != 1 and self._dialogue.has_feature(node, FEATURE_SKIP_CHECKPOINT)
 
-    def _has_taken(self, node: int, frames: int, due: int) -> bool:
-        if frames < due:
-            self._blame_line(node, f"{due - frames} of the {due} data frames for it did not arrive")
-        return frames >= due
+    def _commit_payload(self, node: int, saves: bool) -> bytes:
+        return bytes([COMMIT_SKIP_CHECKPOINT]) if not saves and self._may_skip(node) else b""
 
-    def _blame_line(self, node: int, what: str) -> None:
-        where = f"node {node}, round {self._dialogue.round}"
-        self._dialogue.lose(NodeLostError([node], what, where, "check its connection: cable, hub, baud rate"))
+    def _log_round(self, number: int, reports: dict[int, Metrics], saved: set[int]) -> None:
+        for node, report in reports.items():
+            if node in self._log and node not in self._dialogue.gone:
+                given = self._told[node], self._round_payload(node), self._log.store(self._exchange.delivered_to(node))
+                self._log.append(node, LoggedRound(number, *given, node in saved, int(report.words["weights_crc"])))
+        if self._schedule.ends_interval(number + 1):
+            self._log.rotate()
+
+    def save_unsaved(self, unreachable: Container[int] = ()) -> bool:
+        """Before a run is interrupted, let the nodes write the checkpoint that they skipped; return whether any did.
+
+        None does unless all can, since the run could not continue from there. Raises RunError.
+        """
+        unsaved = {node: number for node, number in self._log.unsaved().items() if node not in self._dialogue.gone}
+        if self._schedule.every == 0 or any(node in unreachable for node in unsaved):
+            return False
+        for number in set(unsaved.values()):
+            with self._dialogue.in_round(number):
+                self._new_exchange().commit({node: b"" for node, last in unsaved.items() if last == number})
+        return bool(unsaved)
+
+    def _replay(self, node: int, rounds: Sequence[LoggedRound]) -> None:
+        """Let a node that has restarted repeat committed rounds. What it sends and reports in them goes nowhere."""
+        if rounds:
+            self._say(f"node {node} repeats {counted(len(rounds), 'round')} that it had not saved")
+        for logged in rounds:
+            with self._dialogue.in_round(logged.number):
+                exchange = self._new_exchange()
+                self._tell_peers_of(node, logged.peers)
+                exchange.repeat(node, logged.round_payload, [delivery.load() for delivery in logged.deliveries])
+                reports = exchange.commit({node: self._commit_payload(node, logged.is_saved)})
+            if node in reports and reports[node].words["weights_crc"] != logged.weights_crc:
+                what = "it computed other weights when it repeated the round"
+                mend = "test the board with `gossamer board check`"
+                self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {logged.number}", mend))
+            if node in self._dialogue.gone:
+                return
 
     # --- nodes that fell out of a round ------------------------------------------------------------------------------
 
-    def _bring_back(self) -> list[int]:
-        """Revive the nodes that the round lost, as far as the place can; return those that are level with it."""
+    def _bring_back(self, catch_up: Callable[[int], None]) -> list[int]:
+        """Revive the lost nodes, as far as the place can; return those that have caught up."""
         back: set[int] = set()
         for node, error, is_back in self._revivals():
             if is_back:
-                self._repeat(node)
+                catch_up(node)
                 back.add(node)
             else:
                 self._dialogue.check_any_left(error)
@@ -394,15 +444,9 @@ class Coordinator:
         number = self._dialogue.round
         self._dialogue.begin_again(node)
         self.rejoin(node, number)
-        if node in self._dialogue.gone:
-            return
-        self._tell_peers(number, [node])
-        self._put(MessageType.ROUND, [node], 0)
-        for part, delivery in enumerate(self._delivered):
-            self._dialogue.take_data(node)  # the others have it already
-            self._send_delivery(part, delivery.keys() & {node})
-            if part == 0 and self._settings.pulls_parts:
-                self._put(MessageType.SYNC, [node], 1)
+        if self._present(number)[node]:
+            self._tell_peers_of(node, self._job.plan.told(number)[node])
+            self._new_exchange().repeat(node, self._round_payload(node), self._exchange.delivered_to(node))
 
     def _tell_peers(self, number: int, present: list[int]) -> None:
         plan = self._job.plan
@@ -410,10 +454,13 @@ class Coordinator:
             return
         peers = plan.told(number)
         for node in present:
-            known, now = self._told.get(node), peers[node]
-            if known is None or not np.array_equal(known, now):
-                self._dialogue.tell(node, MessageType.PEERS, Peers(tuple(now.tolist())).pack())
-                self._told[node] = now
+            self._tell_peers_of(node, peers[node])
+
+    def _tell_peers_of(self, node: int, peers: NDArray[np.uint16]) -> None:
+        known = self._told.get(node)
+        if known is None or not np.array_equal(known, peers):
+            self._dialogue.tell(node, MessageType.PEERS, Peers(tuple(peers.tolist())).pack())
+            self._told[node] = peers
 
     def _through(self, here: NDArray[np.bool_], lost: NDArray[np.int64]) -> list[tuple[bytes, int, bool]]:
         """Let the links lose, corrupt and repeat frames (SPEC.md 7.5) of those put aside.
@@ -455,61 +502,6 @@ class Coordinator:
         corrupted = plan.corrupted(src, dst, number, seq)
         copies = 1 + (plan.duplicated(src, dst, number, seq) & ~corrupted & (dst != SERVER))
         return np.repeat(order, np.where(gone, 0, copies)[order]), corrupted
-
-    def _deliver(self, here: NDArray[np.bool_], lost: NDArray[np.int64]) -> None:
-        by_node: defaultdict[int, _Delivery] = defaultdict(_Delivery)
-        following: dict[tuple[int, int, int], int] = {}  # by destination, source and first seq: the next fragment
-        for frame, node, whole in self._through(here, lost):
-            head = Header.of(frame)
-            message = node, head.src, head.seq - head.fragment
-            expected = following.get(message, 0)
-            is_slice = self._settings.independent_frames and head.type == MessageType.SEGMENT
-            # A node drops the second copy of a frame, and fragments after a gap unless they are slices (SPEC.md 9.3).
-            counts = whole and (head.fragment == expected or (is_slice and head.fragment > expected))
-            if counts:
-                following[message] = head.fragment + 1
-            by_node[node].frames.append(frame)
-            by_node[node].counts.append(counts)
-        by_node.pop(SERVER, None)
-        self._delivered.append(dict(by_node))
-        self._send_delivery(len(self._delivered) - 1, by_node)
-
-    def _send_delivery(self, part: int, nodes: Iterable[int]) -> None:
-        """Send nodes their frames of a delivery, a window at a time. The round's next question confirms the last."""
-        delivery, window = self._delivered[part], self._window_frames
-        if window is None:
-            for node in nodes:
-                self._dialogue.deliver(node, delivery[node].frames)
-            return
-        taken = {node: self._due(node, part) for node in nodes}
-        most = max((len(delivery[node].frames) for node in taken), default=0)
-        said_s = self._clock_s()
-        for at in range(0, most, window):
-            due = {}
-            for node in sorted(taken.keys() - self._dialogue.gone):
-                own = delivery[node]
-                self._dialogue.deliver(node, own.frames[at : at + window])
-                if at + window < len(own.frames):
-                    due[node] = taken[node] + sum(own.counts[at : at + window])
-            taken = self._confirm(taken, due)
-            if self._clock_s() - said_s >= _PROGRESS_S and taken:
-                said_s = self._clock_s()
-                self._say(f"round {self._dialogue.round}: nodes have {at + window:,} of {most:,} frames of their peers")
-
-    def _confirm(self, before: dict[int, int], due: dict[int, int]) -> dict[int, int]:
-        """Wait until nodes have emptied their buffers; return what each has taken, and lose those that lack frames.
-
-        Every release of the firmware answers a repeated ROUND with that number (SPEC.md 10).
-        """
-
-        def is_current(node: int, done: Done) -> bool:
-            may_be_old = node in self._dialogue.asked_twice and done.frames_received <= before[node] < due[node]
-            return done.phase == 0 and not may_be_old
-
-        nothing = dict.fromkeys(due, b"")
-        answers = self._dialogue.ask(MessageType.ROUND, nothing, MessageType.DONE, Done.parse, is_current, False)
-        counts = {node: done.frames_received for node, done in answers.items()}
-        return {node: count for node, count in counts.items() if self._has_taken(node, count, due[node])}
 
     def _row(self, node: int, report: Metrics | None, lost: int) -> Row:
         if report is None:

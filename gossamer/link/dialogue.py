@@ -6,7 +6,7 @@ import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
@@ -144,6 +144,7 @@ class Dialogue:
         self._seq = np.zeros(settings.nodes, np.uint32)
         self._sessions = Sessions(settings.nodes, self.key)
         self._welcomed_at: dict[int, int] = {}  # by node: the rounds that its WELCOME named
+        self._features = [0] * settings.nodes  # Each node announces them with HELLO.
         self._flood_bytes = _flood_bytes(settings)
         self._data_bytes = [0] * settings.nodes  # of this round
         self._heard: dict[int, tuple[int, int]] = {}  # by node: type and round of its last control message
@@ -161,6 +162,10 @@ class Dialogue:
         self._welcomed_at[node] = rounds
         welcome = Welcome(rounds, *self._sessions.welcome(node))
         self.tell(node, MessageType.WELCOME, welcome.pack() + self._secret_of(node))
+
+    def has_feature(self, node: int, feature: int) -> bool:
+        """Tell whether a node's firmware has announced a feature (SPEC.md 10)."""
+        return bool(self._features[node] & feature)
 
     def ask(
         self,
@@ -194,11 +199,11 @@ class Dialogue:
         """Hand data frames to a node, as they came."""
         self._transport.send(node, frames)
 
-    def send_of(self, node: int, round_: int, type_: MessageType) -> None:
-        """Send a message without a payload, of a round that is the node's alone; it begins a new count of its data."""
+    def send_of(self, node: int, round_: int, type_: MessageType, payload: bytes = b"") -> None:
+        """Send a message of a round that is the node's alone; it begins a new count of its data."""
         self._data_bytes[node] = 0
-        if not self._is_in_process:
-            self._send(node, type_, b"", round_)
+        if payload or not self._is_in_process:
+            self._send(node, type_, payload, round_)
             return
         self._seq[node] = seq = self._seq.item(node) + 1
         self._transport.send(node, [Header(WIRE_VERSION, type_, 0, 0, COORDINATOR, node, round_, seq, 0, 1, 0).pack()])
@@ -245,6 +250,18 @@ class Dialogue:
         self.asked_twice.clear()
         self._data_bytes = [0] * len(self._data_bytes)
         self.heard = [0] * len(self.heard)
+
+    @contextmanager
+    def in_round(self, number: int) -> Iterator[None]:
+        """Return to an earlier round for a while, and then discard its data frames."""
+        current = self.round, self.data, self.asked_twice, self._data_bytes, self.heard
+        self.data = []
+        self.asked_twice = set()
+        self.begin_round(number)
+        try:
+            yield
+        finally:
+            self.round, self.data, self.asked_twice, self._data_bytes, self.heard = current
 
     def begin_again(self, node: int) -> None:
         """Count anew what a node says in this round."""
@@ -414,7 +431,9 @@ class Dialogue:
                 self.dropped["reassembly"] += self._reassembler.dropped - dropped
             if message is None or (frame.type in START_TYPES and not self._is_of_present(node, frame.type, message)):
                 continue
-            self._heard[node] = frame.type, frame.round
+            if frame.type == MessageType.HELLO:
+                self._features[node] = frame.round
+            self._heard[node] = frame.type, 0 if frame.type == MessageType.HELLO else frame.round
             if node in self.gone:
                 if frame.type == MessageType.HELLO:
                     self.returned[node] = message

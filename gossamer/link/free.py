@@ -262,7 +262,8 @@ class FreeCoordinator(Coordinator):
         self._keep(Entry("round", node, (number,)))
 
     def _send_commit(self, node: int, number: int) -> None:
-        self._dialogue.send_of(node, number, MessageType.COMMIT)
+        payload = self._commit_payload(node, self._schedule.ends_interval(number + 1))
+        self._dialogue.send_of(node, number, MessageType.COMMIT, payload)
         self._keep(Entry("commit", node, (number,)))
 
     def _send_data(self, node: int, frame: bytes) -> None:

@@ -18,8 +18,9 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.files import write_whole
 from gossamer.formats import check_format
 from gossamer.job import Job
+from gossamer.link._checkpoints import CheckpointSchedule
 from gossamer.link._virtual import VirtualCoordinator, check_virtual_clock
-from gossamer.link.coordinator import Coordinator
+from gossamer.link.coordinator import Coordinator, Crcs
 from gossamer.link.dialogue import Carrier, Patience
 from gossamer.link.free import FreeCoordinator, check_real_time
 from gossamer.link.journal import JOURNAL, Journal
@@ -31,6 +32,7 @@ from gossamer.spec.plan import Absence
 
 STOP_TIMEOUT_S: Final = 5.0
 REVIVALS_MAX: Final = 5  # of a node in a round
+_CHECKPOINTS_KEPT: Final = 3  # Nodes hold two, and the record may lack the newest.
 _FORMAT: Final = 1  # of what is kept beside the nodes' checkpoints
 
 
@@ -74,6 +76,8 @@ class LinePlace(ABC):
         self._faults = job.experiment.fault_schedule()
         self._key = b""
         self._rounds = 0
+        self._schedule = CheckpointSchedule(job.plan, job.experiment.time.checkpoint_every)
+        self._checkpoint_crcs: dict[str, list[Crcs]] = {}  # By the rounds in each common checkpoint, oldest first.
         self._patience = patience
         self._tell = tell
         self._lines = Lines()
@@ -129,11 +133,22 @@ class LinePlace(ABC):
             for node in sorted(self._paused):
                 self.resume(node)
             if error is None and self._coordinator is not None:
+                self._save_interrupted()
                 self._coordinator.stop()
                 self._carrier.hear_out(STOP_TIMEOUT_S if self.last_words_s is None else self.last_words_s)
         finally:
             with self._closing:
                 self._lines.stop(STOP_TIMEOUT_S)
+
+    def _save_interrupted(self) -> None:
+        """Let a run that is left between checkpoints continue from its last round."""
+        assert self._coordinator is not None
+        if self._rounds == self._job.experiment.experiment.rounds:
+            return
+        killed = {node for node, do in self._still_away(self._rounds).items() if do == "kill"}
+        with contextlib.suppress(NodeLostError):  # The run then continues from the checkpoint before.
+            if self._coordinator.save_unsaved(killed):
+                self.save()
 
     # --- starting ----------------------------------------------------------------------------------------------------
 
@@ -182,11 +197,14 @@ class LinePlace(ABC):
                 revive=self._revive if self.revives else None,
                 say=self._say,
                 window_frames=self.window_frames,
+                log_folder=self._state,
+                resumable=set(map(int, kept.get("crcs", ()))) or None,
             )
         rounds = self._coordinator.start(committed)
         if rounds:
             self._restore(kept, rounds)
         self._rounds = rounds
+        self._note_checkpoint()
         for node, do in self._still_away(rounds).items():
             self._apply_fault(node, do)
         return rounds
@@ -250,14 +268,27 @@ class LinePlace(ABC):
         if back := before - self._coordinator.gone:
             self._tell("returned", nodes=sorted(back))
         self._rounds = r + 1
+        if self._schedule.ends_interval(self._rounds):
+            self._note_checkpoint()
         return rows
 
+    def _note_checkpoint(self) -> None:
+        assert self._coordinator is not None
+        if self._schedule.every != 1:
+            noted = [*self._checkpoint_crcs.items(), (str(self._rounds), self._coordinator.crcs())]
+            self._checkpoint_crcs = dict(noted[-_CHECKPOINTS_KEPT:])
+
+    @property
+    def _has_new_checkpoints(self) -> bool:
+        return self._coordinator is not None and self._coordinator.has_new_checkpoints
+
     def keep(self) -> None:
-        """Write down what the coordinator needs to continue from here, or from where it was called before."""
+        """Write down what the coordinator needs to continue from here, from the call before, or from a checkpoint."""
         assert self._coordinator is not None
         before = self._kept().get("crcs", {})
         older = max((int(rounds) for rounds in before if int(rounds) < self._rounds), default=None)
         crcs = {} if older is None else {str(older): before[str(older)]}
+        crcs |= self._checkpoint_crcs
         crcs[str(self._rounds)] = self._coordinator.crcs()
         absences = [(absence.node, absence.first, absence.end) for absence in self._coordinator.absences]
         write_whole(self._kept_file, json.dumps({"format": _FORMAT, "crcs": crcs, "absences": absences}))

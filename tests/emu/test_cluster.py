@@ -68,13 +68,14 @@ def part(folder: Path, name: str, *words: str) -> Iterator[subprocess.Popen[byte
 
 @needs_mosquitto
 @pytest.mark.usefixtures("chain")
-@pytest.mark.slow
+@pytest.mark.slow(after=1)
 @pytest.mark.realtime
+@pytest.mark.parametrize("options", [["--set", "time.checkpoint_every=7"], []], ids=["sparse", "every round"])
 def test_a_cluster_goes_on_with_the_next_coordinator_to_the_bits_of_the_simulation(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: list[str]
 ) -> None:
     cluster, out, kept = tmp_path / "cluster", tmp_path / "runs" / "run", tmp_path / "kept"
-    assert main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(cluster), *SETS]) == 0
+    assert main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(cluster), *SETS, *options]) == 0
     services = documents("compose", cluster)[0]["services"]
     monkeypatch.setenv(KEY_FILE_VARIABLE, str(cluster / "run.key"))
     here = f"127.0.0.1:{free_port()}"

@@ -245,6 +245,22 @@ def test_repeated_control_messages_are_answered_and_do_nothing_else(node: Node) 
     assert node.commit(1).words["dropped_length"] == 1
 
 
+def test_commit_can_skip_the_checkpoint_and_ask_for_it_later(node: Node) -> None:
+    node.ready([1])
+    node.train(0)
+    empty = node.slots
+    for payload in (b"\0", b"\2", b"\1\0"):
+        assert node.control(Type.COMMIT, payload) == FRAME
+    for _ in range(2):
+        assert node.control(Type.COMMIT, b"\1") == OK
+        node.work()
+        assert node.slots == empty
+    assert node.control(Type.COMMIT) == OK
+    saved = node.slots
+    assert node.control(Type.COMMIT) == OK
+    assert node.slots == saved != empty
+
+
 def test_what_does_not_fit_the_state_is_answered_by_error(node: Node) -> None:
     node.ready([1])
     node.control(Type.ROUND, round_=2)

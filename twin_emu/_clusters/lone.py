@@ -104,6 +104,7 @@ class _Node:
         self._slots = [kept / f"node-{node:05}.{number}" for number in range(SLOTS)]
         self._emulator: _Emulator | None = None
         self._next_s = 0.0
+        self._committed = 0  # The rounds that it had done when its emulator was last stopped.
 
     def files(self) -> list[tuple[int, int]]:
         """List the open files that tell when something happened to the emulator, each with the event to wait for."""
@@ -137,7 +138,7 @@ class _Node:
     def is_over(self) -> bool:
         """Look after an emulator to which something happened; return whether the node has no more to do."""
         self.stop()
-        return self.status != 0 or _rounds(self._slots) >= self._last
+        return self.status != 0 or max(self._committed, _rounds(self._slots)) >= self._last
 
     def stop(self) -> None:
         """End the emulator, if it runs, and keep what is in its flash."""
@@ -145,6 +146,7 @@ class _Node:
             with contextlib.closing(self._emulator) as emulator:
                 try:
                     save_slots(emulator.monitor, self._firmware, self._slots)
+                    self._committed = _read_word(emulator.monitor, address(self._firmware, "gs_rounds_committed"))
                 except RunError:  # it ended by itself
                     self.status = emulator.wait()
             self._emulator = None
@@ -200,6 +202,13 @@ class _Emulator:
         with contextlib.suppress(OSError):
             self._line.shutdown(socket.SHUT_RDWR)
         self._line.close()
+
+
+def _read_word(monitor: Monitor, at: int) -> int:
+    """Read a u32 from an emulator's memory. Raises RunError."""
+    with tempfile.NamedTemporaryFile(prefix="gossamer-") as file:
+        monitor.save_memory(at, 4, Path(file.name))
+        return int.from_bytes(file.read(), "little")
 
 
 def _rounds(slots: Sequence[Path]) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -27,8 +28,10 @@ from gossamer.twin_sim.host import HostPlace
 from tests.conformance.test_equal import first_difference, run
 from tests.hil.idf.nodes import EXPERIMENT_AT, IDENTITY_AT, RESTARTED, Board, boards
 from tests.hil.idf.project import RADIO, SERIAL, build
+from tests.link.test_checkpoints import assert_simulated, job_of, rounds_of
 from tests.link.test_mqtt import busy_job, needs_mosquitto, until
 from tests.link_fakes import small_job
+from tests.timing.test_cost import cost_of
 
 pytestmark = pytest.mark.long
 
@@ -171,6 +174,18 @@ def test_a_native_node_that_restarts_goes_on_from_its_checkpoint(mqtt_node: Path
     assert back[-1]["frames_sent"] > 0 and back[-1]["frames_received"] > 0
 
 
+@needs_mosquitto
+def test_a_node_at_a_broker_that_restarts_between_checkpoints_catches_up(mqtt_node: Path, tmp_path: Path) -> None:
+    job = job_of(tmp_path, 4, away=[(1, 6, 7)])  # It misses the round in which its restart is noticed.
+    with network(job_of(tmp_path, 4), tmp_path, mqtt_node) as (place, nodes, _), place:
+        rows = [place.round(number) for number in range(place.start(0), 6)]
+        nodes[1].cut()
+        nodes[1].start()
+        until(lambda: nodes[1].said.count("broker: connected") == 2)
+        rows += [place.round(number) for number in range(6, 11)]
+    assert_simulated(job, tmp_path, rows)
+
+
 class SerialHost(HostPlace):
     """Nodes of the port, each behind a serial line; their flash lives as long as the place."""
 
@@ -230,6 +245,31 @@ def test_nodes_behind_serial_lines_and_a_restart(serial_node: Path, tmp_path: Pa
         rows += [place.round(2), place.round(3)]
     assert first_difference(expected, rows) is None
     assert not any("numbers without noise" in node.said for node in place.nodes)
+
+
+@pytest.mark.parametrize(("every", "checkpoints"), [(None, 11), (4, 2), (0, 0)])
+def test_nodes_erase_as_many_sectors_as_the_model_says(
+    serial_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, every: int | None, checkpoints: int
+) -> None:
+    monkeypatch.setenv("STUB_LOG_ERASES", "1")
+    job = job_of(tmp_path, every, model={"layers": [64, 32, 10]})
+    nodes = boards(tmp_path, serial_node, job, KEY)
+    rounds_of(SerialHost(job, tmp_path, serial_node, nodes), 11)
+    erased = [sum(map(int, re.findall(r"erased (\d+) sectors", node.said))) for node in nodes]
+    assert erased == cost_of(tmp_path / "small.toml").flash_erases.tolist() == [5 * checkpoints] * 4
+
+
+def test_power_cuts_while_checkpoints_are_written(
+    serial_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("STUB_POWER_CUT_AT_ERASE", "8")  # This is amid the second checkpoint after each start.
+    job = job_of(tmp_path, 3, model={"layers": [64, 32, 10]})
+    place = SerialHost(job, tmp_path, serial_node, boards(tmp_path, serial_node, job, KEY))
+    place.revives = True
+    told: list[str] = []
+    place._tell = lambda kind, **details: told.append(kind)
+    assert_simulated(job, tmp_path, rounds_of(place, 11))
+    assert told.count("back") == 2 * 4
 
 
 # --- ESP-NOW ----------------------------------------------------------------------------------------------------------

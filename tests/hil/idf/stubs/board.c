@@ -242,6 +242,14 @@ esp_err_t esp_partition_erase_range(const esp_partition_t *partition, size_t off
         return ESP_ERR_INVALID_SIZE;
     }
     memset(flash + partition->address + offset, 0xFF, size);
+    if (getenv("STUB_LOG_ERASES")) {
+        fprintf(stderr, "erased %zu sectors\n", size / SECTOR);
+    }
+    static int erases;
+    const char *fatal = getenv("STUB_POWER_CUT_AT_ERASE");
+    if (fatal && ++erases == atoi(fatal)) {
+        _exit(1);
+    }
     return ESP_OK;
 }
 
