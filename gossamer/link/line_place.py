@@ -14,7 +14,7 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.errors import NodeLostError, RunError
+from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.files import write_whole
 from gossamer.formats import check_format
 from gossamer.job import Job
@@ -146,7 +146,7 @@ class LinePlace(ABC):
         if self._rounds == self._job.experiment.experiment.rounds:
             return
         killed = {node for node, do in self._still_away(self._rounds).items() if do == "kill"}
-        with contextlib.suppress(NodeLostError):  # The run then continues from the checkpoint before.
+        with contextlib.suppress(GossamerError):  # The run then continues from the checkpoint before.
             if self._coordinator.save_unsaved(killed):
                 self.save()
 

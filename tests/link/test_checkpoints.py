@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 from gossamer import twin_sim
@@ -18,7 +19,7 @@ from gossamer.job import Job
 from gossamer.link.lines import Line, NodeLog
 from gossamer.native import executable
 from gossamer.place import Place, Row
-from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, MessageType
 from gossamer.spec.wire import Header
 from gossamer.twin_sim.host import HostPlace, node_program
 from tests.archives import unpack
@@ -167,6 +168,23 @@ def test_a_private_node_repeats_its_updates_with_the_same_secret_noise(tmp_path:
     repeated = [copies for copies in killer.sent.values() if len(copies) > 1]
     assert {Header.of(first).round for first, _ in repeated} == {4, 5, 6}
     assert all(first == second for first, second in repeated)
+
+
+def test_a_repeated_round_is_told_the_charge_that_it_had(tmp_path: Path) -> None:
+    job = job_of(tmp_path, 4)
+    charges: list[float] = []
+
+    def note_charge(place: Troubled, node: int, frame: bytes) -> bool:
+        if node == 1 and frame[1] == MessageType.ROUND:
+            charges.extend(struct.unpack_from("<f", frame, HEADER_BYTES))
+        return False
+
+    with Troubled(job, tmp_path, note_charge) as place:
+        for number in range(place.start(0), 3):
+            job.plan.batteries.charge = np.full(4, 0.5**number, np.float32)
+            place.round(number)
+        place.restart(1)
+    assert charges == [1, 0.5, 0.25] * 2
 
 
 def test_the_older_checkpoint_replaces_a_damaged_one_but_one_is_needed(tmp_path: Path) -> None:
