@@ -145,7 +145,7 @@ VARIANTS: dict[str, dict[str, Any]] = {
 }
 
 
-@pytest.mark.long
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_random_kills_on_bad_links_change_no_record(tmp_path: Path, variant: str) -> None:
     draws = random.Random(variant)
