@@ -276,6 +276,14 @@ def test_calls_before_begin_do_nothing(calls: Path, plug: Plug) -> None:
     assert board.send(["begin", "begin", "samples"]) == ["1", "1", "0"]
 
 
+def test_a_board_without_memory_for_its_fleet_is_not_called_busy(calls: Path, plug: Plug) -> None:
+    board = plug(None)
+    board.upload(calls, {"STUB_RAM": "60000,17000,9000,9000,9000"})
+    assert board.send(["begin", "teach dry"]) == ["0", "0"]
+    assert "not enough free RAM; enable Tools > PSRAM" in board.said
+    assert "the board could not start" in board.said and "busy" not in board.said
+
+
 def test_a_lesson_is_taken_back(calls: Path, plug: Plug) -> None:
     board = plug(calls)
     assert board.send(["begin", "teach dry", "teach-number 2"]) == ["1"] * 3

@@ -164,8 +164,11 @@ bool is_row(const float *row, size_t count)
 // The firmware itself logs why it refuses a value or a lesson.
 bool succeeded(gossamer_err_t err)
 {
-    if (err == GOSSAMER_BUSY) {
-        COMPLAIN("the board is busy or has not started; try again later");
+    gossamer_status_t status;
+    if (err != GOSSAMER_OK && gossamer_status(&status) != GOSSAMER_OK) {
+        COMPLAIN("the board could not start; the reason is printed every 10 s");
+    } else if (err == GOSSAMER_BUSY) {
+        COMPLAIN("the board is busy; try again later");
     } else if (err == GOSSAMER_NO_SAMPLE) {
         COMPLAIN("there is no complete window of the signal from that time; feed it without gaps, or name more time");
     } else if (err == GOSSAMER_NO_USE) {

@@ -1,6 +1,8 @@
 // Read rows of features from text: numbers with commas between them, and then perhaps a class.
 #pragma once
 
+#include "gs_sketch_version.h"
+
 #include <Arduino.h>
 
 namespace gossamer_rows
