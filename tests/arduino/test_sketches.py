@@ -278,7 +278,7 @@ def test_calls_before_begin_do_nothing(calls: Path, plug: Plug) -> None:
 
 def test_a_board_without_memory_for_its_fleet_is_not_called_busy(calls: Path, plug: Plug) -> None:
     board = plug(None)
-    board.upload(calls, {"STUB_RAM": "60000,17000,9000,9000,9000"})
+    board.upload(calls, {"STUB_RAM": "17000,5000"})  # Only the inbox fits.
     assert board.send(["begin", "teach dry"]) == ["0", "0"]
     assert "not enough free RAM; enable Tools > PSRAM" in board.said
     assert "the board could not start" in board.said and "busy" not in board.said

@@ -39,7 +39,7 @@ class GossamerClass
     bool begin();
 
     // Do the same in a fleet that reads a sensor. Another task calls `read` at the fleet file's rate. It writes one
-    // value per channel, and returns false if there is no reading.
+    // value per channel, and returns false if there is no reading. That task has only 4 kB of stack, half of loop()'s.
     bool begin(bool (*read)(int16_t *channels));
 
     // Do the same with floats in the units of the recordings. Another unit or rate gets one warning. The calls for floats
