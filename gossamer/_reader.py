@@ -28,6 +28,7 @@ from gossamer._results.recorded import (
     way_to_weights,
 )
 from gossamer.errors import RunError
+from gossamer.experiment import ONE_CLOCK
 from gossamer.place import Row
 from gossamer.report import framed, render, run_figure, write_report
 
@@ -134,7 +135,10 @@ class RunReader:
         self._experiment = read_recorded_experiment(self.folder, info)
         head = self._experiment.experiment
         model = self._experiment.network
-        self._columns = Columns(head.nodes, len(model.tensors), head.rounds, not model.objective.has_classes)
+        has_states = head.pace == "free" and info.get("reading", 1) >= ONE_CLOCK
+        self._columns = Columns(
+            head.nodes, len(model.tensors), head.rounds, not model.objective.has_classes, has_states
+        )
         self._extra = ExtraColumns(head.nodes)
         self._at, self._tail = 0, b""  # where the whole rounds end in the file, and with what
         self._text = _bytes_of(self.folder / EXPERIMENT)
@@ -154,7 +158,8 @@ class RunReader:
                     self._add(*self._parse(lines), b"".join(lines))
             columns = self._columns.arrays()
             crcs, ticks, at_s = (columns.pop(name) for name in ("tensor_crcs", "ticks", "at_s"))
-            return Run(self.folder, self._experiment, info, columns, crcs, ticks, at_s, self._extra.arrays())
+            states_s = columns.pop("states_s", None)
+            return Run(self.folder, self._experiment, info, columns, crcs, ticks, at_s, self._extra.arrays(), states_s)
 
     def offer(self, rows: Sequence[Row], text: bytes, at: int) -> None:
         """Take a round that was just written as `text` at this offset, if it is the next: that spares parsing it."""

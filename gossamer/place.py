@@ -12,6 +12,9 @@ from numpy.typing import NDArray
 _TAKEN: Final = frozenset(
     "round case seed digest fairness bytes_node bytes_all rounds_to_target bytes_to_target".split()
 )
+# How a free-running node spent the virtual time since its previous report. It is `sending` while any of its links
+# transmits, and `airtime` is the sum over them. It is `paused` before its round, until `time.round_every_s` is over.
+STATES: Final = ("computing", "flash", "sending", "airtime", "awake", "paused")
 
 
 class Row(TypedDict):
@@ -54,6 +57,7 @@ class Row(TypedDict):
     val_score: NotRequired[float]  # the metric of other tasks than classification, whose `correct` counts are 0
     test_score: NotRequired[float]
     at_s: NotRequired[float]  # of free nodes: when it was reported, since the first round began
+    states_s: NotRequired[list[float]]  # by STATES, in virtual time
     ticks: list[int]  # by PHASES; the place's facts name the unit, `ticks_unit`
     extra: NotRequired[dict[str, float]]  # columns that only some runs have (docs/experiments/studies.md)
 

@@ -49,14 +49,16 @@ def open_place(
     """Return the place to run a job in; what it keeps goes to `run_dir`/state.
 
     `where` is `sim` (engine `numpy` or `native`) or `host`; `threads` defaults to the cores; `tell` hears of
-    faults. A caller that has the job's `workload` saves the batteries from working it out again.
+    faults. A caller that has the job's `workload` saves the place from working it out again.
     """
     from gossamer.twin_sim._batteries import with_batteries
 
-    return with_batteries(_open(job, where, engine, run_dir, threads, tell), job, run_dir, workload)
+    return with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
 
 
-def _open(job: Job, where: str, engine: str, run_dir: Path, threads: int | None, tell: Tell) -> Place:
+def _open(
+    job: Job, where: str, engine: str, run_dir: Path, threads: int | None, tell: Tell, workload: Workload | None
+) -> Place:
     # Imported here: the native engine and the host need a C compiler, the numpy engine must not.
     if where == "host":
         from gossamer.twin_sim.host import HostPlace
@@ -66,7 +68,7 @@ def _open(job: Job, where: str, engine: str, run_dir: Path, threads: int | None,
     if where == "sim" and engine == "native" and free:
         from gossamer.twin_sim.events import EventPlace
 
-        return EventPlace(job, tell)
+        return EventPlace(job, tell, workload=workload)
     if where == "sim" and free:
         mend = "use --engine native, or --on host or emu"
         raise GossamerError("free-running nodes need the native engine", f"--engine {engine}", mend)

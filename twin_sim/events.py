@@ -18,14 +18,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.air import Timetable
-from gossamer.experiment import chooses_steps
+from gossamer.experiment import ONE_CLOCK, chooses_steps
 from gossamer.job import Job
-from gossamer.link import ENDLESS, EventClock, InProcess, let_leave
+from gossamer.link import ENDLESS, EventClock, InProcess, StateLog, let_leave
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, MessageType
 from gossamer.spec.wire import Header
 from gossamer.timing import Speeds as Speeds  # It was released in this module.
+from gossamer.timing import Timeline, Workload
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 
 _ROUND: Final = int(MessageType.ROUND)
@@ -43,10 +44,11 @@ class Pace(Protocol):
 class VirtualTime(EventClock, InProcess):
     """Carry frames to and from nodes of this process (`gossamer.link.Transport`); own the clock."""
 
-    def __init__(self, nodes: NativeNodes, speeds: Pace, timetable: Timetable) -> None:
+    def __init__(self, nodes: NativeNodes, speeds: Timeline | Pace, timetable: Timetable) -> None:
         super().__init__()
         self.on_commit: Callable[[int, int], None] | None = None  # is told the node and the round that it has ended
         self.extra_s: Callable[[int, int, int], float] | None = None  # `Speeds.extra_s`, if rules choose the steps
+        self.chooses_steps = False  # whether a `Timeline` must be told the steps of each round
         self._nodes = nodes
         self._speeds = speeds
         self._timetable = timetable
@@ -55,23 +57,36 @@ class VirtualTime(EventClock, InProcess):
     def send(self, node: int, frames: Sequence[bytes]) -> None:
         """Let a node take frames now; what it answers is heard when it has done the work."""
         for frame in frames:
-            if frame[1] >= DATA_TYPE_MIN:  # data take no time
+            if frame[1] >= DATA_TYPE_MIN:  # Its time is charged at COMMIT.
                 if answers := self._nodes.take(node, frame):
                     self._events.put(self.now_s, (node, answers))
                 continue
             head = Header.of(frame)
-            work_s = self._speeds.work_s(node, head.type, head.round)
+            answers, work_s = self._work(node, frame, head)
             if work_s == math.inf:
                 self._events.put(self.now_s, (node, None))
                 return
-            answers = self._nodes.take(node, frame)
-            if self.extra_s is not None and head.type == _ROUND:
-                work_s += self.extra_s(node, head.round, self._nodes.local_steps(node))
             when_s, done = self._timetable.works_until(node, self.now_s, work_s) if work_s else (self.now_s, True)
             if answers:
                 self._events.put(when_s, (node, answers if done else None))
             if self.on_commit is not None and head.type == _COMMIT:
                 self.on_commit(node, head.round)
+
+    def _work(self, node: int, frame: bytes, head: Header) -> tuple[Sequence[bytes], float]:
+        """Give a node a control message; return its answers and how long it works, or infinity if it leaves."""
+        if isinstance(self._speeds, Timeline):
+            answers = self._nodes.take(node, frame)
+            if head.type not in (_ROUND, _COMMIT):
+                return answers, 0.0
+            steps = self._nodes.local_steps(node) if self.chooses_steps else None
+            return answers, self._speeds.task_s(node, head.type, head.round, answers, steps)
+        work_s = self._speeds.work_s(node, head.type, head.round)
+        if work_s == math.inf:
+            return (), work_s
+        answers = self._nodes.take(node, frame)
+        if self.extra_s is not None and head.type == _ROUND:
+            work_s += self.extra_s(node, head.round, self._nodes.local_steps(node))
+        return answers, work_s
 
     def receive(self, timeout_s: float) -> Sequence[tuple[int, bytes]]:
         """Go to the time when a node says something, or that far; return what is said then."""
@@ -85,17 +100,22 @@ class VirtualTime(EventClock, InProcess):
 class EventPlace:
     """Simulate free nodes with the firmware core (`gossamer.place.Place`); without a `pace`, at the time model's."""
 
-    def __init__(self, job: Job, tell: Tell = tell_nobody, pace: Pace | None = None) -> None:
+    def __init__(
+        self, job: Job, tell: Tell = tell_nobody, pace: Pace | None = None, workload: Workload | None = None
+    ) -> None:
         self._job = job
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
         self._nodes = NativeNodes(job, key, threads=1)
-        pace = pace or Speeds(job)
-        self._time = VirtualTime(self._nodes, pace, timetable)
-        if isinstance(pace, Speeds) and chooses_steps(job.experiment):
-            self._time.extra_s = pace.extra_s
+        speeds = pace or (Timeline(job, workload) if job.reading >= ONE_CLOCK else Speeds(job))
+        self._time = VirtualTime(self._nodes, speeds, timetable)
+        self._time.chooses_steps = chooses_steps(job.experiment)
+        if isinstance(speeds, Speeds) and self._time.chooses_steps:
+            self._time.extra_s = speeds.extra_s
         self._medium = medium_of(job, timetable)
+        nodes = job.experiment.experiment.nodes
+        states = StateLog(nodes, speeds, self._medium, timetable) if isinstance(speeds, Timeline) else None
         self._coordinator = FreeCoordinator(
-            job, self._time, key, ENDLESS, self._time.clock_s, partial(let_leave, tell), self._medium
+            job, self._time, key, ENDLESS, self._time.clock_s, partial(let_leave, tell), self._medium, states=states
         )
 
     @property

@@ -12,16 +12,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.outcome import SCORES
-from gossamer.place import Row
+from gossamer.place import STATES, Row
 from gossamer.spec.constants import PHASES
 
 _FLOATS: Final = ("train_loss", "val_loss", "test_loss", "lr")
 _NUMBERS: Final = {  # by the letters of `struct` and numpy
     name: "d" if name in _FLOATS else "?" if name == "present" else "q"
     for name in Row.__annotations__
-    if name not in {"node", "tensor_crcs", "ticks", "at_s", "extra", *SCORES}
+    if name not in {"node", "tensor_crcs", "ticks", "at_s", "states_s", "extra", *SCORES}
 }
 _NO_TICKS: Final = (0,) * len(PHASES)  # rows of wire version 1 have none
+_NO_STATES: Final = (0.0,) * len(STATES)  # Rows in real time have none.
 _RESERVED_ROWS: Final = 10_000_000  # at most; they take memory once they are filled, and spare the pauses of growing
 _AT_ONCE_BYTES: Final = 1 << 18  # smaller rounds are taken apart together
 
@@ -29,13 +30,18 @@ _AT_ONCE_BYTES: Final = 1 << 18  # smaller rounds are taken apart together
 class Columns:
     """Hold every number of whole rounds; `has_scores` if the task is not classification."""
 
-    def __init__(self, nodes: int, tensors: int, planned_rounds: int, has_scores: bool = False) -> None:
+    def __init__(
+        self, nodes: int, tensors: int, planned_rounds: int, has_scores: bool = False, has_states: bool = False
+    ) -> None:
         self.rounds = 0
         self._numbers = _NUMBERS | dict.fromkeys(SCORES if has_scores else (), "d")
         self._row = struct.Struct(f"={''.join(self._numbers.values())}{tensors + len(PHASES)}qd")
         kinds = {"d": np.float64, "?": np.bool_, "q": np.int64}
         fields: dict[str, Any] = {name: kinds[letter] for name, letter in self._numbers.items()}
         fields |= {"tensor_crcs": (np.int64, (tensors,)), "ticks": (np.int64, (len(PHASES),)), "at_s": np.float64}
+        self._states = struct.Struct(f"={len(STATES)}d") if has_states else None
+        if has_states:
+            fields["states_s"] = (np.float64, (len(STATES),))
         self._kind = np.dtype(list(fields.items()))
         self._packed: list[bytes] = []  # the newest rounds
         room = planned_rounds if planned_rounds * nodes <= _RESERVED_ROWS else 0
@@ -44,9 +50,14 @@ class Columns:
     def pack(self, rows: Iterable[Mapping[str, Any]]) -> bytes:
         """Return rows as `add` takes them. Raises ValueError: a number is missing, or is none."""
         pack, numbers = self._row.pack, itemgetter(*self._numbers)
+        states = self._states
         try:
             return b"".join(
-                [pack(*numbers(r), *r["tensor_crcs"], *r.get("ticks", _NO_TICKS), r.get("at_s", 0.0)) for r in rows]
+                [
+                    pack(*numbers(r), *r["tensor_crcs"], *r.get("ticks", _NO_TICKS), r.get("at_s", 0.0))
+                    + (states.pack(*r.get("states_s", _NO_STATES)) if states else b"")
+                    for r in rows
+                ]
             )
         except (KeyError, TypeError, struct.error) as error:
             raise ValueError(str(error)) from error

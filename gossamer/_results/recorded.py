@@ -26,7 +26,7 @@ from gossamer._results.standing import standing_scores
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer._system import quoted
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Experiment, as_recorded, load_experiment, told_apart
+from gossamer.experiment import ONE_CLOCK, Experiment, as_recorded, load_experiment, told_apart
 from gossamer.formats import check_format
 from gossamer.outcome import TESTED, last_tested, scores_of
 from gossamer.spec import ACCURACY, Metric
@@ -79,6 +79,9 @@ class Recorded:
     """When a free-running node reported each round, [R, N]; 0 in lockstep."""
     extra: Mapping[str, NDArray[np.float64]] = field(default_factory=dict)
     """Extra metrics by name, each [R, N]; NaN where they were not measured."""
+    states_s: NDArray[np.float64] | None = None
+    """A free-running node's virtual seconds since its previous report, [R, N, 6]: computing, writing flash, sending,
+    airtime summed over its links, awake, and paused. None in lockstep and before version 0.14, and 0 in real time."""
 
     def __repr__(self) -> str:
         return f"<Run {self.folder}: {self.progress()} rounds of {self.nodes} nodes on {self.place}>"
@@ -216,7 +219,7 @@ class Recorded:
         if workload is None or not self.rounds or self.in_real_time:
             return None
         at_s = self.at_s if self.experiment.experiment.pace == "free" else None
-        counts = Counts.of(self.columns, self.extra, workload, at_s)
+        counts = Counts.of(self.columns, self.extra, workload, at_s, self.states_s)
         return cost_of(self.experiment, workload, counts, self.info.get("reading", 1))
 
     def rounds_to(self, target: float) -> int | None:
@@ -262,7 +265,11 @@ class Recorded:
         if lost := self.info.get("facts", {}).get("lost"):
             yield f"the run lost node{'s' * (len(lost) > 1)} {', '.join(map(str, lost))}; events.jsonl says why"
         merged, tested = self.columns["messages_merged"], int(self.columns["test_count"].max(initial=0))
-        if faults := corrected_since(self.experiment, self.info.get("reading", 1), merged, tested):
+        reading = self.info.get("reading", 1)
+        faults = corrected_since(self.experiment, reading, merged, tested)
+        if reading < ONE_CLOCK and self.clock in ("modelled", "counted"):
+            faults.append("nodes learned under another clock than that of the modelled seconds and joules")
+        if faults:
             yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
 
     @overload

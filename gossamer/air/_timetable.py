@@ -24,14 +24,16 @@ class Timetable:
 
     def __init__(self, experiment: Experiment) -> None:
         head, churn, duty = experiment.experiment, experiment.churn, experiment.duty
-        self._sources: list[_Source] = []
+        self._churn: list[_Source] = []
+        self._duty: _Duty | None = None
         if duty.awake_s is not None and duty.period_s is not None:
             awake_ns, period_ns = _ns(duty.awake_s), _ns(duty.period_s)
-            self._sources.append(_Duty(head.seed, head.nodes, awake_ns, period_ns, duty.phase == "drawn").state)
+            self._duty = _Duty(head.seed, head.nodes, awake_ns, period_ns, duty.phase == "drawn")
         if churn.absent:
-            self._sources.append(_Listed(head.nodes, churn.absent).state)
+            self._churn.append(_Listed(head.nodes, churn.absent).state)
         if churn.up_s is not None and churn.down_s is not None:
-            self._sources.append(_UpAndDown(head.seed, head.nodes, churn.up_s, churn.down_s).state)
+            self._churn.append(_UpAndDown(head.seed, head.nodes, churn.up_s, churn.down_s).state)
+        self._sources = self._churn if self._duty is None else [self._duty.state, *self._churn]
 
     def awake(self, node: int, now_s: float) -> bool:
         """Whether a node computes, hears and can send."""
@@ -56,6 +58,19 @@ class Timetable:
                 return (at_ns + left_ns) / 1e9, True
             left_ns -= until_ns - at_ns
             at_ns = until_ns
+
+    def awake_s(self, node: int, from_s: float, to_s: float) -> float:
+        """Return for how long a node is awake between two times."""
+        if not self._sources:
+            return to_s - from_s
+        at_ns, end_ns, awake_ns = _ns(from_s), _ns(to_s), 0
+        while at_ns < end_ns:
+            states = [(True, end_ns), *(source(node, at_ns) for source in self._churn)]
+            until_ns = min(change_ns for _, change_ns in states)
+            if all(is_there for is_there, _ in states):
+                awake_ns += until_ns - at_ns if self._duty is None else self._duty.awake_ns(node, at_ns, until_ns)
+            at_ns = until_ns
+        return awake_ns / 1e9
 
     def _wakes(self, node: int, at_ns: int) -> int:
         awake, until_ns = self._state(node, at_ns)
@@ -88,6 +103,11 @@ class _Duty:
         passed_ns = (at_ns - self._phases_ns[node]) % self._period_ns
         awake = passed_ns < self._awake_ns
         return awake, at_ns - passed_ns + (self._awake_ns if awake else self._period_ns)
+
+    def awake_ns(self, node: int, from_ns: int, to_ns: int) -> int:
+        first, first_ns = divmod(from_ns - self._phases_ns[node], self._period_ns)
+        last, last_ns = divmod(to_ns - self._phases_ns[node], self._period_ns)
+        return (last - first) * self._awake_ns + min(last_ns, self._awake_ns) - min(first_ns, self._awake_ns)
 
 
 class _Changes:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
@@ -90,6 +90,8 @@ class Links:
         self._senders_wait = senders_wait
         self._sending: Agenda[int] = Agenda()  # the source of each frame that is not sent yet
         self._unsent: Counter[int] = Counter()  # by source
+        self._began_s: dict[int, float] = {}  # by source that is sending
+        self._sending_s: defaultdict[int, float] = defaultdict(float)  # by source
 
     @property
     def next_s(self) -> float:
@@ -111,6 +113,7 @@ class Links:
             if self._senders_wait:
                 self._sending.put(sent_s, src)
                 self._unsent[src] += 1
+                self._began_s.setdefault(src, now_s)
             if copies:
                 self._under_way.put(arrival_s, (dst, copies))
             else:
@@ -122,6 +125,7 @@ class Links:
             self._unsent[node] -= 1
             if not self._unsent[node]:
                 self.idle.append(node)
+                self._sending_s[node] += now_s - self._began_s.pop(node)
         for node, copies in self._under_way.due(now_s):
             if self._presence.awake(node, now_s):
                 for frame in copies:
@@ -133,6 +137,10 @@ class Links:
     def holds(self, node: int) -> bool:
         """Whether a link of the node is still sending."""
         return self._unsent[node] > 0
+
+    def take_sending_s(self, node: int) -> tuple[float, float]:
+        """Return how long any of a node's links has transmitted since the last call, and the sum over them."""
+        return self._sending_s.pop(node, 0.0), self._links.airtime_s.pop(node, 0.0)
 
     def peers(self, listed: NDArray[np.uint16], node: int, now_s: float) -> NDArray[np.uint16]:
         """Return all of them."""

@@ -39,6 +39,7 @@ class LinkModel:
 
     def __init__(self, plan: Plan) -> None:
         self._plan = plan
+        self.airtime_s: defaultdict[int, float] = defaultdict(float)  # by source, summed over its links
         self._bits_per_s: dict[tuple[int, int], float] = {}  # by link
         self._free_s: defaultdict[tuple[int, int], float] = defaultdict(float)  # by link and way: when it is idle
         self._last_s: defaultdict[int, float] = defaultdict(float)  # by destination: its newest arrival
@@ -57,12 +58,12 @@ class LinkModel:
     def arrival_s(self, frame: bytes, now_s: float) -> float:
         """Return when a data frame would arrive; its link is busy until it is sent."""
         route = ROUTE.unpack_from(frame)
-        return self._send(route[:2], frame, now_s) + self._delays_s([route])[0]
+        return self._send(route[:2], frame, now_s) + self.delays_s([route])[0]
 
     def carry(self, frames: Sequence[bytes], now_s: float) -> Iterator[tuple[int, int, float, float, list[bytes]]]:
         """Yield source, destination, `sent_s`, `arrival_s` and `fate` of each data frame; all are drawn at once."""
         routes = list(map(ROUTE.unpack_from, frames))
-        drawn = zip(frames, routes, self._delays_s(routes), self._fates(frames, routes), strict=True)
+        drawn = zip(frames, routes, self.delays_s(routes), self._fates(frames, routes), strict=True)
         for frame, (src, dst, _, _), delay_s, copies in drawn:
             sent_s = self._send((src, dst), frame, now_s)
             yield src, dst, sent_s, sent_s + delay_s, copies
@@ -80,10 +81,15 @@ class LinkModel:
 
     def _send(self, link: tuple[int, int], frame: bytes, now_s: float) -> float:
         """Keep a link busy with one more frame; return when it is sent."""
-        self._free_s[link] = sent_s = max(now_s, self._free_s[link]) + 8 * len(frame) / self._bandwidth(*link)
+        if link not in self._bits_per_s:
+            self._bits_per_s[link] = self._bits_per_s[link[::-1]] = self._bandwidth(*link)
+        airtime_s = 8 * len(frame) / self._bits_per_s[link]
+        self.airtime_s[link[0]] += airtime_s
+        self._free_s[link] = sent_s = max(now_s, self._free_s[link]) + airtime_s
         return sent_s
 
-    def _delays_s(self, routes: Sequence[_Route]) -> list[float]:
+    def delays_s(self, routes: Sequence[_Route]) -> list[float]:
+        """Return how long frames are under way after they were sent, given the `ROUTE` of each."""
         if not self._plan.delays:
             return [0.0] * len(routes)
         return [delay_us / 1e6 for delay_us in _drawn(self._plan.delays_us, routes)]
@@ -104,10 +110,7 @@ class LinkModel:
     def _bandwidth(self, src: int, dst: int) -> float:
         if SERVER in (src, dst):
             return float("inf")
-        link = min(src, dst), max(src, dst)
-        if link not in self._bits_per_s:
-            self._bits_per_s[link] = 1000.0 * float(self._plan.bandwidth(*link))
-        return self._bits_per_s[link]
+        return 1000.0 * float(self._plan.bandwidth(min(src, dst), max(src, dst)))
 
 
 def _drawn(draw: Callable[[Any, Any, int, Any], NDArray[Any]], routes: Sequence[_Route]) -> list[Any]:

@@ -49,6 +49,7 @@ def _describe_cost(cost: Cost | None) -> dict[str, Any]:
         return dict.fromkeys(("modelled_seconds", "joules", "modelled"))
     details = {
         "network": cost.network,
+        "idealized": cost.is_idealized,
         "joules_by_cause": {cause: float(own.sum()) for cause, own in cost.joules_by_cause.items()},
         "joules_by_node": cost.spent_j[-1].tolist(),
         **{

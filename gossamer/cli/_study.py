@@ -25,6 +25,7 @@ from gossamer.trials import (
     load_fleet_study,
     load_study,
     modelled_costs,
+    network_note,
     ranking,
     reference_intervals,
     reference_means,
@@ -128,6 +129,8 @@ class _StudyPrinter(Printer):
             print("\nthe references in brackets take as many steps as the best case, with validated settings")
         if target is not None:
             print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
+        if note := network_note(ending.found):
+            print(f"\n{note}")
         out = ending.folder
         print(f"\ntable: {out / 'table.csv'}\ncurves: {out / 'curves.csv'}\nreport: {out / 'report.html'}")
 

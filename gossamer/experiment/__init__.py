@@ -15,6 +15,7 @@ from gossamer.experiment._data import (
     HEALS_NAMED,
     LOGS_CORRECTED,
     METHODS_CORRECTED,
+    ONE_CLOCK,
     PRIVACY_CORRECTED,
     READING,
     TESTS_DRAWN,

@@ -6,11 +6,11 @@ boards use where they broadcast.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, Literal
+from typing import Annotated, Any, Final, Literal
 
 import numpy as np
 from numpy.typing import NDArray
-from pydantic import Field
+from pydantic import BeforeValidator, Field
 
 from gossamer.experiment._section import NodeId, Section
 from gossamer.streams import EnvironmentStream, fractions
@@ -25,11 +25,17 @@ Microseconds = Annotated[int, Field(ge=0, le=1_000_000)]
 SET_BY_KIND: Final = ("rate_kbps", "preamble_us", "gap_us", "slot_us", "window", "window_max", "retries")
 
 
+def _without_none(kind: Any) -> Any:
+    """TOML has no null, so an override needs a word with which it can remove a file's radio."""
+    return None if kind == "none" else kind
+
+
 class RadioSection(Section):
     """One shared radio channel with carrier sense, instead of separate links. In lockstep, it only takes time."""
 
-    kind: Literal["esp_now", "wifi"] | None = None
-    """Turns the radio model on, with the frames and the timing of ESP-NOW, or of Wi-Fi through an access point."""
+    kind: Annotated[Literal["esp_now", "wifi", "none"] | None, BeforeValidator(_without_none)] = None
+    """Turns the radio model on, with the frames and the timing of ESP-NOW, or of Wi-Fi through an access point.
+    `none` is the same as leaving it out."""
     throughput_kbps: Annotated[float, Field(ge=1, le=1e7)] | None = None
     """With `kind`: the throughput of a single sender in kbit/s. The defaults are Espressif's measurements in the open
     air: 214 for ESP-NOW and 20,000 for Wi-Fi. More than the bit rate can carry is refused."""

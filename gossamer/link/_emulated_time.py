@@ -27,7 +27,7 @@ from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, MessageType
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.messages import Work
 from gossamer.spec.wire import Header, parse_frame
-from gossamer.timing import Speeds
+from gossamer.timing import Speeds, Timeline
 
 _STARTS_WORK: Final = (MessageType.ROUND, MessageType.COMMIT)
 _ANSWERS: Final = (MessageType.DONE, MessageType.METRICS)
@@ -56,7 +56,7 @@ class _Task:
 class EmulatedTime(EventClock):
     """A `gossamer.link.Transport` around that of emulated nodes. Until `begin`, it passes frames on in real time."""
 
-    def __init__(self, job: Job, carrier: Transport, speeds: Speeds, timetable: Timetable) -> None:
+    def __init__(self, job: Job, carrier: Transport, speeds: Timeline | Speeds, timetable: Timetable) -> None:
         super().__init__()
         self.key_of: Callable[[int, int], bytes | None] = lambda node, type_: None  # For checking the reports' tags.
         self.local_steps: dict[tuple[int, int], int] = {}  # By node and round; the reader removes them.
@@ -65,6 +65,7 @@ class EmulatedTime(EventClock):
         self._chooses_steps = chooses_steps(job.experiment)
         self._carrier = carrier
         self._speeds = speeds
+        self._emulated = Speeds(job)
         self._timetable = timetable
         self._has_begun = False
         self._probes: dict[int, int] = {}  # What each node counted for a loop of known length.
@@ -129,15 +130,14 @@ class EmulatedTime(EventClock):
         """Return the earliest end of a task, which is exact once it is finished, and whether the node stays so long."""
         node, report = task.node, task.report
         has_own_steps = self._chooses_steps and task.type == MessageType.ROUND
+        answers = () if self._working.get(node) is task else task.answers
         if self._emu.clock == "modelled" and not has_own_steps:
-            work_s = self._speeds.work_s(node, task.type, task.round)
+            work_s = self._speeds.task_s(node, task.type, task.round, answers)
         elif report is None:
             return 0.0, True
-        elif self._emu.clock == "modelled":
-            work_s = self._speeds.work_s(node, task.type, task.round)
-            work_s += self._speeds.extra_s(node, task.round, report.local_steps)
         else:
-            work_s = self._speeds.counted_s(node, task.type, task.round, report.instructions, report.local_steps)
+            instructions = report.instructions if self._emu.clock == "counted" else None
+            work_s = self._speeds.task_s(node, task.type, task.round, answers, report.local_steps, instructions)
         return self._timetable.works_until(node, task.began_s, work_s) if work_s else (task.began_s, True)
 
     def _await_report(self) -> None:
@@ -158,7 +158,7 @@ class EmulatedTime(EventClock):
         """Return how long the working nodes may all be silent. One that hangs is soon the only one at work."""
         if "patience_s" in self._emu.model_fields_set:
             return self._emu.patience_s
-        work_s = sum(self._speeds.work_s(task.node, task.type, task.round) for task in self._working.values())
+        work_s = sum(self._emulated.work_s(task.node, task.type, task.round) for task in self._working.values())
         return (_REMOTE_SILENCE_S if self._emu.backend == "remote" else _SILENCE_S) + _EMULATION_SLOWDOWN * work_s
 
     def _sort(self, came: Sequence[tuple[int, bytes]]) -> bool:
@@ -168,11 +168,21 @@ class EmulatedTime(EventClock):
             type_ = frame[1] if len(frame) >= HEADER_BYTES else 0
             if type_ == MessageType.WORK:
                 has_report |= self._take_report(node, frame)
-            elif node in self._working and (type_ >= DATA_TYPE_MIN or type_ in _ANSWERS):
+            elif node in self._working and (type_ >= DATA_TYPE_MIN or self._is_answer(node, type_, frame)):
                 self._working[node].answers.append(frame)
             else:
                 self._unasked.append((node, frame))
         return has_report or bool(self._unasked)
+
+    def _is_answer(self, node: int, type_: int, frame: bytes) -> bool:
+        """Tell whether a frame ends a task. It must be authentic, because its counts decide the task's duration."""
+        if type_ not in _ANSWERS:
+            return False
+        try:
+            parse_frame(frame, self.key_of(node, type_))
+        except FrameError:
+            return False
+        return True
 
     def _take_report(self, node: int, data: bytes) -> bool:
         """Note a WORK message; return whether it is authentic and tells something new."""

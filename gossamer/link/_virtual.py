@@ -9,16 +9,17 @@ import numpy as np
 
 from gossamer.air import Timetable
 from gossamer.errors import GossamerError, NodeLostError
-from gossamer.experiment import Experiment
+from gossamer.experiment import ONE_CLOCK, Experiment
 from gossamer.job import Job
 from gossamer.link._emulated_time import EmulatedTime
 from gossamer.link._events import ENDLESS, let_leave
+from gossamer.link._states import StateLog
 from gossamer.link.dialogue import Patience, Say, Transport
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.link.journal import Journal
 from gossamer.place import Row, Tell
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Speeds
+from gossamer.timing import Speeds, Timeline
 
 _RESUMED: Final = "continues from the last committed round"
 
@@ -49,10 +50,23 @@ class VirtualCoordinator(FreeCoordinator):
         journal: Journal,
     ) -> None:
         timetable = Timetable(job.experiment)
-        self._speeds = Speeds(job)
+        self._speeds = Timeline(job) if job.reading >= ONE_CLOCK else Speeds(job)
         self._time = EmulatedTime(job, carrier, self._speeds, timetable)
         medium = medium_of(job, timetable)
-        super().__init__(job, self._time, key, patience, self._time.clock_s, partial(_lose, tell), medium, say, journal)
+        nodes = job.experiment.experiment.nodes
+        states = StateLog(nodes, self._speeds, medium, timetable) if isinstance(self._speeds, Timeline) else None
+        super().__init__(
+            job,
+            self._time,
+            key,
+            patience,
+            self._time.clock_s,
+            partial(_lose, tell),
+            medium,
+            say,
+            journal,
+            states=states,
+        )
         self._wait_for_rounds(ENDLESS)
         self._time.key_of = self._dialogue.key_of
         self._phases_s = np.zeros((2, len(PHASES)))  # Predicted and counted, summed over all rows.

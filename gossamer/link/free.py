@@ -17,18 +17,19 @@ from gossamer.air.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, Experiment
 from gossamer.job import Job
+from gossamer.link._states import StateLog
 from gossamer.link._waiting import Waiting
 from gossamer.link._window import SendWindow
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
 from gossamer.link.journal import Entry, Journal
-from gossamer.place import Row
+from gossamer.place import STATES, Row
 from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import MessageType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.messages import Metrics, Peers, Provision
 from gossamer.spec.wire import Header
-from gossamer.timing import Speeds
+from gossamer.timing import Timeline
 
 _POLLS: Final = 1000  # in the time of patience; at most one a second
 
@@ -44,7 +45,7 @@ def check_real_time(experiment: Experiment) -> None:
         raise GossamerError(what, "the experiment", mend)
 
 
-def medium_of(job: Job, presence: Presence | None = None) -> Medium:
+def medium_of(job: Job, presence: Presence | None = None) -> Links | Radio:
     """Return what carries an experiment's data: a radio, or links."""
     model, presence = LinkModel(job.plan), presence or AlwaysThere()
     if job.experiment.radio.on:
@@ -60,6 +61,7 @@ class FreeCoordinator(Coordinator):
     A node reads its line between steps of its work, at moments that nobody knows. So data waits here while it could
     still change that work, and the order of the messages, which the `journal` keeps, decides every bit.
     With `window_frames`, a node gets only so many data frames before it has confirmed them.
+    With `states`, the clock is that of a `Timeline`, and rows say how their nodes spent its time.
     """
 
     def __init__(
@@ -74,6 +76,7 @@ class FreeCoordinator(Coordinator):
         say: Say = say_nothing,
         journal: Journal | None = None,
         window_frames: int | None = None,
+        states: StateLog | None = None,
     ) -> None:
         super().__init__(job, transport, key, patience, clock_s, on_lost, say=say)
         nodes = job.experiment.experiment.nodes
@@ -90,8 +93,12 @@ class FreeCoordinator(Coordinator):
         self._listed = job.plan.told(0)  # of all rounds
         self._sharing: set[int] = set()  # nodes that are done, but for frames which are not sent yet or awaited
         self._waiting = Waiting(job, key)
-        self._slowdowns = job.experiment.slowdowns()
-        self._resting: Agenda[int] = Agenda()  # slow nodes, until their next round
+        self._states = states
+        self._states_s: dict[tuple[int, int], list[float]] = {}  # by node and round, until the row is given out
+        self._slowdowns = [] if states else job.experiment.slowdowns()  # A timeline slows the work itself.
+        self._period_s = job.experiment.time.round_every_s or 0.0
+        self._round_began_s = [0.0] * nodes
+        self._resting: Agenda[int] = Agenda()  # nodes that pause until their next round
         self._given = 0  # rounds whose rows were given out
         self._reports: list[dict[int, tuple[Metrics, float]]] = [{} for _ in range(nodes)]  # by node: of each round
         self._done = [0] * nodes  # rounds that each has reported
@@ -111,14 +118,10 @@ class FreeCoordinator(Coordinator):
     @property
     def facts(self) -> dict[str, Any]:
         """Describe the clock: `slowdown` is the time that the nodes have worked, divided by the modelled time."""
-        speeds, modelled_s = Speeds(self._job), 0.0
+        modelled_s = 0.0
         with suppress(RulesFaultError):  # The model tries the rules out on made-up values.
-            modelled_s = sum(
-                speeds.work_s(node, type_, number)
-                for node, done in enumerate(self._done)
-                for number in range(done)
-                for type_ in (MessageType.ROUND, MessageType.COMMIT)
-            )
+            timeline = Timeline(self._job)
+            modelled_s = sum(timeline.expected_s(node, done) for node, done in enumerate(self._done))
         return {"slowdown": round(self._worked_s / modelled_s, 2)} if modelled_s else {}
 
     def start(self, committed: int) -> int:
@@ -161,7 +164,8 @@ class FreeCoordinator(Coordinator):
             self._ask_round(node, 0)
 
     def _ask_round(self, node: int, number: int) -> None:
-        known, peers = self._told.get(node), self._medium.peers(self._listed[node], node, self._now_s())
+        self._round_began_s[node] = now_s = self._now_s()
+        known, peers = self._told.get(node), self._medium.peers(self._listed[node], node, now_s)
         if known is None or (known is not peers and not np.array_equal(known, peers)):
             self._told[node] = peers
             self._windows[node].put(partial(self._send_peers, node, tuple(peers.tolist())))
@@ -219,6 +223,8 @@ class FreeCoordinator(Coordinator):
             return
         now_s = self._now_s()
         self._reports[node][number] = report, now_s
+        if self._states is not None:
+            self._states_s[node, number] = self._states.end_round(node, number, self._round_began_s[node], now_s)
         merging_s, self._asked_s[node] = now_s - self._asked_s[node], now_s
         self._keep(Entry("took", node, (number, round(1e6 * self._training_s[node]), round(1e6 * merging_s))))
         self._worked_s += self._training_s[node] + merging_s
@@ -227,8 +233,10 @@ class FreeCoordinator(Coordinator):
         if number + 1 == self._rounds:
             return
         factors = [slow.factor for slow in self._slowdowns if node in slow.nodes and slow.first <= number < slow.end]
+        rest_s = self._round_began_s[node] + self._period_s - now_s
         if factors:
-            rest_s = (max(factors) - 1) * (self._training_s[node] + merging_s)
+            rest_s = max(rest_s, (max(factors) - 1) * (self._training_s[node] + merging_s))
+        if factors or rest_s > 0:
             self._resting.put(now_s + rest_s, node)
             self._heard_s[node] += rest_s  # it is not silent meanwhile
         else:
@@ -319,4 +327,6 @@ class FreeCoordinator(Coordinator):
         report, at_s = self._reports[node].pop(number, (None, 0.0))
         row = self._row(node, report, int(self._lost_frames[node, number]))
         row["at_s"] = round(at_s, 6)
+        if self._states is not None:
+            row["states_s"] = self._states_s.pop((node, number), None) or [0.0] * len(STATES)
         return row

@@ -29,7 +29,7 @@ from gossamer.report._chart import (
     ticks,
 )
 from gossamer.report._clips import PLOT_WIDTH, Clip, ClipGroup, ClipKind, Stretch
-from gossamer.report._costs import MODELLED, cost_charts, cost_lines
+from gossamer.report._costs import IDEALIZED, MODELLED, cost_charts, cost_lines
 from gossamer.report._extra import extra_charts
 from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
 from gossamer.report._holdings import holdings_page

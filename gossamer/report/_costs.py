@@ -23,12 +23,10 @@ from gossamer.timing import Cost, capacities_j
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
 _NO_MODULE: Final = "these figures are hypothetical, because no ESP32-S3 module holds such a node"
-_SEVERAL_RADIOS: Final = (
-    'one radio cannot send on so many links at once; radio.kind = "esp_now" or "wifi" models one shared channel'
+IDEALIZED: Final = (
+    'these seconds and joules are idealized: each link has its own transmitter, unless radio.kind = "wifi" or "esp_now"'
 )
-_FLASH_REMEDY: Final = (
-    "the flash wears only while rounds go on, as each writes a checkpoint; for longer use, raise time.round_every_s"
-)
+_FLASH_REMEDY: Final = "checkpoints wear the flash; for longer use, raise time.checkpoint_every or time.round_every_s"
 _FLASH_ENOUGH_H: Final = 10 * 365 * 24
 _NODES_LISTED: Final = 16
 
@@ -83,8 +81,8 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
             by_joules.append(replace(series, x=_rounded(cost.spent_j[rounds].mean(axis=1))))
     runs = {run_mark(tally.name, number): _of_run(cost) for number, tally, cost in priced}
     note = f"{MODELLED} Means over the nodes; the battery is the first to run out, and each life is the shortest."
-    if any(cost.needs_several_radios for _, _, cost in priced):
-        note += f" Note that {escape(_SEVERAL_RADIOS)}."
+    if any(cost.is_idealized for _, _, cost in priced):
+        note += f" Over separate links, {escape(IDEALIZED)}."
     if too_large := [tally.name for _, tally, cost in priced if not cost.fits_a_module]:
         note += f" In {escape(', '.join(too_large))}, {_NO_MODULE}."
     tables = _table(note, "run", runs)
@@ -122,7 +120,7 @@ def cost_lines(cost: Cost) -> list[str]:
         f"  at {figures['mean current']}, {battery}{flash}",
         *([] if cost.fits_a_module else [f"  {_NO_MODULE}"]),
         *([f"  {_FLASH_REMEDY}"] if flash and cost.flash_life_h[first] < _FLASH_ENOUGH_H else []),
-        *([f"  {_SEVERAL_RADIOS}"] if cost.needs_several_radios else []),
+        *([f"  {IDEALIZED}"] if cost.is_idealized else []),
     ]
 
 

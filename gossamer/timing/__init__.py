@@ -27,6 +27,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.timing._power import Currents
     from gossamer.timing._silence import longest_work_s
     from gossamer.timing._speeds import Speeds
+    from gossamer.timing._timeline import Timeline
     from gossamer.timing._tuned import CYCLE_TABLES, board_costs, board_table, cycle_table_of, table_warnings
     from gossamer.timing._workload import Workload
 

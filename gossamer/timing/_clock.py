@@ -1,11 +1,13 @@
-"""Lay out each node's round in time, from what it did (docs/experiments/experiment.md).
+"""Find the seconds and joules of each node's rounds (docs/experiments/experiment.md).
 
-Every round is priced on its own, so rounds give the same numbers one by one as all at once.
+A lockstep round is priced from what the nodes did in it, so rounds give the same numbers one by one as all at once.
+A free run has recorded its times, and only the currents are applied to them.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,7 +17,7 @@ from gossamer.experiment import COSTS_CORRECTED, READING, Experiment
 from gossamer.spec.constants import PolicyKind
 from gossamer.streams import EnvironmentStream, between, fractions
 from gossamer.timing._links import SeparateLinks
-from gossamer.timing._network import Counts, Exchange, SharedChannel
+from gossamer.timing._network import Counts, SharedChannel
 from gossamer.timing._power import Currents
 from gossamer.timing._workload import Workload
 
@@ -29,6 +31,27 @@ def slowness(experiment: Experiment) -> F64:
     return np.linspace(1.0, options.slowest, head.nodes) * between(1.0, options.spread, drawn)
 
 
+def checkpoint_sectors(workload: Workload) -> F64:
+    """Return the sectors that each node erases for a checkpoint, [N]."""
+    return np.ceil((CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes) / SECTOR_BYTES)
+
+
+def checkpoint_s(workload: Workload) -> F64:
+    """Return how long each node waits for its flash when it writes a checkpoint, [N]."""
+    # The head is programmed last, and on its own (gs_flash.c).
+    pages = np.ceil((CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes) / PAGE_BYTES) + 1
+    return np.asarray(checkpoint_sectors(workload) * (SECTOR_ERASE_US / 1e6) + pages * (PAGE_PROGRAM_US / 1e6))
+
+
+class _Busy(NamedTuple):
+    """The seconds for which nodes work in some rounds, each [R, N]."""
+
+    before_s: F64  # Until they can send.
+    receive_s: F64
+    after_s: F64
+    flash_s: F64
+
+
 @dataclass(frozen=True)
 class Rounds:
     """Hold what some rounds cost each node, all [R, N]."""
@@ -39,6 +62,7 @@ class Rounds:
     joules: dict[str, F64]  # by cause
     pause_s: F64  # The part of the duration that follows the round's work, until `time.round_every_s` is over.
     pause_joules: dict[str, F64]  # The part of `joules` that is spent in it.
+    busy_s: F64  # From the start of the round to the end of its work.
 
     @property
     def all_joules(self) -> F64:
@@ -59,19 +83,54 @@ class Clock:
         self._idle_ma = np.array([by_clock[mhz].idle for mhz in clocks_mhz.tolist()])
         retries_losses = reading >= COSTS_CORRECTED
         self.network = (
-            SharedChannel(experiment, retries_losses) if experiment.radio.on else SeparateLinks(experiment, workload)
+            SharedChannel(experiment, workload, retries_losses)
+            if experiment.radio.on
+            else SeparateLinks(experiment, workload)
         )
         self._cycle_s = slowness(experiment) / (clocks_mhz * 1e6)
         self._slowdowns = experiment.slowdowns(reading)
-        written_bytes = CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes
-        self.sectors = np.ceil(written_bytes / SECTOR_BYTES)  # Each node erases so many for a checkpoint.
-        pages = np.ceil(written_bytes / PAGE_BYTES) + 1  # The head is programmed last, and on its own (gs_flash.c).
-        self._flash_s = self.sectors * (SECTOR_ERASE_US / 1e6) + pages * (PAGE_PROGRAM_US / 1e6)
+        self._flash_s = checkpoint_s(workload)
         self._has_radio = experiment.policy.kind is not PolicyKind.LOCAL
         self._sleeps = experiment.energy.wait == "sleep"
 
     def price(self, counts: Counts, first: int = 0) -> Rounds:
-        """Return the cost of the rounds from `first` on. Free-running nodes need all their rounds at once."""
+        """Return the cost of the lockstep rounds from `first` on."""
+        here = counts.present
+        before_s, receive_s, after_s, flash_s = self._busy(counts, first)
+        computing_s = before_s + receive_s + after_s
+        # A node that sleeps cannot receive, so then all begin to send together.
+        ready_s = np.broadcast_to(before_s.max(axis=1, keepdims=True), here.shape) if self._sleeps else before_s
+        exchange = self.network.exchange(counts, ready_s, first)
+        heard_s = exchange.end_s + receive_s if self._sleeps else np.maximum(exchange.end_s, ready_s + receive_s)
+        longest_s = (here * (heard_s + after_s + flash_s)).max(axis=1, keepdims=True)
+
+        def joules_in(span_s: F64) -> dict[str, F64]:
+            radio_s = here * (exchange.end_s - ready_s if self._sleeps else span_s)
+            return self._joules(span_s, radio_s, computing_s, flash_s, exchange.sending_s, exchange.airtime_s)
+
+        every_s = self._experiment.time.round_every_s
+        busy_s = np.broadcast_to(longest_s, here.shape)
+        busy_joules = joules_in(busy_s)
+        duration_s = np.maximum(busy_s, every_s or 0)
+        joules = joules_in(duration_s) if every_s else busy_joules
+        pause_joules = {cause: own - busy_joules[cause] for cause, own in joules.items()}
+        return Rounds(duration_s, exchange.airtime_s, flash_s > 0, joules, duration_s - busy_s, pause_joules, busy_s)
+
+    def read(self, at_s: F64, states_s: F64) -> Rounds:
+        """Return the rounds of a free run from its recorded times, [R, N] and [R, N, STATES]."""
+        computing_s, flash_s, sending_s, airtime_s, awake_s, paused_s = np.moveaxis(states_s, 2, 0)
+        duration_s = np.diff(np.maximum.accumulate(at_s, axis=0), axis=0, prepend=0)  # A node that has left reports 0.
+        busy_s = duration_s - paused_s
+        spent = self._joules(duration_s, awake_s, computing_s, flash_s, sending_s, airtime_s)
+        # A row includes the pause before its round. Currents and lives also count the one that would follow the last.
+        pause_s, never_s = np.zeros((2, *at_s.shape))
+        pause_s[-1] = np.where(at_s[-1] > 0, np.maximum((self._experiment.time.round_every_s or 0) - busy_s[-1], 0), 0)
+        awake_share = awake_s.sum(axis=0) / np.maximum(duration_s.sum(axis=0), 1e-6)
+        pause_joules = self._joules(pause_s, awake_share * pause_s, never_s, never_s, never_s, never_s)
+        joules = {cause: spent[cause] + pause_joules[cause] for cause in spent}
+        return Rounds(duration_s + pause_s, airtime_s, flash_s > 0, joules, pause_s, pause_joules, busy_s)
+
+    def _busy(self, counts: Counts, first: int) -> _Busy:
         work, here = self._work, counts.present
         numbers = np.arange(first, first + len(here))[:, None]
         steps = work.steps if counts.local_steps is None else counts.local_steps
@@ -82,33 +141,10 @@ class Clock:
         before_s = cycle_s * (steps * work.step + work.before + counts.bytes_sent * work.byte_sent) + waits_s
         receive_s = cycle_s * counts.bytes_received * work.byte_received
         after_s = cycle_s * (work.after + counts.messages_merged * work.message_merged + saves * work.checkpoint)
-        flash_s, computing_s = saves * self._flash_s, before_s + receive_s + after_s
-        # A node that sleeps cannot receive, so then all begin to send together.
-        ready_s = np.broadcast_to(before_s.max(axis=1, keepdims=True), here.shape) if self._sleeps else before_s
-        exchange = self.network.exchange(counts, ready_s, first)
-        if counts.at_s is not None:
-            virtual_s = slowed * self._virtual_s(numbers, steps) + waits_s
-            duration_s, radio_s = self._free_running(counts, before_s + after_s + flash_s - virtual_s)
-            joules = self._joules(duration_s, radio_s, computing_s, flash_s, exchange)
-            busy_s, busy_joules = duration_s, joules
-        else:
-            heard_s = exchange.end_s + receive_s if self._sleeps else np.maximum(exchange.end_s, ready_s + receive_s)
-            longest_s = (here * (heard_s + after_s + flash_s)).max(axis=1, keepdims=True)
-
-            def joules_in(span_s: F64) -> dict[str, F64]:
-                radio_s = here * (exchange.end_s - ready_s if self._sleeps else span_s)
-                return self._joules(span_s, radio_s, computing_s, flash_s, exchange)
-
-            every_s = self._experiment.time.round_every_s
-            busy_s = np.broadcast_to(longest_s, here.shape)
-            busy_joules = joules_in(busy_s)
-            duration_s = np.maximum(busy_s, every_s or 0)
-            joules = joules_in(duration_s) if every_s else busy_joules
-        pause_joules = {cause: own - busy_joules[cause] for cause, own in joules.items()}
-        return Rounds(duration_s, exchange.airtime_s, saves, joules, duration_s - busy_s, pause_joules)
+        return _Busy(before_s, receive_s, after_s, saves * self._flash_s)
 
     def _joules(
-        self, duration_s: F64, radio_s: F64, computing_s: F64, flash_s: F64, exchange: Exchange
+        self, duration_s: F64, radio_s: F64, computing_s: F64, flash_s: F64, sending_s: F64, airtime_s: F64
     ) -> dict[str, F64]:
         """Return the energy by cause of rounds that last `duration_s`, with the radio on for `radio_s`."""
         awake_s = radio_s * 0.0 if self._sleeps else radio_s
@@ -124,8 +160,8 @@ class Clock:
         charges = {
             "computing": computing_s * (self._compute_ma - self._idle_ma + base_ma),
             "flash": flash_s * (amperes.flash + base_ma),
-            "sending": exchange.airtime_s * amperes.send,
-            "listening": np.maximum(radio_s - exchange.sending_s, 0) * amperes.listen,
+            "sending": airtime_s * amperes.send,
+            "listening": np.maximum(radio_s - sending_s, 0) * amperes.listen,
             "waiting": idle_s * self._idle_ma + np.maximum(asleep_s, 0) * amperes.sleep,
         }
         return {cause: mas * self._experiment.energy.volts / 1000 for cause, mas in charges.items()}
@@ -137,28 +173,3 @@ class Clock:
             during, nodes = (slow.first <= numbers) & (numbers < slow.end), list(slow.nodes)
             factors[:, nodes] = np.maximum(factors[:, nodes], during * slow.factor)
         return factors
-
-    # --- free-running nodes ---
-
-    def _virtual_s(self, numbers: NDArray[np.int64], steps: F64) -> F64:
-        """Return the computing time that virtual time has charged, apart from the waits that boards have too."""
-        head, work = self._experiment.experiment, self._work
-        tested = ((numbers + 1) % head.eval_every == 0) | (numbers + 1 == head.rounds)
-        instructions = steps * work.virtual_step + work.virtual_round + tested * work.virtual_test
-        instruction_s = self._cycle_s * self._experiment.time.cycles_per_instruction
-        return np.asarray(instructions * instruction_s + tested * work.virtual_test_wait_s)
-
-    def _free_running(self, counts: Counts, longer_s: F64) -> tuple[F64, F64]:
-        """Return the rounds' durations and the time awake: the waits as simulated, with a board's longer work."""
-        assert counts.at_s is not None
-        duty, churn = self._experiment.duty, self._experiment.churn
-        ends_s = np.maximum.accumulate(counts.at_s, axis=0)  # a node that has left reports 0
-        simulated_s = np.diff(ends_s, axis=0, prepend=0)
-        away_s = np.zeros_like(ends_s)  # since the start
-        for absence in churn.absent:
-            returns_s = np.inf if absence.returns_s is None else absence.returns_s
-            away_s[:, absence.node] += ends_s[:, absence.node].clip(absence.leaves_s, returns_s) - absence.leaves_s
-        awake = duty.awake_s / duty.period_s if duty.awake_s and duty.period_s else 1.0
-        awake *= churn.up_s / (churn.up_s + churn.down_s) if churn.up_s and churn.down_s else 1.0
-        duration_s = np.maximum(simulated_s + longer_s / awake, 0)
-        return duration_s, awake * np.maximum(duration_s - np.diff(away_s, axis=0, prepend=0), 0)

@@ -15,8 +15,9 @@ from gossamer._quantities import duration
 from gossamer.errors import RunError
 from gossamer.experiment import COSTS_CORRECTED, READING, Experiment, drains, ranges
 from gossamer.timing._billing import bill
-from gossamer.timing._clock import Clock
-from gossamer.timing._earlier import earlier_bill, earlier_warnings
+from gossamer.timing._clock import Clock, checkpoint_sectors
+from gossamer.timing._earlier import EarlierFreeClock, earlier_bill, earlier_warnings
+from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts
 from gossamer.timing._oversize import oversize_warnings
 from gossamer.timing._workload import Workload
@@ -40,7 +41,8 @@ class Cost:
     network: str
     """What carries the frames, in words."""
     elapsed_s: NDArray[np.float64]
-    """The time at which all nodes have ended each round, before its pause, [R]. It stops when no node has power."""
+    """The time at which all nodes have ended each round, before its pause, [R]. In lockstep, it stops when no
+    node has power."""
     spent_j: NDArray[np.float64]
     """The energy that each node has spent by then, [R, N]. It is at most what its battery holds."""
     joules_by_cause: Mapping[str, NDArray[np.float64]]
@@ -75,6 +77,11 @@ class Cost:
         return float(self.spent_j[-1].sum())
 
     @property
+    def is_idealized(self) -> bool:
+        """Whether nodes sent over separate links, each with its own transmitter, which no board has."""
+        return self.network == SeparateLinks.name and bool(self.airtime_s.any())
+
+    @property
     def needs_several_radios(self) -> bool:
         """Whether separate links let a node transmit for longer than the run lasts, which one radio cannot do."""
         return bool(self.airtime_s.max() > self.seconds * (1 + 1e-9))
@@ -103,8 +110,15 @@ class Cost:
 
 def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading: int = READING) -> Cost:
     """Price the rounds of a run, of which there is at least one, as the version with its `reading` does."""
-    clock, capacity_j = Clock(experiment, workload, reading), capacities_j(experiment)
-    rounds = clock.price(counts)
+    capacity_j, sectors = capacities_j(experiment), checkpoint_sectors(workload)
+    if counts.at_s is not None and counts.states_s is not None:
+        clock = Clock(experiment, workload, reading)
+        rounds = clock.read(counts.at_s, counts.states_s)
+        recorded_s = np.maximum.accumulate(counts.at_s.max(axis=1))
+    else:
+        clock = (Clock if counts.at_s is None else EarlierFreeClock)(experiment, workload, reading)
+        rounds = clock.price(counts)
+        recorded_s = None
     each_j = rounds.all_joules
     powered = np.ones(each_j.shape, np.bool_)
     is_earlier = reading < COSTS_CORRECTED
@@ -116,7 +130,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
     duration_s = powered * rounds.duration_s
     powered_s = duration_s.sum(axis=0)
     saved = rounds.checkpoints.sum(axis=0)
-    places = np.maximum(CHECKPOINT_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, CHECKPOINT_PLACES_MIN)
+    places = np.maximum(CHECKPOINT_PARTITION_BYTES // SECTOR_BYTES // sectors, CHECKPOINT_PLACES_MIN)
     empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
     lasted = min(empty.values(), default=len(each_j))
     went_on = not is_earlier and not drains(experiment) and lasted < len(each_j)
@@ -125,11 +139,11 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         mean_ma = 1000 * (powered * each_j).cumsum(axis=0)[-1] / experiment.energy.volts / powered_s
     return Cost(
         network=clock.network.name,
-        elapsed_s=billed.elapsed_s,
+        elapsed_s=billed.elapsed_s if recorded_s is None else recorded_s,
         spent_j=billed.spent_j,
         joules_by_cause=billed.joules_by_cause,
         airtime_s=rounds.airtime_s.sum(axis=0),
-        flash_erases=(saved * clock.sectors).astype(np.int64),
+        flash_erases=(saved * sectors).astype(np.int64),
         flash_life_h=flash_life_h,
         mean_ma=mean_ma,
         battery_mah=np.broadcast_to(experiment.energy.battery_mah or NOMINAL_MAH, len(saved)).astype(np.float64),
@@ -137,7 +151,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         warnings=(
             *oversize_warnings(workload.oversize_bytes),
             *clock.network.warnings(),
-            *_period_warnings(experiment, duration_s),
+            *_period_warnings(experiment, powered * rounds.busy_s),
             *_battery_warnings(experiment, empty),
             *(earlier_warnings(experiment, rounds, billed) if is_earlier else ()),
         ),
@@ -146,8 +160,8 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
     )
 
 
-def _period_warnings(experiment: Experiment, duration_s: F64) -> list[str]:
-    every_s, rounds_s = experiment.time.round_every_s, duration_s.max(axis=1)
+def _period_warnings(experiment: Experiment, busy_s: F64) -> list[str]:
+    every_s, rounds_s = experiment.time.round_every_s, busy_s.max(axis=1)
     if every_s is None or not (late := np.count_nonzero(rounds_s > every_s)):
         return []
     return [

@@ -14,7 +14,7 @@ from gossamer.experiment import Experiment, drains
 from gossamer.spec import rng
 from gossamer.spec.constants import PolicyKind, Stream
 from gossamer.spec.plan import AllOthers, Plan
-from gossamer.timing._network import Counts, Exchange
+from gossamer.timing._network import Counts, Exchange, longest_delays_s
 from gossamer.timing._workload import Workload
 
 F64 = NDArray[np.float64]
@@ -40,10 +40,7 @@ class SeparateLinks:
         self._mean_byte_s = 8e-3 / (sum(link.bandwidth_kbps) / 2)  # also that of the server's links
         rates = {*link.bandwidth_kbps, *(own.bandwidth_kbps for own in link.between)} - {None}
         self._is_uniform = len(rates) == 1 or plan.policy is PolicyKind.FEDAVG
-        delay_ms = np.full(plan.nodes, link.delay_ms, np.float64)
-        for own in link.between:
-            np.maximum.at(delay_ms, list(own.nodes), own.delay_ms or 0)
-        self._delay_s = (delay_ms + link.jitter_ms) / 1000 * workload.trips
+        self._delay_s = longest_delays_s(experiment, workload)
         uniform_s = self._mean_byte_s if self._is_uniform else None
         self._graph = lru_cache(8)(lambda round_: _Graph(plan, round_, uniform_s))
         self._ahead = max(1, _AHEAD // (plan.nodes * max(self._to_some, 1)))  # rounds

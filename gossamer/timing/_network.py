@@ -36,12 +36,18 @@ class Counts:
     local_steps: F64 | None = None  # if rules chose them
     at_s: F64 | None = None  # of free-running nodes
     frames_lost: F64 | None = None  # Trials of earlier versions did not keep it with the other counts.
+    states_s: F64 | None = None  # [R, N, STATES], of free-running nodes since `ONE_CLOCK`
 
     COLUMNS: ClassVar = ("present", "bytes_sent", "frames_sent", "bytes_received", "frames_received", "messages_merged")
 
     @classmethod
     def of(
-        cls, columns: Mapping[str, NDArray[Any]], extra: Mapping[str, F64], workload: Workload, at_s: F64 | None = None
+        cls,
+        columns: Mapping[str, NDArray[Any]],
+        extra: Mapping[str, F64],
+        workload: Workload,
+        at_s: F64 | None = None,
+        states_s: F64 | None = None,
     ) -> Self:
         """Take a run's columns and its extra columns."""
         present, *counts = (np.ascontiguousarray(columns[name], np.float64) for name in cls.COLUMNS)
@@ -49,7 +55,7 @@ class Counts:
         steps = None if chosen is None else np.nan_to_num(chosen)
         named = dict(zip(cls.COLUMNS[1:], counts, strict=True))
         lost = np.ascontiguousarray(columns["frames_lost"], np.float64)
-        return cls(present > 0, **named, local_steps=steps, at_s=at_s, frames_lost=lost)
+        return cls(present > 0, **named, local_steps=steps, at_s=at_s, frames_lost=lost, states_s=states_s)
 
     @classmethod
     def of_rows(cls, rounds: Sequence[Sequence[Row]], workload: Workload) -> Self:
@@ -62,7 +68,9 @@ class Counts:
         if workload.chooses_steps.any():
             steps = [[row.get("extra", {}).get("local_steps", 0) for row in rows] for rows in rounds]
             extra["local_steps"] = np.array(steps, np.float64)
-        return cls.of(columns, extra, workload, columns.get("at_s"))
+        has_states = "states_s" in rounds[0][0]
+        states_s = np.array([[row["states_s"] for row in rows] for rows in rounds]) if has_states else None
+        return cls.of(columns, extra, workload, columns.get("at_s"), states_s)
 
 
 @dataclass(frozen=True)
@@ -74,15 +82,25 @@ class Exchange:
     sending_s: F64  # during which any of them transmits
 
 
+def longest_delays_s(experiment: Experiment, workload: Workload) -> F64:
+    """Return how long the delays of [link] can hold up each node's exchange, [N]."""
+    link = experiment.link
+    delay_ms = np.full(experiment.experiment.nodes, link.delay_ms, np.float64)
+    for between in link.between:
+        np.maximum.at(delay_ms, list(between.nodes), between.delay_ms or 0)
+    return (delay_ms + link.jitter_ms) / 1000 * workload.trips
+
+
 class SharedChannel:
     """Let all nodes take turns on one channel, as [radio] describes."""
 
-    def __init__(self, experiment: Experiment, retries_losses: bool = True) -> None:
+    def __init__(self, experiment: Experiment, workload: Workload, retries_losses: bool = True) -> None:
         self._experiment, self._mtu_bytes = experiment, experiment.link.mtu_bytes
         self._has_server = experiment.policy.kind is PolicyKind.FEDAVG
         channel = Channel.of(experiment.radio)
         self._channel = channel.direct() if self._has_server else channel
         self._retries = channel.options.retries if retries_losses else 0
+        self._delay_s = longest_delays_s(experiment, workload)
         self.name = {"esp_now": "ESP-NOW", "wifi": "Wi-Fi", None: "a shared radio channel"}[experiment.radio.kind]
 
     def exchange(self, counts: Counts, ready_s: F64, first: int) -> Exchange:
@@ -100,6 +118,7 @@ class SharedChannel:
         if self._has_server:
             served = counts.frames_received, counts.bytes_received, self._mtu_bytes, np.ones_like(senders)
             end_s += self._channel.carry_s(*served)[1].sum(axis=1, keepdims=True)
+        end_s += np.where(frames > 0, self._delay_s, 0).max(axis=1, keepdims=True)
         return Exchange(end_s, airtime_s, airtime_s)
 
     @cached_property

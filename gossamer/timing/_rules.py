@@ -148,7 +148,7 @@ class Rehearsal:
 
 
 class BriefRehearsal(Rehearsal):
-    """Rehearse once, as the node with the most peers. That is precise enough for a time that decides no result."""
+    """Rehearse once, as the node with the most peers."""
 
     _rounds = 2  # the first is often unlike the others
     _merges_once = True

@@ -1,8 +1,12 @@
-"""Convert the instructions of free-running nodes into seconds of virtual time."""
+"""Time the untuned instructions of emulated nodes, including their test.
+
+This bounds how long an emulator may be silent, and is the virtual time of runs that began before `ONE_CLOCK`.
+"""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -49,6 +53,21 @@ class Speeds:
             return 0.0
         times = self._predicted(round_)
         return (times.until_done_s if type_ == _ROUND else times.until_report_s)[node]
+
+    def task_s(
+        self,
+        node: int,
+        type_: int,
+        round_: int,
+        answers: Sequence[bytes],
+        local_steps: int | None = None,
+        instructions: int | None = None,
+    ) -> float:
+        """Return what `Timeline.task_s` was in earlier runs, where the answers had no effect."""
+        if instructions is not None:
+            return self.counted_s(node, type_, round_, instructions, local_steps or 0)
+        extra_s = 0.0 if local_steps is None else self.extra_s(node, round_, local_steps)
+        return self.work_s(node, type_, round_) + extra_s
 
     def extra_s(self, node: int, round_: int, local_steps: int) -> float:
         """Return how much longer than `work_s` says a round takes whose steps an author's rules chose."""

@@ -9,7 +9,7 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import chooses_steps
+from gossamer.experiment import ONE_CLOCK, chooses_steps
 from gossamer.job import Job
 from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import PHASES, PolicyKind
@@ -49,7 +49,7 @@ class Workload:
     to_each: F64  # messages per round to each peer
     to_some: F64  # further ones, which are spread over the peers
     trips: F64  # over the links in a round: 2 where messages are answers
-    # What the virtual time of free-running nodes has charged, as instructions and as waits; 0 in lockstep.
+    # What the virtual time of a free run before `ONE_CLOCK` has charged, as instructions and as waits; otherwise 0.
     virtual_step: F64
     virtual_round: F64  # besides the steps and the test
     virtual_test: F64
@@ -63,9 +63,14 @@ class Workload:
         This rehearses the rules, so a run does it once and passes the result on.
         """
         try:
-            return cls(**_board_columns(job), **_virtual_columns(job), oversize_bytes=oversize_bytes(job))
+            return cls.rehearsed(job)
         except RulesFaultError:
             return None
+
+    @classmethod
+    def rehearsed(cls, job: Job) -> Self:
+        """Do the same, but raise RulesFaultError if the rules fail."""
+        return cls(**_board_columns(job), **_virtual_columns(job), oversize_bytes=oversize_bytes(job))
 
     def stored(self) -> dict[str, Any]:
         """Return JSON values: one number for an array whose nodes are all alike."""
@@ -155,7 +160,7 @@ def _typical_traffic(costs: Costs) -> tuple[Traffic, float, float]:
 
 def _virtual_columns(job: Job) -> dict[str, F64]:
     head, nothing = job.experiment.experiment, np.zeros(len(job.shards))
-    if head.pace == "lockstep":
+    if head.pace == "lockstep" or job.reading >= ONE_CLOCK:
         return dict.fromkeys(("virtual_step", "virtual_round", "virtual_test", "virtual_test_wait_s"), nothing)
     plain, tested = (predict(job, number)[:, _VIRTUAL] for number in (0, head.rounds - 1))
     # If every round has a test, both predictions include it, and their difference is 0.

@@ -21,6 +21,7 @@ from gossamer.trials._report import (
     body,
     grouped,
     modelled_costs,
+    network_note,
     page,
     ranking,
     setting_lines,

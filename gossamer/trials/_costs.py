@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.traffic import COUNTED
 from gossamer.job import Job
-from gossamer.place import Row
+from gossamer.place import STATES, Row
 from gossamer.timing import Counts, Workload
 
 _COUNT: Final = "count."  # begins the names of the counts in a trial's file
@@ -67,6 +67,8 @@ class Usage:
         workload = Workload.from_stored(json.loads(str(arrays[_WORKLOAD])), shape[-1])
         counts = {name.removeprefix(_COUNT): arrays[name] for name in arrays if name.startswith(_COUNT)}
         kinds = {name: "b" if name == "present" else "f" for name in counts}
-        if workload is None or any(own.shape != shape or own.dtype.kind != kinds[name] for name, own in counts.items()):
+        shapes = dict.fromkeys(counts, shape) | {"states_s": (*shape, len(STATES))}
+        fits = all(array.shape == shapes[name] and array.dtype.kind == kinds[name] for name, array in counts.items())
+        if workload is None or not fits:
             return None
         return cls(workload, Counts(**counts))

@@ -17,6 +17,7 @@ from pydantic import BeforeValidator, Field, ValidationError
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import (
     FREE_CORRECTED,
+    ONE_CLOCK,
     Experiment,
     NonNegative,
     Section,
@@ -154,6 +155,10 @@ class Trial:
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(f"reading {FREE_CORRECTED}".encode())  # earlier results are wrong, and must not be reused
+            if self.place == "sim" or (self.place == "emu" and self.experiment.has_virtual_clock):
+                text.update(
+                    f"reading {ONE_CLOCK}".encode() + CYCLE_TABLES[cycle_table_of(self.experiment)].read_bytes()
+                )
         if drains(self.experiment):  # the modelled energy decides when nodes leave
             text.update(STANDARD.read_bytes() + CYCLE_TABLES[cycle_table_of(self.experiment)].read_bytes())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too

@@ -16,6 +16,7 @@ from gossamer._results.references import as_shown, reference_label
 from gossamer.experiment import shared_idle_options
 from gossamer.report import (
     COLORS,
+    IDEALIZED,
     MODELLED,
     SCRIPT,
     Series,
@@ -157,6 +158,12 @@ def write_score(value: Interval, metric: Metric, digits: int = 2) -> str:
     return write_interval(value, metric.factor, metric.decimals(value.mean, digits))
 
 
+def network_note(found: Found) -> str:
+    """Return a sentence on the seconds and joules of trials over separate links; nothing if there are none."""
+    is_idealized = any(outcome.cost is not None and outcome.cost.is_idealized for _, outcome in found)
+    return f"Over separate links, {IDEALIZED}." if is_idealized else ""
+
+
 def modelled_costs(own: Found, target: float | None) -> dict[str, Interval]:
     """Return a case's modelled seconds and joules per node, and those until the target over the seeds that met it."""
     figures, nodes = [outcome.figures(target) for _, outcome in own], own[0][0].experiment.experiment.nodes
@@ -293,7 +300,8 @@ def _ranking(
     if target is not None:
         modelled += [f"seconds to {score_writer(metric)(target)}", "J per node until then"]
     tables = html_table(note, good, good_rows) + html_table("Cost, in the same order.", cost, cost_rows)
-    return tables + html_table(f"Time and energy. {MODELLED}", modelled, modelled_rows)
+    note = network_note([trial for found in cases.values() for trial in found])
+    return tables + html_table(f"Time and energy. {MODELLED} {note}".rstrip(), modelled, modelled_rows)
 
 
 def _extra(cases: dict[str, list[tuple[Trial, Outcome]]]) -> str:

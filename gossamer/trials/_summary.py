@@ -20,6 +20,7 @@ from gossamer.trials._report import (
     Found,
     grouped,
     modelled_costs,
+    network_note,
     ranking,
     setting_lines,
     warnings_of,
@@ -69,6 +70,8 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
             lines.append(f"| {' | '.join(cells)} |")
         for text in setting_lines(cases):
             lines += ["", f"{in_markdown(text)}."]
+    if idealized := network_note(found):
+        lines += ["", idealized]
     lines += _reference_table(list(grouped(found)), references, study.metric, is_private)
     return "\n".join(lines) + "\n"
 
