@@ -22,9 +22,7 @@ from gossamer.trials import TimedOutcome
 
 HERE = Path(__file__).parent
 EXAMPLE = HERE.parent / "examples" / "digits_gist.toml"
-# Virtual time has no flash and charges the test, so both are made negligible. FREE gives it a board's speed.
-COMMON = ("experiment.eval_every=6", "data.test_fraction=0.01", "time.checkpoint_every=0")
-FREE = ("experiment.pace=free", "time.cycles_per_instruction=0.81")
+COMMON = ("experiment.eval_every=6", "time.checkpoint_every=0")  # Checkpoints would hide the differences.
 DPSGD = ("policy.name=dpsgd",)
 UNEQUAL = "link.bandwidth_kbps=[100, 1000]"
 NETWORKS = {
@@ -65,7 +63,7 @@ def ratio(options: Sequence[str], rounds: int, seed: int = 1) -> float:
     overrides = [*COMMON, f"experiment.rounds={rounds}", f"experiment.seed={seed}", *options]
     cost = outcome_of(overrides).cost
     assert cost is not None
-    return cost.seconds / float(outcome_of([*overrides, *FREE]).at_s.max())
+    return cost.seconds / float(outcome_of([*overrides, "experiment.pace=free"]).at_s.max())
 
 
 def share_of_run(file: Path, overrides: Sequence[str]) -> tuple[float, float]:

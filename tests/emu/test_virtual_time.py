@@ -37,6 +37,11 @@ SITUATIONS: dict[str, dict[str, Any]] = {
         "faults": {"event": [{"at": "round 1", "do": "slow", "nodes": [1]}]},
     },
     "waiting for messages": {"link": LINKS, "time": {"wait_messages": 2, "wait_s": 0.05}},
+    "Wi-Fi with a broker, a period and checkpoints": {
+        "link": LINKS,
+        "radio": {"kind": "wifi"},
+        "time": {"round_every_s": 0.03, "checkpoint_every": 2},
+    },
     "radio, sleep and churn": {
         "radio": {"range_m": 500.0, "retries": 1},
         "duty": {"awake_s": 0.03, "period_s": 0.04},
@@ -65,6 +70,7 @@ class Mine(Rules):
 
 def free_job(folder: Path, clock: str, rounds: int = ROUNDS, **sections: Any) -> Job:
     emu = {"clock": clock, **sections.pop("emu", {})}
+    sections["time"] = {"checkpoint_every": 0, **sections.get("time", {})}
     data, policy = {"test_max": 40}, {"frames": "independent", **sections.pop("policy", {})}
     return small_job(folder, 3, rounds, experiment={"pace": "free"}, data=data, emu=emu, policy=policy, **sections)
 
@@ -125,9 +131,9 @@ def test_the_count_is_that_of_qemu_and_decides_the_time(tmp_path: Path) -> None:
         place.start(0)
         expected = place.round(0)
     train = PHASES.index("train")
-    for row, other in zip(rows, expected, strict=True):
+    for row, other, simulated in zip(rows, expected, run(job, "native", tmp_path)[0], strict=True):
         assert row["ticks"][train] == pytest.approx(other["ticks"][train], rel=0.005)
-        assert row["at_s"] == pytest.approx(sum(row["ticks"]) / 80e6, rel=0.05)
+        assert row["at_s"] == pytest.approx(simulated["at_s"], rel=0.1) and row["at_s"] != simulated["at_s"]
 
 
 def signalling(number: int) -> Callable[[EmuPlace, int], None]:
@@ -160,6 +166,7 @@ def test_both_stages_are_compared_and_a_slow_rule_shows(tmp_path: Path, capsys: 
     assert command(tmp_path, "counted", "--on", "emu") == 0
     simulated, counted = read_run(tmp_path / "sim"), read_run(tmp_path / "counted")
     assert counted.weights() is not None and counted.cost is not None and not counted.in_real_time
+    assert counted.cost.seconds == counted.at_s.max() == pytest.approx(counted.info["facts"]["virtual_s"], abs=1e-6)
     assert mentions(counted.warnings, "phase share", "counted instructions")
     assert counted.at_s[-1].mean() > simulated.at_s[-1].mean() + 8 * 100_000 * 2 / 240e6
     capsys.readouterr()
@@ -190,7 +197,14 @@ def test_a_trial_is_priced_like_a_simulated_one(tmp_path: Path) -> None:
 
 
 def test_real_time_stays_the_default_and_warns_of_its_slowdown(tmp_path: Path) -> None:
-    small_job(tmp_path, 3, 2, experiment={"pace": "free"}, link={"delay_ms": 5}, time={"clock_mhz": 24_000})
+    small_job(
+        tmp_path,
+        3,
+        2,
+        experiment={"pace": "free"},
+        link={"delay_ms": 5},
+        time={"clock_mhz": 24_000, "checkpoint_every": 0},
+    )
     assert command(tmp_path, "run", "--on", "emu") == 0
     done = read_run(tmp_path / "run")
     slowdown = done.info["facts"]["slowdown"]

@@ -116,6 +116,12 @@ def test_a_coordinator_that_was_suspended_blames_no_node(tmp_path: Path, monkeyp
     assert clock.receive(1.0) == [done(0)]
 
 
+def test_a_forged_answer_is_no_part_of_a_task(tmp_path: Path) -> None:
+    clock, script = started(tmp_path)
+    script.said = [forged := (0, frame(0, MessageType.METRICS, key=bytes(32))), done(0), work(0, 1000), work(1, 2000)]
+    assert [clock.receive(1.0) for _ in range(2)] == [[forged], [done(0)]]
+
+
 def test_an_error_waits_for_no_time(tmp_path: Path) -> None:
     clock, script = started(tmp_path)
     script.said = [error := (1, frame(1, MessageType.ERROR))]

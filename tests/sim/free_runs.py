@@ -16,6 +16,7 @@ INSTANT = {"bandwidth_kbps": [10**9, 10**9]}  # links, so that only computing ta
 
 
 def free_job(folder: Path, rounds: int = 5, **sections: dict[str, Any]) -> Job:
+    sections["time"] = {"checkpoint_every": 0, **sections.get("time", {})}
     head = {"experiment": {"name": "free", "seed": 5, "nodes": 4, "rounds": rounds, "pace": "free"}}
     return small_job(folder, rounds=rounds, **{**head, **sections})
 

@@ -49,8 +49,9 @@ def figures(run):
 )
 def test_it_is_what_nodes_of_that_pace_do_with_those_settings(medium, other, tmp_path, monkeypatch):
     # A journal has whole microseconds, and less than one can move a frame into another slot of the radio.
-    exact = events.Speeds.work_s
-    monkeypatch.setattr(events.Speeds, "work_s", lambda *given: round(1e6 * exact(*given)) / 1e6)
+    # Its times also stay the same under other settings, so these nodes take no time for their traffic.
+    exact = events.Timeline.task_s
+    monkeypatch.setattr(events.Timeline, "task_s", lambda *given: round(1e6 * exact(*given[:4], ()) + 500) / 1e6)
     leaves = leaving(tmp_path / "whole", *medium)
     with monkeypatch.context() as patch:
         patch.setattr(events, "FreeCoordinator", partial(FreeCoordinator, journal=Journal(tmp_path / "journal")))

@@ -24,6 +24,7 @@ def run(out: Path, policy: str = "dpsgd", topology: str = "full", **sections: An
         "policy": {"name": policy},
         "topology": {"kind": topology},
     }
+    sections["time"] = {"checkpoint_every": 0, **sections.get("time", {})}
     return gs.run(experiment | sections, out=out, show=False, threads=1)
 
 

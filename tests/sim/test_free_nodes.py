@@ -27,6 +27,8 @@ from tests.sim.free_runs import INSTANT, column, free_job, rows_of
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "digits_free.toml"
 
+ALONE = {"name": "local"}  # A slow node would otherwise have more messages to merge in each round.
+
 
 # --- virtual time -----------------------------------------------------------------------------------------------------
 
@@ -38,7 +40,7 @@ def test_virtual_time_gives_the_same_rows_again(tmp_path: Path) -> None:
 
 
 def test_slow_nodes_are_later_in_proportion(tmp_path: Path) -> None:
-    rows = rows_of(open_place(free_job(tmp_path, time={"slowest": 4.0}, link=INSTANT), "sim", "native", tmp_path), 5)
+    rows = rows_of(open_place(free_job(tmp_path, time={"slowest": 4.0}, policy=ALONE), "sim", "native", tmp_path), 5)
     at_s = column(rows, "at_s")
     assert (np.diff(at_s, axis=0) > 0).all()
     assert at_s[-1] / at_s[-1, 0] == pytest.approx([1.0, 2.0, 3.0, 4.0], rel=0.05)  # shards differ by a sample
@@ -49,13 +51,13 @@ def slow(node: int, first: int, end: int, **more: float) -> list[dict[str, Any]]
     return [begins, {"at": f"round {end}", "do": "heal", "nodes": [node]}]
 
 
-def test_slowed_nodes_rest_after_their_rounds_until_they_are_healed(tmp_path: Path) -> None:
+def test_slowed_nodes_take_longer_until_they_are_healed(tmp_path: Path) -> None:
     events = [*slow(1, 1, 3), *slow(2, 0, 1, factor=2.5)]
     plain, slowed = (
         np.diff(column(rows_of(open_place(job, "sim", "native", tmp_path), 5), "at_s"), axis=0, prepend=0)
-        for job in (free_job(tmp_path, link=INSTANT), free_job(tmp_path, faults={"event": events}, link=INSTANT))
+        for job in (free_job(tmp_path, policy=ALONE), free_job(tmp_path, faults={"event": events}, policy=ALONE))
     )
-    longer = [[1, 1, 1, 1, 1], [1, 1, 4, 4, 1], [1, 2.5, 1, 1, 1], [1, 1, 1, 1, 1]]
+    longer = [[1, 1, 1, 1, 1], [1, 4, 4, 1, 1], [2.5, 1, 1, 1, 1], [1, 1, 1, 1, 1]]
     assert (slowed / plain).T == pytest.approx(np.array(longer), rel=0.02)
 
 

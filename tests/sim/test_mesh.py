@@ -158,7 +158,10 @@ def test_peers_are_those_in_range_when_a_round_begins(tmp_path: Path) -> None:
 def test_a_node_goes_on_when_its_frames_are_sent(tmp_path: Path) -> None:
     slow = {"radio": {"range_m": 200.0, "rate_kbps": 10, "window": 0, "gap_us": 0, "preamble_us": 0}}
     rows, _ = rows_of(
-        small_job(tmp_path, 2, experiment={"pace": "free", "rounds": 2}, time={"slowest": 50.0}, **slow), tmp_path
+        small_job(
+            tmp_path, 2, experiment={"pace": "free", "rounds": 2}, time={"slowest": 50.0, "checkpoint_every": 0}, **slow
+        ),
+        tmp_path,
     )
     bytes_sent, at_s = rows[0][0]["bytes_sent"], rows[0][0]["at_s"]
     assert bytes_sent * 8 / 10e3 <= at_s < bytes_sent * 8 / 10e3 + 0.1
@@ -212,7 +215,13 @@ def test_a_node_that_fails_ends_the_run(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_speeds_are_spread(tmp_path: Path) -> None:
     jobs = [
-        small_job(tmp_path, 40, experiment={"pace": "free"}, policy={"name": "local"}, time={"spread": spread})
+        small_job(
+            tmp_path,
+            40,
+            experiment={"pace": "free"},
+            policy={"name": "local"},
+            time={"spread": spread, "checkpoint_every": 0},
+        )
         for spread in (1.0, 3.0)
     ]
     plain, spread = (np.array([row["at_s"] for row in rows_of(job, tmp_path)[0][0]]) for job in jobs)
@@ -278,7 +287,6 @@ def test_real_time_stops_no_nodes(tmp_path: Path, capsys: pytest.CaptureFixture[
         (["radio.sense_m=20.0"], "radio.sense_m: is 20, below range_m 35"),
         (["radio.window_max=7"], "radio.window_max: is 7, below window 31"),
         (["radio.retries=0"], "radio.window_max: has no effect without radio.retries"),
-        (["link.delay_ms=3.0"], "link.delay_ms: has no effect when radio.range_m is set"),
         (["link.bandwidth_kbps=[1, 2]"], "link.bandwidth_kbps: has no effect when radio.range_m is set"),
         (["field.speed_mps=[0.0, 2.0]"], "field.speed_mps: is [0, 2]; set the minimum above 0"),
         (["field.speed_mps=[3.0, 2.0]"], "field.speed_mps: [3, 2] is in descending order"),
@@ -298,8 +306,8 @@ def test_real_time_stops_no_nodes(tmp_path: Path, capsys: pytest.CaptureFixture[
             "link.between[1].nodes: the link between 0 and 3 is already in entry 0",
         ),
         (
-            ["link.between=[{nodes=[0, 3], delay_ms=1.0}]"],
-            "link.between[0].delay_ms: has no effect when radio.range_m is set",
+            ["link.between=[{nodes=[0, 3], bandwidth_kbps=1}]"],
+            "link.between[0].bandwidth_kbps: has no effect when radio.range_m is set",
         ),
         (
             ["link.jitter_ms=2.0", "link.between=[{nodes=[0, 3], delay_ms=1.0}]"],

@@ -174,18 +174,21 @@ def test_wifi_carries_a_frame_twice_unless_it_is_for_the_server(tmp_path: Path) 
 def test_the_clock_agrees_with_free_running_nodes_that_start_together(network: list[str]) -> None:
     common = ["experiment.nodes=8", "experiment.rounds=1", "data.test_fraction=0.01", "time.checkpoint_every=0"]
     common += network
-    free = outcome_of(EXAMPLE, *common, "experiment.pace=free", "time.cycles_per_instruction=0.81")
+    free = outcome_of(EXAMPLE, *common, "experiment.pace=free")
     lockstep = cost_of(EXAMPLE, *common)
     assert lockstep.seconds == pytest.approx(free.at_s.max(), rel=0.1)
     assert free.cost is not None and free.cost.seconds == pytest.approx(lockstep.seconds, rel=0.1)
-    assert free.cost.airtime_s.sum() == pytest.approx(lockstep.airtime_s.sum(), rel=0.01)
+    # On a radio, the free run has the collisions that it drew, and lockstep their mean.
+    assert free.cost.airtime_s.sum() == pytest.approx(
+        lockstep.airtime_s.sum(), rel=0.01 if lockstep.is_idealized else 0.15
+    )
 
 
 def test_links_that_one_radio_could_not_serve_are_named(tmp_path: Path) -> None:
     assert not cost_of(pair(tmp_path, time={"checkpoint_every": 0})).needs_several_radios
     cost = cost_of(tmp_path / "small.toml", "experiment.nodes=3", "topology.kind=full")
     assert cost.seconds == pytest.approx(3 * MESSAGE_S) and cost.airtime_s[0] == pytest.approx(6 * MESSAGE_S)
-    assert mentions(cost_lines(cost), "one radio", "radio.kind")
+    assert mentions(cost_lines(cost), "idealized", "radio.kind") and cost.needs_several_radios
 
 
 @pytest.mark.long
@@ -420,7 +423,9 @@ def test_a_pause_is_not_billed_to_a_target_that_was_reached_before_it(tmp_path: 
 def test_a_lost_frame_has_used_all_its_retries(pace: str, tmp_path: Path) -> None:
     file = pair(tmp_path, experiment={"pace": pace}, radio={"kind": "esp_now"}, time={"checkpoint_every": 0})
     clear, weak = cost_of(file), cost_of(file, "link.loss=1")
-    assert weak.airtime_s == pytest.approx(8 * clear.airtime_s)
+    # Nine frames fill 39 packets, each with a preamble and 51 more bytes. Lockstep adds the mean of the collisions.
+    once_s = clear.airtime_s if pace == "lockstep" else 39 * (192 + 8 * 51) / 1e6 + 3 * 2730 * 8 / 1e6
+    assert weak.airtime_s == pytest.approx(8 * once_s)
     assert weak.seconds == pytest.approx(8 * clear.seconds, rel=1e-6 if pace == "lockstep" else 0.2)
 
 
@@ -543,10 +548,9 @@ def power(**changes: Any) -> list[str]:
         (["energy.battery_mah=2 Ah"], ("energy.battery_mah", "2 Ah", "mAh")),
         (["energy.battery_mah=[1, 2]"], ("energy.battery_mah", "2", "16 nodes")),
         (["energy.wait=sleep", "experiment.pace=free"], ("energy.wait", "[duty]")),
-        (["time.round_every_s=5", "experiment.pace=free"], ("time.round_every_s", "lockstep")),
         (["time.cycles_per_instruction=2"], ("time.cycles_per_instruction", "lockstep")),
         (["radio.kind=wifi", "radio.rate_kbps=5"], ("radio.rate_kbps", "radio.kind")),
-        (["radio.kind=wifi", "link.delay_ms=5"], ("link.delay_ms", "radio.kind")),
+        (["radio.kind=wifi", "link.bandwidth_kbps=[5, 5]"], ("link.bandwidth_kbps", 'radio.kind = "none"')),
         (["radio.throughput_kbps=555"], ("radio.throughput_kbps", "radio.kind")),
     ],
 )

@@ -11,7 +11,9 @@ from gossamer.experiment import load_experiment
 from gossamer.spec.constants import FeatureType, LayerKind
 from gossamer.spec.nn import Model
 from gossamer.timing import CYCLE_TABLES, Table, Workload, _tuned_layers, board_table
+from gossamer.twin_sim import open_place
 from tests.messages import mentions
+from tests.sim.free_runs import column, rows_of
 
 FILE = Path(__file__).with_name("later_layers.toml")
 BATTERY = {"energy.battery_mah": 0.0012, "time.checkpoint_every": 0}
@@ -63,12 +65,14 @@ def test_a_run_with_batteries_keeps_its_results_and_names_the_newer_table(tmp_pa
     assert not any("cycle_table" in warning for warning in newer.warnings)
 
 
-def test_free_running_nodes_keep_their_times_and_weights(tmp_path):
+def test_free_running_nodes_of_an_earlier_run_keep_their_times_and_weights(tmp_path):
     """Version 0.10.2 gave these results."""
-    options = {"experiment.pace": "free", "policy.name": "dpsgd", "time.slowest": 2}
-    run = gs.run(FILE, set=options, out=tmp_path / "run", show=False)
-    assert run.at_s[-1].tolist() == [0.895479, 1.136045]
-    assert run.columns["weights_crc"][-1].tolist() == [4240103151, 1429586401]
+    job = models.prepare(
+        load_experiment(FILE, ["experiment.pace=free", "policy.name=dpsgd", "time.slowest=2"]), reading=8
+    )
+    rows = rows_of(open_place(job, "sim", "native", tmp_path), job.experiment.experiment.rounds)
+    assert column(rows, "at_s")[-1].tolist() == [0.895479, 1.136045]
+    assert column(rows, "weights_crc")[-1].tolist() == [4240103151, 1429586401]
 
 
 def test_a_run_of_an_earlier_version_goes_on_with_the_first_table():
