@@ -175,7 +175,10 @@ def from_scratch(samples: Samples, hidden: int, groups: list[Tables], is_free: b
             "train": {"batch": 16, "local_steps": 8, "lr": rate},
             "boards": groups,
         }
-        free = {"time": {"spread": 1.5}, "link": {"mtu_bytes": FREE_MTU_BYTES, "bandwidth_kbps": [8000, 8000]}}
+        free = {
+            "time": {"spread": 1.5, "checkpoint_every": 0},
+            "link": {"mtu_bytes": FREE_MTU_BYTES, "bandwidth_kbps": [8000, 8000]},
+        }
         return run(tables | free if is_free else tables)[0]
 
     return trial

@@ -48,6 +48,8 @@ VIRTUAL = [
         "emu.clock=modelled",
         "link.loss=0.1",
         "link.delay_ms=50",
+        "radio.kind=wifi",
+        "time.checkpoint_every=3",
     )
 ]
 COMPOSE = shutil.which("docker-compose")
@@ -163,6 +165,10 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "sim"), *sets]) == 0
     assert main(["compare", str(tmp_path / "sim"), str(folder / "runs" / "run")]) == 0
     assert compare([read_run(tmp_path / "sim"), read_run(folder / "runs" / "run")])[0].equal.all()
+    if own is VIRTUAL:
+        run = read_run(folder / "runs" / "run")
+        assert run.cost is not None and run.cost.seconds == read_run(tmp_path / "sim").at_s.max()
+        assert run.cost.seconds == pytest.approx(run.info["facts"]["virtual_s"], abs=1e-6)
     logs = sorted((folder / "runs" / "run" / "nodes").iterdir())
     assert len(logs) == 5 and all("stack: " in log.read_text() for log in logs)
 

@@ -139,7 +139,7 @@ def test_a_study_runs_each_interval_and_caches_its_timeline(tmp_path: Path, capf
     (tmp_path / "study.toml").write_text(head + '[grid]\n"time.checkpoint_every" = [0, 1]\n')
     for cached in (0, 2):
         assert main(["study", str(tmp_path / "study.toml"), "--out", str(tmp_path), "--jobs", "1"]) == 0
-        assert mentions("".join(capfd.readouterr()), f"{cached} of them cached", "idealized")
+        assert mentions("".join(capfd.readouterr()), "idealized", f"{cached} of them cached")
         seconds = np.genfromtxt(tmp_path / "table.csv", delimiter=",", names=True)["modelled_seconds"]
         assert seconds == pytest.approx([3 * MESSAGE_S, 3 * (MESSAGE_S + FLASH_S)])
     assert all("idealized" in (tmp_path / name).read_text("utf-8") for name in ("summary.md", "report.html"))
