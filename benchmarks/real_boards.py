@@ -5,10 +5,10 @@ from the authors' figure, and is not in the repository (docs/results/real-boards
 
 The manual's picture:
 
-    python benchmarks/real_boards.py BOARDS.csv STUDY/curves.csv docs/real-boards.svg --emulated GIST SDFA DFA
+    python benchmarks/real_boards.py BOARDS.csv STUDY/curves.csv docs/real-boards.svg --emulated GIST [SDFA [DFA]]
 
-The last three are run folders of studies/tinygist/boards.toml with `--on emu`, the study's first seed and the options
-of each case. They may have been interrupted.
+These are run folders of studies/tinygist/boards.toml with `--on emu`, the study's first seed and the options of each
+case. They may have a higher `experiment.eval_every`, which does not change their weights.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ def main() -> None:
     parser.add_argument("boards", type=Path)
     parser.add_argument("curves", type=Path, help="curves.csv in the study's folder")
     parser.add_argument("figure", type=Path)
-    parser.add_argument("--emulated", type=Path, nargs=len(METHODS), metavar="RUN", help="a run folder for each case")
+    parser.add_argument("--emulated", type=Path, nargs="+", default=[], metavar="RUN", help="runs of the first cases")
     arguments = parser.parse_args()
     boards = np.genfromtxt(arguments.boards, delimiter=",", names=True)
     rows = np.genfromtxt(arguments.curves, delimiter=",", names=True, dtype=None, encoding="utf-8")
-    emulated = dict(zip(METHODS, arguments.emulated, strict=True)) if arguments.emulated else {}
+    emulated = dict(zip(METHODS, arguments.emulated, strict=False))
     figure = Figure(figsize=(9, 3), layout="constrained")
     for axes, (case, (title, column)) in zip(figure.subplots(1, 3, sharey=True), METHODS.items(), strict=True):
         shown = (rows["case"] == case) & (rows["round"] < len(boards))
@@ -49,7 +49,7 @@ def main() -> None:
         axes.plot(by_seed.mean(axis=0), color="#0072b2", linewidth=1, label="simulated, with the seeds' range")
         axes.fill_between(range(len(boards)), by_seed.min(0), by_seed.max(0), color="#0072b2", alpha=0.2, linewidth=0)
         if case in emulated:
-            accuracy = 100 * gs.load(emulated[case]).accuracy.mean(axis=1)
+            accuracy = 100 * gs.load(emulated[case]).accuracy.mean(axis=1)[: len(boards)]
             axes.plot(accuracy, ".", color="#d55e00", markersize=3, label="emulated, with the first seed")
         axes.set(title=title, xlabel="Round", ylim=(0, 100))
         axes.grid(color="#e2e5ea")

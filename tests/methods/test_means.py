@@ -42,6 +42,7 @@ def weights_seen(folder: Path, name: str, **options: Any) -> np.ndarray:
         "train": {"batch": 8, "local_steps": 40, "lr": 1e-30},
         "policy": {"name": name, **options},
         "topology": {"kind": "file", "links": [[0, 1], [0, 2], [0, 3], [0, 4], [4, 5]]},
+        "time": {"checkpoint_every": 0},  # They would take equally long on all nodes.
         "faults": slow if is_free else {},
     }
     gs.run(experiment, out=folder, show=False, threads=1, callback=lambda view: seen.append(view.weights.copy()))

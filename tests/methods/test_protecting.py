@@ -152,7 +152,7 @@ def test_a_fast_liar_has_one_vote(tmp_path: Path) -> None:
         "train": {"batch": 8, "local_steps": 20, "lr": 0.01},
         "policy": {"name": "krum", "keep": 5},
         "topology": {"kind": "full"},
-        "time": {"spread": 3.0},
+        "time": {"spread": 3.0, "checkpoint_every": 0},
         "faults": {"liars": 1, "lie_factor": 100.0},
     }
     for seed in range(1, 4):

@@ -107,7 +107,11 @@ def test_every_place_takes_the_same_steps(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_a_free_node_is_charged_for_the_steps_that_it_took(tmp_path: Path) -> None:
     def ended_s(rules: str, steps: int) -> float:
-        changes = {"experiment": {"pace": "free"}, "train": {"local_steps": steps}}
+        changes = {
+            "experiment": {"pace": "free"},
+            "train": {"local_steps": steps},
+            "time": {"checkpoint_every": 0, "clock_mhz": 80},
+        }
         return float(run(job_of(tmp_path, rules, **changes), "native", tmp_path)[-1][0]["at_s"])
 
     rules = "    steps = option(u32, 40)\n    def begin_round(self): self.local_steps = self.steps"

@@ -277,7 +277,7 @@ def test_free_nodes_are_measured_as_each_ends_the_round() -> None:
         return {"crc": [zlib.crc32(own.tobytes()) for own in view.weights.T]}
 
     head = {"nodes": 4, "rounds": 6, "pace": "free"}
-    done = run(crcs, engine="native", experiment=head, time={"slowest": 4.0})
+    done = run(crcs, engine="native", experiment=head, time={"checkpoint_every": 0, "slowest": 4.0})
     assert done.at_s[2].min() < done.at_s[1].max() and (done.extra["crc"] == done.columns["weights_crc"]).all()
 
 
