@@ -32,7 +32,7 @@ class Waiting:
     @property
     def next_s(self) -> float:
         """Return when the next wait ends unless messages arrive, or infinity if no node waits."""
-        return min(self._ends_s.values(), default=math.inf)
+        return min(self._ends_s.values()) if self._ends_s else math.inf
 
     def count(self, node: int, data: bytes) -> None:
         """Note a data frame that is passed to a node."""
@@ -59,6 +59,8 @@ class Waiting:
 
     def end_due(self, now_s: float) -> list[int]:
         """End the waits that are over, and return their nodes in the order in which they began to wait."""
+        if not self._ends_s:
+            return []
         due = [node for node, end_s in self._ends_s.items() if self._messages[node] >= self._wanted or end_s <= now_s]
         for node in due:
             del self._ends_s[node]

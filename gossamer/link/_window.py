@@ -23,6 +23,9 @@ class SendWindow:
 
     def put(self, send: Send, *, is_data: bool = False) -> None:
         """Call a function that sends a message, now or when those before it have left."""
+        if self._frames is None:
+            send()
+            return
         self._waiting.append((send, is_data))
         self._send_waiting()
 

@@ -153,8 +153,8 @@ def test_a_simulation_shows_the_faults_that_it_went_through(tmp_path: Path) -> N
 
 @pytest.mark.long
 def test_a_free_node_stands_out_while_it_is_slow(tmp_path: Path) -> None:
-    events = '[{at="round 1", do="slow", nodes=[5]}, {at="round 2", do="heal"}]'
-    for rounds, stands_out in ((2, True), (3, False)):
+    slow = '{at="round 1", do="slow", nodes=[5]}'
+    for rounds, events, stands_out in ((3, f"[{slow}]", True), (4, f'[{slow}, {{at="round 2", do="heal"}}]', False)):
         sets = [f"faults.event={events}", f"experiment.rounds={rounds}", "time.slowest=1.0"]
         words = [word for text in sets for word in ("--set", text)]
         assert main(["run", str(EXAMPLE.with_name("digits_free.toml")), *words, "-o", str(tmp_path / str(rounds))]) == 0
