@@ -4,13 +4,15 @@ from gossamer._start_signals.planning import Plan, make_plan
 from gossamer._start_signals.preview import Preview, preview
 from gossamer._start_signals.reading import read_signals
 from gossamer._start_signals.recordings import Request
-from gossamer._start_signals.training import train
+from gossamer._start_signals.training import flat_weights, inputs_of, train
 from gossamer._start_signals.writing import write_checks, write_project
 
 __all__ = [
     "Plan",
     "Preview",
     "Request",
+    "flat_weights",
+    "inputs_of",
     "make_plan",
     "preview",
     "read_signals",

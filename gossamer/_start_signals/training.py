@@ -50,7 +50,7 @@ def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
         noisy = inputs + _INPUT_NOISE * rng.standard_normal(inputs.shape, np.float32)
         network.partial_fit(noisy, labels, classes=np.arange(len(plan.classes)))
         if 3 * epoch >= 2 * _EPOCHS:  # The mean of the last epochs has less noise than any one of them.
-            late_weights.append(_flattened(network.coefs_, network.intercepts_))
+            late_weights.append(flat_weights(network.coefs_, network.intercepts_))
     weights = np.asarray(np.mean(late_weights, axis=0), np.float32)
     return Given.of_fleet(fleet, scaling, weights).with_outlines(samples, np.array(names))
 
@@ -60,7 +60,7 @@ def inputs_of(samples: NDArray[np.uint8]) -> F32:
     return (samples.astype(np.float32) - np.float32(128)) / np.float32(BYTES_PER_UNIT)
 
 
-def _flattened(matrices: list[F32], biases: list[F32]) -> F32:
+def flat_weights(matrices: list[F32], biases: list[F32]) -> F32:
     """Put scikit-learn's layers into a board's order."""
     parts = []
     for matrix, bias in zip(matrices, biases, strict=True):

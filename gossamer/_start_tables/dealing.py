@@ -45,6 +45,11 @@ class BoardTables:
     origin: str
 
     @property
+    def taught(self) -> _Places:
+        """Return the rows of all boards."""
+        return np.concatenate(self.boards)
+
+    @property
     def keep(self) -> int:
         """Return how many rows a board should have room for."""
         most = max(map(len, self.boards))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Any, Final
 
 from gossamer._start_tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
 from gossamer._system import quoted
@@ -12,13 +12,10 @@ from gossamer.errors import GossamerError
 from gossamer.experiment import WEIGHTS_FILE, load_fleet
 from gossamer.words import counted
 
-if TYPE_CHECKING:
-    from gossamer._fitting.preview import Preview
-
 _SCORES: Final = {
     "alone": "alone: each board learns only its own rows",
     "together": "together: the boards share weights, with Gist and AdaStair",
-    "pooled": "pooled: one board has all rows",
+    "pooled": "pooled: the same network in scikit-learn has all rows",
     "forest": "forest: a random forest of scikit-learn has all rows",
     "constant": "for comparison: always answering the commonest class",
 }
@@ -31,9 +28,6 @@ _FOREST_FILE: Final = "forest.joblib"
 
 def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     """Print how the tables were read and their preview. Boards start from its weights unless `is_blank`."""
-    from gossamer._fitting.preview import preview
-    from gossamer.fleet import write_learned_rows
-
     samples = tables.samples
     for note in samples.notes:
         print(f"note: {note}")
@@ -41,39 +35,58 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     print(f"{counted(len(samples.features), 'feature')}: {listed(samples.features)}")
     print(f"{len(samples.classes)} classes: {listed(samples.classes)}")
     print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
-    *boards, tests = ((samples.x[rows], samples.y[rows]) for rows in (*tables.boards, tables.tests))
     try:
-        fleet = load_fleet(fleet_file)
-        found = preview(fleet, boards, tests)
+        scores, forest = _learn(fleet_file, tables, is_blank)
     except GossamerError as error:
-        print(f"warning: the boards could not be simulated, so they start blank: {error}")
+        print(f"warning: the tables could not be learned, so boards start blank: {error}")
         return
     print(f"simulated accuracy on {counted(len(tables.tests), 'test row')}:")
     for name, meaning in _SCORES.items():
-        if name in found.scores:
-            print(f"  {found.scores[name]:6.1%}  {meaning}")
-    _warn_of_no_gain(found, tables)
-    _offer_forest(found, fleet_file.parent, len(tables.tests))
-    write_min_accuracy(fleet_file.parent, max(0, found.scores["together"] - _MARGIN))
-    write_reach(fleet_file, found.reach)
+        if name in scores:
+            print(f"  {scores[name]:6.1%}  {meaning}")
+    accuracy = scores.get("together", scores["pooled"])
+    _warn_of_no_gain(accuracy, scores["constant"], tables)
+    _offer_forest(forest, accuracy, scores, fleet_file.parent, len(tables.tests))
+    write_min_accuracy(fleet_file.parent, max(0, accuracy - _MARGIN))
     if not is_blank:
-        write_weights(fleet_file, found.together.dumps())
-        write_learned_rows(fleet, found.together)
-        print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
-    else:
-        print("blank boards train harder than this simulation; `gossamer fleet try` measures what they reach")
+        source = "what they learned together" if "together" in scores else "the pooled network"
+        print(f"boards start from {source}, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
 
 
-def _warn_of_no_gain(found: Preview, tables: BoardTables) -> None:
+def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[str, float], Any]:
+    """Complete the project, and return the accuracies and the forest. Raises GossamerError."""
+    from gossamer._fitting.preview import Preview, Rows
+    from gossamer.fleet import write_learned_rows
+
+    fleet, samples = load_fleet(fleet_file), tables.samples
+    preview = Preview(fleet, *(Rows(samples.x[rows], samples.y[rows]) for rows in (tables.taught, tables.tests)))
+    references = preview.references()
+    write_reach(fleet_file, preview.reach())
+    scores, weights = dict(references.scores), references.pooled
+    print("teaching the rows to the boards' firmware on this PC", flush=True)
+    try:
+        scores["alone"] = preview.alone()
+        scores["together"], weights = preview.together()
+    except GossamerError as error:  # A sketch needs no C compiler on the PC.
+        print(f"warning: the boards could not be simulated: {error}")
+    if not is_blank:
+        given = preview.starting_weights(weights)
+        write_weights(fleet_file, given.dumps())
+        write_learned_rows(fleet, given)
+        if "together" in scores:  # Taught boards also know far rows, and may have been tested during a burst.
+            scores["together"] = preview.as_uploaded()
+    return scores, references.forest
+
+
+def _warn_of_no_gain(accuracy: float, constant: float, tables: BoardTables) -> None:
     """Warn if the boards do not beat the constant answer, and name the likeliest cause."""
     from gossamer.fleet import beats_constant
 
     tests = len(tables.tests)
-    constant = found.scores["constant"]
     if constant == 1:
         print("warning: all test rows have the same class, so the accuracy says little; test on rows of every class")
         return
-    if beats_constant(found.scores["together"], constant, tests):
+    if beats_constant(accuracy, constant, tests):
         return
     fix = "check that the features can tell the classes apart, and that --label names the right column"
     if copies := tables.samples.class_copies:
@@ -81,18 +94,18 @@ def _warn_of_no_gain(found: Preview, tables: BoardTables) -> None:
     print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
 
 
-def _offer_forest(found: Preview, folder: Path, tests: int) -> None:
+def _offer_forest(forest: Any, accuracy: float, scores: dict[str, float], folder: Path, tests: int) -> None:
     """Save the forest, and say how to export it, if the boards are far behind."""
     import joblib
 
     from gossamer.fleet import beats_constant
 
-    if not beats_constant(found.scores["forest"], found.scores["constant"], tests):
+    if not beats_constant(scores["forest"], scores["constant"], tests):
         return
-    lead = found.scores["forest"] - found.scores["together"]
+    lead = scores["forest"] - accuracy
     if lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS / tests):
         return
-    joblib.dump(found.forest, folder / _FOREST_FILE, compress=True)
+    joblib.dump(forest, folder / _FOREST_FILE, compress=True)
     command = quoted("gossamer", "codegen", folder / _FOREST_FILE, "-o", folder / "forest", "--name", "forest")
     print(
         f"warning: the boards are {100 * lead:.0f} points behind the forest; this exports it as C that learns no more:"

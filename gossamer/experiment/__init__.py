@@ -76,7 +76,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
     from gossamer.experiment._fleets.as_data import (
         fleet_tables,
-        learning_tables,
         load_sampled_fleet,
         read_fleet,
         sampled_digest,

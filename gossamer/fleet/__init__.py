@@ -15,8 +15,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._browser.server import serve_fleet
     from gossamer.fleet._building.backbone import export_backbone, runnable
     from gossamer.fleet._building.board_notes import describe_boards
-    from gossamer.fleet._building.burst_length import burst_length
-    from gossamer.fleet._building.bursts import air_ms
     from gossamer.fleet._building.cautions import cautions, settle_bits
     from gossamer.fleet._building.default_folder import check_build_folder, check_flash_folder
     from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of, fingerprints_by_folder

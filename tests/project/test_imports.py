@@ -37,7 +37,7 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer.link._embedded_broker": (set(), {"amqtt"}),
     "gossamer._results.recorded": ({"gossamer"}, {"numpy", "orjson"}),
     "gossamer._measuring": ({"gossamer", "models", "twin_sim"}, {"numpy"}),
-    "gossamer._fitting.preview": ({"gossamer", "models"}, {"numpy", "sklearn"}),
+    "gossamer._fitting.preview": ({"gossamer"}, {"numpy", "sklearn"}),
     "gossamer.cli._new_tables": ({"gossamer"}, {"joblib"}),
     "gossamer._start_tables": ({"gossamer", "models"}, {"numpy", "sklearn"}),
     "gossamer._start_signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn", "cbor2"}),

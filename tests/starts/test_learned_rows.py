@@ -91,5 +91,5 @@ def test_the_preview_and_the_trial_miss_a_glitch_that_boards_call_unknown(tmp_pa
     Path("train.csv").write_text("".join(["level,label\n", *rows[:600]]))
     Path("test.csv").write_text("".join(["level,label\n", *rows[600:], "900.5,b\n"]))
     assert main(["new", "mine", "--from", "arduino", "train.csv", "test.csv"]) == 0
-    assert re.findall(r"([\d.]+)%  (?:together|forest)", capsys.readouterr().out) == ["95.0", "100.0"]
+    assert re.findall(r"([\d.]+)%  (?:together|pooled|forest)", capsys.readouterr().out) == ["95.0", "95.0", "100.0"]
     assert try_fleet("mine/fleet.toml", out="run").scores[-1].right == 19

@@ -295,15 +295,27 @@ def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
 
 @pytest.mark.long
 def test_blank_boards_learn_their_tables_as_previewed_or_better(capsys):
-    def untaught(*options):
-        assert main(["fleet", "try", "mine/fleet.toml", *options]) == 0
-        return float(re.findall(r"never taught[^%]*\(([\d.]+)%\)", capsys.readouterr().out)[0])
+    x = np.random.default_rng(4).normal(size=(500, 3))  # The third column is noise, so that no two trainings tie.
+    np.savetxt("noisy.csv", np.column_stack([x[:, :2], x[:, 0] * x[:, 1] > x[:, 2] / 3]), "%.4g", ",")
+    assert main(["new", "mine", "--from", "arduino", "noisy.csv", "--blank"]) == 0
+    scores = {name: float(percent) for percent, name in re.findall(r"([\d.]+)%  (\w+):", capsys.readouterr().out)}
+    assert main(["fleet", "try", "mine/fleet.toml"]) == 0
+    untaught = float(re.findall(r"never taught[^%]*\(([\d.]+)%\)", capsys.readouterr().out)[0])
+    assert untaught == scores["together"] >= scores["forest"] - 3
 
-    assert main(["new", "mine", "--from", "arduino", "--blank"]) == 0
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_compiler", [True, False])
+def test_starting_weights_leave_out_an_untaught_class_and_need_no_compiler(has_compiler, monkeypatch, capsys):
+    if not has_compiler:
+        monkeypatch.setenv("CC", "no-such-compiler")
+    rows = write("test.csv", "{a},{b},{word}", "a,b,label").read_text().splitlines()
+    Path("train.csv").write_text("".join(f"{row}\n" for row in rows if not row.endswith("y")))
+    assert main(["new", "mine", "--from", "arduino", "train.csv", "test.csv"]) == 0
     said = capsys.readouterr().out
-    together = float(re.findall(r"([\d.]+)%  together", said)[0])
-    assert untaught("--set=train.lr=0.1") == pytest.approx(together, abs=3.4)  # This is one row in 30.
-    assert untaught() >= together and mentions(said, "train harder")
+    assert ("66.7%  together" in said) == has_compiler != mentions(said, "no C compiler", "from the pooled network")
+    assert "66.7%  pooled" in said and load_fleet("mine/fleet.toml").adapts_training
+    assert given_answers("mine/fleet.toml", np.array([[5e-7, 1], [5e-7, 2001]])) == ["x", "z"]
 
 
 @pytest.mark.long

@@ -113,7 +113,7 @@ def add_fleet_defaults(tables: Tables, path: Path, *, may_run: bool) -> None:
         data["validation"] = fleet.own.held_out
     if lacks_rounds:
         tables["experiment"]["rounds"] = fleet.bursts.rounds if fleet.bursts else FleetModel().burst_rounds
-    inherited = learning_tables(fleet.rules)
+    inherited = _learning_tables(fleet.rules)
     inherited["model"].pop("weights", None)
     if fleet.has_default_momentum:  # Boards get it only where it fits, and experiments keep the bits that they had.
         del inherited["policy"]["merge_momentum"]
@@ -129,7 +129,7 @@ def fleet_tables(experiment: Experiment) -> Tables:
     A fleet keeps its means if the tables allow it, because it also rejects unknown input by them.
     """
     path = Path(experiment.data.files[0])
-    tables = learning_tables(experiment)
+    tables = _learning_tables(experiment)
     tables["model"] |= {"bursts": True, "burst_rounds": experiment.experiment.rounds}
     for name, tag in TAGS.items():
         if names_rules(tables[name][tag]):
@@ -158,7 +158,7 @@ def _short_source(source: str, folder: Path) -> str:
     return f"{file.relative_to(folder).as_posix()}:{member}" if file.is_relative_to(folder) else source
 
 
-def learning_tables(experiment: Experiment) -> Tables:
+def _learning_tables(experiment: Experiment) -> Tables:
     """Return the options that were chosen, and those whose defaults differ between experiments and fleets."""
     values: Tables = json.loads(json.dumps(experiment.values()))  # Tables have lists in the place of tuples.
     tables = {}
