@@ -9,17 +9,18 @@ import pytest
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet import Line
+from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words
 from gossamer.fleet.replay import replay
 from gossamer.spec.constants import Note
 from gossamer.spec.image import parse_image
-from tests.fleet.school import School, table_of
+from tests.fleet.school import School, Table, table_of
 from tests.fleet.sensors import notes_of, parts_of, write_fleet
 from tests.fleet.sharing import LEARNERS
 
-REHEARSES, BALANCES = 256, 2048
+REHEARSES, BALANCES, REFINES = 256, 2048, 4096
 PARAMETERS = 17 * 8 + 8 + 8 * 2 + 2
 WIDE = "model.layers=[17, 100, 2]"
 C3_PRODUCTS_PER_MS = 225
@@ -88,13 +89,13 @@ def test_boards_train_hard_only_on_many_samples_that_all_take_part_and_replay(tm
         assert last_plan(second)[1:] == pytest.approx((1, 20, 1, 0.01))
         teach(air, b"0" * 45, b"1" * 15)
         for board, lack in (first, 1 / 4), (second, 3 / 4):
-            assert last_plan(board).flags & (REHEARSES | BALANCES) == BALANCES
+            assert last_plan(board).flags & (REHEARSES | BALANCES | REFINES) == BALANCES
             assert last_plan(board)[1:] == pytest.approx((1 - 0.75 * lack, 20, 3, 0.002 * PARAMETERS / 80))
             assert struct.unpack_from("<2I", notes_of(board.folder, Note.ABSENT)[-1]) == (1024 * lack, 0)
             assert len(notes_of(board.folder, Note.ABSENT)) < 6
         air.stop(first)
         teach(air, b"", b"1" * 50)
-        assert last_plan(second).flags & (REHEARSES | BALANCES) == REHEARSES
+        assert last_plan(second).flags & (REHEARSES | BALANCES | REFINES) == REHEARSES | REFINES
         assert last_plan(second)[1:] == pytest.approx((70 / 130, 20, 1, 0))
     replayed = replay(FleetFolder.read(tmp_path / "run"))
     assert all(board.difference is None and board.rounds >= 50 for board in replayed)
@@ -124,6 +125,32 @@ def test_an_outline_that_a_board_has_drawn_from_is_renewed(tmp_path):
     (count,) = struct.unpack_from("<40x10xH", notes_of(air.boards[1].folder, Note.ABSENT)[-1])
     assert count > 60
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None, None]
+
+
+@pytest.mark.long
+def test_corrections_keep_classes_that_their_outlines_describe_badly(tmp_path):
+    """Outlines of three rings overlap, so their labels contradict what the weights have learned."""
+    rows = np.random.default_rng(0).normal(128, 32, (900, 2)).clip(0, 255).astype(np.uint8)
+    labels = np.digitize(np.hypot(*(rows - 128.0).T), [29, 47])
+    with School(tmp_path, Table(rows[:600], labels[:600], rows[600:], labels[600:]), 2) as school:
+        school.teach(0, school.pick(300))
+        school.settle()
+        before = school.percent(1)
+        school.stop(0)
+        for _ in range(3):
+            school.teach(1, school.mistakes(1, 3))
+            school.settle()
+        print(before, school.percent(1))
+        assert before >= 90 and school.percent(1) >= before - 5
+
+
+@pytest.mark.parametrize(
+    ("features", "ranges", "is_named"), [(150, [[0, 9]], True), (149, [[0, 9]], False), (150, [], False)]
+)
+def test_the_build_advises_against_ranges_without_room_for_outlines(features, ranges, is_named, tmp_path):
+    text = f'name = "wide"\n[fleet]\nclasses = {list("abcdefghij")}\nfeatures = {features}\nranges = {ranges}\n'
+    (file := tmp_path / "fleet.toml").write_text(text)
+    assert any("fleet.ranges" in line for line in burst_cautions(load_fleet(file), 2)) == is_named
 
 
 def points_behind_forest(folder, repeats, seed=0, options=()):

@@ -20,6 +20,7 @@ enum {
     GS_PLAN_RECALLS_GIVEN = 512, /* The image's weights judge random stand-ins, instead of the former ones. */
     GS_PLAN_FROM_GIVEN = 1024,   /* The weights start again, as the image's. */
     GS_PLAN_BALANCES = 2048,     /* Stand-ins for the classes that the node lacks keep its answers there. */
+    GS_PLAN_REFINES = 4096,      /* No class is new, so earlier weights give most of the outlines' targets. */
 };
 
 typedef struct {

@@ -106,16 +106,16 @@ def add_burst_defaults(tables: Tables, names_policy: bool) -> bool:
     return True
 
 
-def _starts_with_random_hidden_layers(model: dict[str, Any]) -> bool:
+def has_dense_hidden_layers(model: dict[str, Any]) -> bool:
+    """Tell whether a table [model] lists only dense layers, and more than one."""
     layers = model.get("layers")
-    is_dense = isinstance(layers, list) and len(layers) > 2 and all(isinstance(width, int) for width in layers)
-    return is_dense and "weights" not in model
+    return isinstance(layers, list) and len(layers) > 2 and all(isinstance(width, int) for width in layers)
 
 
 def leaves_training_open(tables: Tables, names_policy: bool) -> bool:
-    """Tell whether boards may choose how hard they train (SPEC.md 16.14), before the tables get a burst's defaults."""
+    """Tell whether a file says nothing about how hard boards train (SPEC.md 16.14), before it gets the defaults."""
     model = tables.get("model")
-    if not isinstance(model, dict) or not _starts_with_random_hidden_layers(model):
+    if not isinstance(model, dict):
         return False
     return not (names_policy or "burst_rounds" in model or tables["train"] or tables["schedule"])
 
@@ -123,7 +123,8 @@ def leaves_training_open(tables: Tables, names_policy: bool) -> bool:
 def add_merge_momentum(tables: Tables, names_policy: bool) -> bool:
     """Give the default policy of bursts a momentum if there are hidden layers, and return whether it got one."""
     model, policy = tables["model"], tables["policy"]
-    if not _starts_with_random_hidden_layers(model) or names_policy or {"merge_momentum", "robust"} & policy.keys():
+    starts_at_random = has_dense_hidden_layers(model) and "weights" not in model
+    if not starts_at_random or names_policy or {"merge_momentum", "robust"} & policy.keys():
         return False
     policy["merge_momentum"] = _MERGE_MOMENTUM
     return True

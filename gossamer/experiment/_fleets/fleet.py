@@ -26,6 +26,7 @@ from gossamer.experiment._fleets.bursts import (
     add_merge_momentum,
     check_bursts,
     check_rules_with_means,
+    has_dense_hidden_layers,
     leaves_training_open,
 )
 from gossamer.experiment._fleets.config import (
@@ -203,6 +204,7 @@ class FleetLoader(OtherLoader):
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
         config = FleetConfig.model_validate({"name": str(name), **sections})
+        can_adapt = has_bursts and has_dense_hidden_layers(tables["model"]) and not config.boards.groups
         return Fleet(
             config.name,
             self._path,
@@ -213,7 +215,7 @@ class FleetLoader(OtherLoader):
             Bursts.of(config),
             declines_bursts=tables["model"].get("bursts") is False,
             has_default_momentum=has_default_momentum,
-            adapts_training=has_bursts and is_training_open and not config.boards.groups,
+            adapts_training=can_adapt and is_training_open,
             order=config.model.order,
         )
 

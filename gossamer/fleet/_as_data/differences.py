@@ -50,6 +50,8 @@ def _of_setup(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> It
         yield "the two files differ in the errors of [link]"
     if fleet.rules.model.weights is not None:
         yield "the fleet starts from given weights, with their scaling"
+    elif fleet.adapts_training:
+        yield "boards adapt their training unless model.burst_rounds is set, which nodes cannot"
     if fleet.own.ask is not None:
         yield "the boards also learn from the answers to their questions"
 

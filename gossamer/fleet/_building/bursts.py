@@ -71,6 +71,11 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
             f"{fleet.own.front.features} features, so switch the old classes' teachers on before you teach a new "
             "class; outlines = false under [model] hides this hint"
         )
+        if fleet.own.ranges and fleet.rules.model.weights is None:
+            yield (
+                "hint: without outlines, boards that are taught different classes learn badly from values far from "
+                "the middle of fleet.ranges; replace the ranges by a folder of typical tables in fleet.scaling"
+            )
     if "round_new" in fleet.own.model_fields_set:
         yield "warning: fleet.round_new has no effect with bursts, which follow every lesson; remove it"
     if fleet.rules.policy.robust != "none":

@@ -2,7 +2,7 @@
 
    The image has settings that are safe in any burst, and with older firmware. When all samples take part, a higher rate and
    more steps learn them better, and a weight decay keeps wrong labels from being learned by heart. While a teacher is away,
-   each of the three would wear away what only the weights remember. */
+   each of the three would wear away what only the weights remember. Given weights count as such a teacher. */
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
@@ -46,6 +46,9 @@ void gs_effort_plan(const gs_fleet_t *fleet, gs_plan_t *plan)
     plan->local_steps = is_high ? effort_steps(fleet) : fleet->config->local_steps;
     /* The shortest burst has too few rounds to bring boards together again after a high rate. */
     plan->gain = is_high && gs_bursts_of(fleet)->split > 1 ? EFFORT_GAIN : 1.0f;
+    if (gs_plan_has(plan, GS_PLAN_REHEARSES) && !gs_classes_rehearses_beside_new(fleet)) {
+        plan->flags |= GS_PLAN_REFINES;
+    }
     if (effort_has_all_samples(fleet)) {
         const float samples = (float)gs_bursts_of(fleet)->total.present;
         const float decay = EFFORT_DECAY * (float)fleet->config->model.parameters / samples;

@@ -5,6 +5,7 @@
 #include "gs_wire.h"
 
 #define REHEARSAL_JUDGED_SHARE 0.5f
+#define REHEARSAL_REFINED_SHARE 0.9f
 #define REHEARSAL_CANDIDATES 3u /* for each stand-in, so that classes which few random rows have are rehearsed too */
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
 #define REHEARSAL_NEARNESS_MAX 100u
@@ -223,10 +224,12 @@ static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_nod
     }
     memcpy(targets, rehearsal_logits(node, choice->distilled, row), sizeof(float) * classes);
     rehearsal_softmax(targets, classes);
+    const bool refines = gs_plan_has(node->config.model.plan, GS_PLAN_REFINES);
+    const float share = refines ? REHEARSAL_REFINED_SHARE : REHEARSAL_JUDGED_SHARE;
     for (uint32_t label = 0; label < classes; ++label) {
-        targets[label] = REHEARSAL_JUDGED_SHARE * targets[label];
+        targets[label] = share * targets[label];
     }
-    targets[choice->label] = targets[choice->label] + (1.0f - REHEARSAL_JUDGED_SHARE);
+    targets[choice->label] = targets[choice->label] + (1.0f - share);
 }
 
 /* --- random stand-ins ------------------------------------------------------------------------------------------- */
