@@ -38,7 +38,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     try:
         scores, forest = _learn(fleet_file, tables, is_blank)
     except GossamerError as error:
-        print(f"warning: the tables could not be learned, so boards start blank: {error}")
+        print(f"warning: the tables could not be learned: {error}")
         return
     print(f"simulated accuracy on {counted(len(tables.tests), 'test row')}:")
     for name, meaning in _SCORES.items():
@@ -63,7 +63,7 @@ def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[
     references = preview.references()
     write_reach(fleet_file, preview.reach())
     scores, weights = dict(references.scores), references.pooled
-    print("teaching the rows to the boards' firmware on this PC", flush=True)
+    print("teaching the rows to the boards' firmware; the first time, compiling it can take a minute", flush=True)
     try:
         scores["alone"] = preview.alone()
         scores["together"], weights = preview.together()

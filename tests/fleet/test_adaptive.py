@@ -140,7 +140,6 @@ def test_corrections_keep_classes_that_their_outlines_describe_badly(tmp_path):
         for _ in range(3):
             school.teach(1, school.mistakes(1, 3))
             school.settle()
-        print(before, school.percent(1))
         assert before >= 90 and school.percent(1) >= before - 5
 
 
