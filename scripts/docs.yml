@@ -68,6 +68,7 @@ plugins:
       docs/front-ends.md: docs/fleets/front-ends.md
       docs/glossary.md: docs/reference/glossary.md
       docs/graphs.md: docs/experiments/faults.md#graphs
+      docs/hardware/virtual-time.md: docs/hardware/emulation.md#virtual-time
       docs/hil.md: docs/hardware/boards.md#boards-on-a-bench
       docs/installing.md: docs/start/installing.md
       docs/kernel-speed.md: docs/results/speed.md#speed-of-the-convolution-kernels

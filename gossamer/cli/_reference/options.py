@@ -28,7 +28,8 @@ _NO_LIMIT: Final = 2**32 - 1  # limits from here on only reflect the size of an 
 def options_page(kind: str, schema: Schema) -> Iterator[str]:
     """Yield the blocks of the page."""
     yield f"# {kind.capitalize()} options"
-    yield f"{_INTRODUCTIONS[kind]} Your [editor](../start/installing.md#editor-support) can complete and check these options."
+    editor = "[editor](../start/installing.md#editor-support)"
+    yield f"{_INTRODUCTIONS[kind]} Your {editor} can complete and check these options."
     yield "A blank default means that the option is unset or empty unless you give it."
     yield table(_HEAD, _rows({name: one for name, one in schema["properties"].items() if not _inner(one)}, ["name"]))
     for name, option in sorted(schema["properties"].items(), key=lambda item: item[0] != kind):
