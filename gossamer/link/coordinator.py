@@ -414,7 +414,7 @@ class Coordinator:
                 reports = exchange.commit({node: self._commit_payload(node, logged.is_saved)})
             if node in reports and reports[node].words["weights_crc"] != logged.weights_crc:
                 what = "it computed other weights when it repeated the round"
-                mend = "test the board with `gossamer board check`"
+                mend = "test the board with `gossamer board list --check`"
                 self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {logged.number}", mend))
             if node in self._dialogue.gone:
                 return
