@@ -59,8 +59,8 @@ class Preview:
 
     def reach(self) -> float:
         """Return a `fleet.unknown_beyond` that covers the farthest class, such as a rare fault, but no glitches."""
-        x, y = map(np.concatenate, zip(self._taught, self._tests, strict=True))
-        distances = self._distances(x)
+        distances = self._distances(np.concatenate([self._taught.x, self._tests.x]))
+        y = np.concatenate([self._taught.y, self._tests.y])
         farthest = max(np.quantile(distances[y == label], _COVERED, method="higher") for label in np.unique(y))
         return float(np.clip(np.ceil(_REACH_MARGIN * farthest), _REACH_MIN, _SPREADS_MAX))
 

@@ -264,13 +264,7 @@ class Recorded:
     def _record_warnings(self) -> Iterator[str]:
         if lost := self.info.get("facts", {}).get("lost"):
             yield f"the run lost node{'s' * (len(lost) > 1)} {', '.join(map(str, lost))}; events.jsonl says why"
-        merged, tested = self.columns["messages_merged"], int(self.columns["test_count"].max(initial=0))
-        reading = self.info.get("reading", 1)
-        faults = corrected_since(self.experiment, reading, merged, tested)
-        if reading < ONE_CLOCK and self.clock in ("modelled", "counted"):
-            faults.append("nodes learned under another clock than that of the modelled seconds and joules")
-        if faults:
-            yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
+        yield from correction_warnings(self)
 
     @overload
     def weights(self) -> NDArray[np.float32] | None: ...
@@ -481,3 +475,16 @@ def read_recorded_experiment(folder: Path, info: Mapping[str, Any]) -> Experimen
 def _writer(info: Mapping[str, Any]) -> str:
     versions = info.get("versions")
     return f"gossamer {versions.get('gossamer', '')}".strip() if isinstance(versions, dict) else "another gossamer"
+
+
+def correction_warnings(run: Recorded) -> Iterator[str]:
+    """Warn if a later version has corrected what the run computed."""
+    if run.of_fleet:
+        return
+    merged, tested = run.columns["messages_merged"], int(run.columns["test_count"].max(initial=0))
+    reading = run.info.get("reading", 1)
+    faults = corrected_since(run.experiment, reading, merged, tested)
+    if reading < ONE_CLOCK and run.clock in ("modelled", "counted"):
+        faults.append("nodes learned under another clock than that of the modelled seconds and joules")
+    if faults:
+        yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"

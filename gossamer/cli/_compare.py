@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from gossamer._results.recorded import correction_warnings
 from gossamer._system import quoted
 from gossamer.comparison import Comparison, compare
 from gossamer.errors import RunError
@@ -27,11 +29,19 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
     for comparison in comparisons:
         print()
         print("\n".join(describe(comparison)))
+    for run in runs:
+        warn_of_corrections(run)
     again = f"gossamer report {quoted(*folders)}"
     print(f"\nreport: {f'write it with `{again}`' if report is None else save_report(runs, report)}")
     if junit is not None:
         write_junit(junit, "gossamer compare", [_junit_case(comparison) for comparison in comparisons])
     return comparisons
+
+
+def warn_of_corrections(run: Run) -> None:
+    """Print a warning if a stored run has results that a later version corrected."""
+    for text in correction_warnings(run):
+        print(f"warning: {run.folder}: {text}", file=sys.stderr)
 
 
 def _junit_case(comparison: Comparison) -> Case:

@@ -329,5 +329,5 @@ class FreeCoordinator(Coordinator):
         row = self._row(node, report, int(self._lost_frames[node, number]))
         row["at_s"] = round(at_s, 6)
         if self._states is not None:
-            row["states_s"] = self._states_s.pop((node, number), None) or [0.0] * len(STATES)
+            row["states_s"] = self._states_s.pop((node, number), [0.0] * len(STATES))
         return row

@@ -9,6 +9,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._quantities import significant
 from gossamer._results.recorded import Recorded
 from gossamer._results.stages import phases_of, scores_at
 from gossamer.comparison import mean
@@ -29,7 +30,7 @@ def stage_lines(first: Recorded, second: Recorded) -> list[str]:
     lines = []
     if len(runs := _in_virtual_time([first, second])) == 2:
         times_s = _SHARES_LISTED * _end_s(list(runs.values()))
-        rows = [[f"{first.metric.label} at virtual time", *(f"{time_s:.3g} s" for time_s in times_s)]]
+        rows = [[f"{first.metric.label} at virtual time", *(f"{significant(time_s)} s" for time_s in times_s)]]
         for run in runs.values():
             means = map(mean, scores_at(run.score, run.at_s, times_s))
             rows.append([str(run.folder), *("-" if np.isnan(score) else run.metric.show(score) for score in means)])
@@ -59,7 +60,7 @@ def stages_section(runs: Sequence[Recorded], names: Sequence[str]) -> str:
         share=metric.is_fraction,
         log=True,
         axis="time",
-        show_x=lambda time_s: f"{time_s:.3g} s",
+        show_x=lambda time_s: f"{significant(time_s)} s",
     )
     tables = [_phase_table(run_mark(names[number], number), _phase_rows(run)) for number, run in timed.items()]
     return f"<h2>Virtual time</h2>{grid([chart, *tables])}"

@@ -117,7 +117,7 @@ def _describe_free(comparison: Comparison, found: FreeDifference) -> list[str]:
     if comparison.first.rounds != comparison.second.rounds:
         lines.append(_longer(comparison))
     if any(found.seconds):
-        lines.append(f"  last round reported after {found.seconds[0]:.2f} s and {found.seconds[1]:.2f} s (0: lockstep)")
+        lines.append(f"  the mean node ended after {found.seconds[0]:.2f} s and {found.seconds[1]:.2f} s (0: lockstep)")
     return lines
 
 

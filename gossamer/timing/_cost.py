@@ -151,7 +151,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         warnings=(
             *oversize_warnings(workload.oversize_bytes),
             *clock.network.warnings(),
-            *_period_warnings(experiment, powered * rounds.busy_s),
+            *_period_warnings(experiment, powered * rounds.busy_s, rounds.checkpoints),
             *_battery_warnings(experiment, empty),
             *(earlier_warnings(experiment, rounds, billed) if is_earlier else ()),
         ),
@@ -160,13 +160,15 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
     )
 
 
-def _period_warnings(experiment: Experiment, busy_s: F64) -> list[str]:
+def _period_warnings(experiment: Experiment, busy_s: F64, checkpoints: NDArray[np.bool_]) -> list[str]:
     every_s, rounds_s = experiment.time.round_every_s, busy_s.max(axis=1)
     if every_s is None or not (late := np.count_nonzero(rounds_s > every_s)):
         return []
+    is_for_flash = checkpoints[rounds_s > every_s].any(axis=1).all()
+    mend = "they wrote checkpoints, so raise it or time.checkpoint_every" if is_for_flash else "raise it, or remove it"
     return [
         f"time.round_every_s is {every_s:g}, but {late} of {counted(len(rounds_s), 'round')} took longer, "
-        f"up to {duration(rounds_s.max())} (modelled), and left no pause; raise it, or remove it"
+        f"up to {duration(rounds_s.max())} (modelled), and left no pause; {mend}"
     ]
 
 

@@ -144,7 +144,8 @@ LAYERS = """
     twin_emu twin_emu._checks
     runs
     _exporting _schemas
-    _fitting _speech _start_signals
+    _speech _start_signals
+    _fitting
     cli door
     _testing
     _pytest_plugin

@@ -102,6 +102,8 @@ def test_a_period_spaces_the_rounds_and_a_sleeping_node_draws_less(tmp_path: Pat
     assert cost_of(file, "duty.awake_s=10").mean_ma == pytest.approx(100 + work_mas / 10)
     late = cost_of(file, "time.round_every_s=0.3", "time.checkpoint_every=2")
     assert late.seconds == pytest.approx(0.3 + round_s + MESSAGE_S) and mentions(late.warnings, "1 of 3", "377 ms")
+    always_late = cost_of(file, "time.round_every_s=0.1", "time.checkpoint_every=2")
+    assert [mentions(cost.warnings, "time.checkpoint_every") for cost in (late, always_late)] == [True, False]
 
 
 def test_a_node_is_awake_only_while_it_is_there(tmp_path: Path) -> None:
@@ -159,7 +161,9 @@ def test_a_starter_spends_its_time_on_learning_at_either_pace(name: str) -> None
         assert lockstep.seconds <= cost_of(file, rounds, "time.checkpoint_every=1").seconds / 5
 
 
-def test_a_run_with_two_clocks_goes_on_as_it_was_and_says_so(tmp_path: Path) -> None:
+def test_a_run_with_two_clocks_goes_on_as_it_was_and_says_so(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     with tarfile.open(ROOT / "tests/stored/two-clocks.tar.gz") as archive:
         archive.extractall(tmp_path, filter="data")
     folder = tmp_path / "two-clocks"
@@ -170,3 +174,6 @@ def test_a_run_with_two_clocks_goes_on_as_it_was_and_says_so(tmp_path: Path) -> 
     assert run.cost is not None and (run.cost.seconds, run.cost.joules) == pytest.approx(
         (0.9352220362511112, 0.7382847803202777)
     )  # as 0.13.0 printed
+    for words in (["run", str(folder), "--max-seconds", "100"], ["compare", str(folder), str(folder)]):
+        capsys.readouterr()
+        assert main(words) == 0 and mentions(capsys.readouterr().err, "another clock")

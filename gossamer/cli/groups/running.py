@@ -228,9 +228,13 @@ def run(
         if figures:
             check_matplotlib()
         if is_recorded:
-            results.append(judged(read_run(experiment), thresholds))
+            from gossamer.cli._compare import warn_of_corrections
+
+            stored = read_run(experiment)
+            warn_of_corrections(stored)
+            results.append(judged(stored, thresholds))
             if figures:
-                write_figures(read_run(experiment))
+                write_figures(stored)
             return
         if experiment.is_dir():
             mend = "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
