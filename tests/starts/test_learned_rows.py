@@ -93,3 +93,14 @@ def test_the_preview_and_the_trial_miss_a_glitch_that_boards_call_unknown(tmp_pa
     assert main(["new", "mine", "--from", "arduino", "train.csv", "test.csv"]) == 0
     assert re.findall(r"([\d.]+)%  (?:together|pooled|forest)", capsys.readouterr().out) == ["95.0", "95.0", "100.0"]
     assert try_fleet("mine/fleet.toml", out="run").scores[-1].right == 19
+
+
+def test_a_rare_class_far_from_the_mean_stays_known(tmp_path, monkeypatch, capsys):
+    """One row in 50 lies seven standard deviations from the mean, and the margin adds a quarter."""
+    monkeypatch.chdir(tmp_path)
+    noise = np.random.default_rng(0).normal(size=500)
+    rows = [f"{value:.3f},fine\n" if n % 50 else f"{900 + value:.3f},fault\n" for n, value in enumerate(noise)]
+    Path("log.csv").write_text("".join(["level,label\n", *rows]))
+    assert main(["new", "mine", "--from", "arduino", "log.csv"]) == 0
+    assert load_fleet("mine/fleet.toml").own.unknown_beyond == 9
+    assert re.findall(r"([\d.]+)%  (?:together|for comparison)", capsys.readouterr().out) == ["100.0", "98.0"]
