@@ -228,9 +228,7 @@ def test_cases_run_in_other_places_and_it_is_told_where_the_bits_are_the_same(tm
     assert gossamer(["study", str(path), "--out", str(tmp_path / "out")]) == 0
     lines = (tmp_path / "out" / "summary.md").read_text("utf-8").splitlines()
     assert lines[6].endswith("| same bits as twin |")
-    same = {
-        line.split(" | ")[0].strip("|* "): line.split(" | ")[-1] for line in lines[8 : lines.index("## References") - 1]
-    }
+    same = {line.split(" | ")[0].strip("|* "): line.split(" | ")[-1] for line in lines[8 : lines.index("", 8)]}
     assert same == {"twin": "2 of 2 |", "processes": "2 of 2 |", "others": "0 of 2 |"}
 
 
