@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tarfile
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -19,6 +18,7 @@ from gossamer.spec.constants import COORDINATOR, METRIC_WORDS, PHASES, MessageTy
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import fragment_message, pack_frame
 from gossamer.timing import Timeline, Workload, predict
+from tests.archives import unpack
 from tests.link_fakes import KEY
 from tests.messages import mentions
 from tests.sim.free_runs import free_job
@@ -164,8 +164,7 @@ def test_a_starter_spends_its_time_on_learning_at_either_pace(name: str) -> None
 def test_a_run_with_two_clocks_goes_on_as_it_was_and_says_so(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with tarfile.open(ROOT / "tests/stored/two-clocks.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(ROOT / "tests/stored/two-clocks.tar.gz", tmp_path)
     folder = tmp_path / "two-clocks"
     whole = (folder / "metrics.jsonl").read_text()
     (folder / "metrics.jsonl").write_text("".join(whole.splitlines(keepends=True)[:6]))
