@@ -287,7 +287,8 @@ def test_a_renode_that_hangs_is_named_not_its_nodes(played: Played) -> None:
 
 
 def test_a_renode_that_ends_in_a_round_is_named_with_its_last_words(played: Played) -> None:
-    assert re.search(r"Renode was ended by SIGKILL; it said: .*; --resume continues", played.error)
+    hint = "" if played.without_docker else r" \(.*emu.memory_mib.*\)"
+    assert re.search(rf"Renode was ended by SIGKILL{hint}; it said: .*; --resume continues", played.error)
 
 
 def test_nothing_is_left_of_it_and_no_record_has_the_key(played: Played) -> None:
