@@ -6,6 +6,7 @@ The core in `core` has only what the library and its examples call. Below it are
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -86,6 +87,7 @@ class Build:
         flags = ["-Wall", "-Wextra", "-Werror", f"-I{self._core}", *_INCLUDES, f"-I{library / 'src'}"]
         run("gcc", *flags, "-c", library / "src/gossamer/gs_sketch_fleet.c", "-o", fleet)
         source = [*chip_flags(chip), "-include", next(library.glob("src/*.h")), "-x", "c++", sketch, "-x", "none"]
+        flags += [f"-Wl,--wrap={name}" for name in re.findall(r"__wrap_(\w+)", sketch.read_text())]
         run("g++", *flags, *source, fleet, *objects, self._folder / "core/core.a", *_LINKING, "-o", program)
         return program
 

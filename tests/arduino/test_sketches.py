@@ -151,6 +151,9 @@ def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(
       if (++at == {len(signal)}) at -= 400;
       return true;
     }}
+    // The port drops late readings, so a busy PC would lose a gesture.
+    #include "gossamer/gossamer.h"
+    extern "C" bool __wrap_gs_os_read(const gossamer_app_t *app, int16_t *out) {{ return app->read(app->ctx, out); }}
     #define teachLast(...) teachLast(__VA_ARGS__) && Serial.println("taught")
     {blocks_of_tutorial("cpp")[1]}""")
     board = plug(build.link(tmp_path / "own.ino", tmp_path / "own", tutorial / "libraries/wand_fleet", "ESP32C3"))
