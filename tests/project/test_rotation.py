@@ -86,6 +86,16 @@ def test_a_source_that_an_earlier_commit_moved_away_is_a_change(clone: Path) -> 
     assert left_out_in_three_turns(clone) == ["tf", "tf"]
 
 
+def test_changed_sources_that_have_passed_rotate_until_they_change_again(clone: Path) -> None:
+    write(clone / "radio/deep/send.c", "changed")
+    git(clone, "commit", "-am", "change")
+    passed_at = git(clone, "rev-parse", "HEAD")
+    write(clone / ".ci/rotation.toml", RULES.replace("[radio]", f'[radio]\npassed_at = "{passed_at}"'))
+    assert left_out_in_three_turns(clone) == sorted(2 * [FRAMES, PICTURES, "tf"])
+    write(clone / "radio/deep/send.c", "changed again")
+    assert left_out_in_three_turns(clone) == ["tf", "tf"]
+
+
 def test_every_pattern_of_the_rules_matches_a_file() -> None:
     """After a rename, a stale pattern would hide all changes to a subsystem."""
     rules = tomllib.loads((ROOT / ".ci/rotation.toml").read_text("utf-8"))
