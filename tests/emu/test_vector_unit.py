@@ -151,15 +151,17 @@ def test_every_instruction_does_what_the_second_reading_says(chain: Toolchain, t
 COUNTING = """
 #include "gs_board.h"
 
-static uint32_t run(uint32_t turns)
+static inline __attribute__((always_inline)) void run(uint32_t turns, int adds)
 {
     uint32_t begun, end;
     static _Alignas(16) uint8_t bytes[16];
-    __asm__ volatile("rsr %0, ccount\\n loopnez %2, 1f\\n add %2, %2, %2\\n ee.zero.q q0\\n ee.vld.128.ip q1, %3, 0\\n"
-                     "1: rsr %1, ccount"
+    __asm__ volatile("rsr %0, ccount\\n loopnez %2, 1f\\n .rept %4\\n add %2, %2, %2\\n .endr\\n"
+                     "ee.zero.q q0\\n ee.vld.128.ip q1, %3, 0\\n 1: rsr %1, ccount"
                      : "=&a"(begun), "=&a"(end), "+a"(turns)
-                     : "a"(bytes));
-    return end - begun;
+                     : "a"(bytes), "i"(adds));
+    for (uint32_t i = 0; i < 4; ++i) {
+        gs_board_put((uint8_t)((end - begun) >> 8 * i));
+    }
 }
 
 _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
@@ -171,11 +173,8 @@ _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
 int main(void)
 {
     gs_board_init();
-    for (uint32_t turns = 0; turns < 3; ++turns) {
-        const uint32_t cycles = run(1000 * turns);
-        for (uint32_t i = 0; i < 4; ++i) {
-            gs_board_put((uint8_t)(cycles >> 8 * i));
-        }
+    for (volatile uint32_t turns = 0; turns <= 2000; turns += 1000) {
+        RUNS
     }
     return 0;
 }
@@ -184,13 +183,15 @@ int main(void)
 
 @pytest.mark.long
 def test_an_instruction_counts_as_one_also_at_the_end_of_a_hardware_loop(chain: Toolchain, tmp_path: Path) -> None:
-    (tmp_path / "main.c").write_text(COUNTING)
+    # The counter's rounding repeats every 25 instructions, so an error would add up in a loop of one of these lengths.
+    adds = np.arange(1, 26)
+    (tmp_path / "main.c").write_text(COUNTING.replace("RUNS", "".join(f"run(turns, {count});" for count in adds)))
     image = build_image(
         chain, [tmp_path / "main.c", *RUN_TIME], PORT / "link.ld", tmp_path / "count.elf", include=[BARE]
     )
     cycles = np.frombuffer(run_image(image, timeout_s=60, counted=True), "<u4")
-    counts = np.diff(cycles.astype(int)) * INSTRUCTIONS_A_CYCLE
-    np.testing.assert_allclose(counts, 3000, atol=3)
+    counts = np.diff(cycles.astype(int).reshape(3, -1), axis=0) * INSTRUCTIONS_A_CYCLE
+    np.testing.assert_allclose(counts, [1000 * (adds + 2)] * 2, atol=2)
 
 
 def hexadecimal(case: dict, name: str) -> int:

@@ -8,9 +8,15 @@
     .set SHIFT, 72
     .set TRAP_BYTES, 96
 
-    /* What the way here and back outside of the two readings of the counter takes: 50 instructions, of 1.28 cycles each
-       under QEMU's -icount, so that no fraction is left. Whoever changes the way keeps them 50 (tests/emu has a count). */
+    /* A trap takes 50 instructions before it first reads the counter and after it writes it, of 1.28 cycles each under
+       QEMU's -icount. Keep that number when changing this file or vectors.S; tests/emu/test_vector_unit.py checks it. */
     .set CYCLES, 64
+
+    .macro nops count
+    .rept \count
+    _nop.n
+    .endr
+    .endm
 
     .section .vector_unit, "ax"
     .literal_position
@@ -46,6 +52,29 @@ gs_board_carry_out:
     l32i a7, sp, 28
     l32i a8, sp, 32
     l32i a9, sp, 36
+
+    /* The counter can only be set back by whole cycles, and in a loop the rounding errors would add up. So pad the time
+       since its first reading to a multiple of 25 instructions, which are exactly 32 cycles. The cycles modulo 32 show
+       that either n = (25 * cycles + 24) / 32 or n - 1 instructions have passed, modulo 25. */
+    movi a3, 3f
+    .begin no-transform
+    rsr a2, ccount
+    sub a2, a2, a12
+    extui a2, a2, 0, 5
+    addx4 a2, a2, a2
+    addx4 a2, a2, a2
+    addi a2, a2, 24
+    srli a2, a2, 5
+    addx2 a3, a2, a3
+    jx a3
+3:  nops 41
+    rsr a2, ccount              /* 50 - n instructions after the last reading */
+    sub a2, a2, a12
+    extui a2, a2, 0, 5
+    beqz a2, 4f
+    nops 1                      /* It was n - 1. */
+4:  nops 20                     /* The write is the 25th instruction after the reading. */
+    .end no-transform
     addi a12, a12, -CYCLES
     wsr a12, ccount
     rsync
