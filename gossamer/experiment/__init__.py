@@ -69,7 +69,14 @@ from gossamer.experiment._room import (
 from gossamer.experiment._rules_needs import chooses_steps, drains, metrics_of, reads_charge
 from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.experiment._section import NonNegative, Section
-from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
+from gossamer.experiment._sections import (
+    ExperimentSection,
+    FaultEvent,
+    ModelSection,
+    RouteSection,
+    TimeSection,
+    TrainSection,
+)
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._assumptions import unmet_by_data

@@ -21,6 +21,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
+from gossamer.experiment import TimeSection
 from gossamer.link._exchange import Delivery
 from gossamer.spec.plan import Plan
 
@@ -30,13 +31,10 @@ _SLOTS: Final = 2  # A node holds this many checkpoints.
 class CheckpointSchedule:
     """The rounds after which nodes save: one in each interval of `every` rounds, or none if that is 0."""
 
-    def __init__(self, plan: Plan, every: int | None) -> None:
-        self.every = 1 if every is None else every
+    def __init__(self, plan: Plan, time: TimeSection) -> None:
+        self.every = time.checkpoint_interval
+        self.ends_interval = time.is_checkpoint_due
         self._plan = plan
-
-    def ends_interval(self, rounds: int) -> bool:
-        """Tell whether a checkpoint is due after so many rounds."""
-        return self.every != 0 and rounds % self.every == 0
 
     def savers(self, number: int) -> NDArray[np.bool_]:
         """Tell which nodes save if they take part in a lockstep round, [N].

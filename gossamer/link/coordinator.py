@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 
 from gossamer.air.shaping import corrupt
 from gossamer.errors import NodeLostError
-from gossamer.experiment import metrics_of, ranges
+from gossamer.experiment import TimeSection, metrics_of, ranges
 from gossamer.job import Job
 from gossamer.link._checkpoints import CheckpointSchedule, LoggedRound, MessageLog
 from gossamer.link._exchange import PROGRESS_S, Exchange
@@ -111,7 +111,7 @@ class Coordinator:
         self._new_exchange = partial(Exchange, settings, self._dialogue, window_frames, clock_s, say)
         self._exchange = self._new_exchange()
         is_simulated = self._is_simulated or isinstance(transport, InProcess)
-        self._schedule = CheckpointSchedule(job.plan, None if is_simulated else job.experiment.time.checkpoint_every)
+        self._schedule = CheckpointSchedule(job.plan, TimeSection() if is_simulated else job.experiment.time)
         self._log = MessageLog(log_folder)
         self._resumable = resumable
         self.has_new_checkpoints = False  # Whether any node saved in the last lockstep round.

@@ -76,7 +76,7 @@ class LinePlace(ABC):
         self._faults = job.experiment.fault_schedule()
         self._key = b""
         self._rounds = 0
-        self._schedule = CheckpointSchedule(job.plan, job.experiment.time.checkpoint_every)
+        self._schedule = CheckpointSchedule(job.plan, job.experiment.time)
         self._checkpoint_crcs: dict[str, list[Crcs]] = {}  # By the rounds in each common checkpoint, oldest first.
         self._patience = patience
         self._tell = tell

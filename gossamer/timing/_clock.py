@@ -134,8 +134,7 @@ class Clock:
         work, here = self._work, counts.present
         numbers = np.arange(first, first + len(here))[:, None]
         steps = work.steps if counts.local_steps is None else counts.local_steps
-        every = self._experiment.time.checkpoint_every
-        saves = here & (every != 0) & ((numbers + 1) % (every or 1) == 0)
+        saves = here & np.vectorize(self._experiment.time.is_checkpoint_due, [bool])(numbers + 1)
         slowed = here * self._slowed(numbers)
         cycle_s, waits_s = slowed * self._cycle_s, slowed * (steps * work.step_wait_s + work.round_wait_s)
         before_s = cycle_s * (steps * work.step + work.before + counts.bytes_sent * work.byte_sent) + waits_s

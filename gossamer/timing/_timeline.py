@@ -56,7 +56,7 @@ class Timeline:
         factors = slowness(experiment) * experiment.time.cycles_per_instruction
         self._cycle_s: list[float] = (factors / (np.array(experiment.clocks_mhz()) * 1e6)).tolist()
         self._flash_s: list[float] = checkpoint_s(workload).tolist()
-        self._checkpoint_every = 1 if experiment.time.checkpoint_every is None else experiment.time.checkpoint_every
+        self._is_checkpoint_due = experiment.time.is_checkpoint_due
         self._slowdowns = experiment.slowdowns()
         # What each node's newest tasks were charged.
         self._training_s = [0.0] * len(self._prices)
@@ -124,8 +124,7 @@ class Timeline:
         return float(received_bytes * prices.byte_received + prices.after + merged * prices.message_merged)
 
     def _saving_s(self, node: int, round_: int) -> float:
-        every = self._checkpoint_every
-        return self._flash_s[node] if every and (round_ + 1) % every == 0 else 0.0
+        return self._flash_s[node] if self._is_checkpoint_due(round_ + 1) else 0.0
 
     def _slowdown(self, node: int, round_: int) -> float:
         factors = (slow.factor for slow in self._slowdowns if node in slow.nodes and slow.first <= round_ < slow.end)
