@@ -26,6 +26,7 @@ from gossamer.twin_emu import renode
 from gossamer.twin_emu.renode.opened import OpenedRenodePlace
 from gossamer.twin_emu.renode.place import RenodePlace
 from tests.conformance.test_equal import first_difference, run
+from tests.link.test_checkpoints import assert_resumes, crash_after, job_of
 from tests.link_fakes import small_job
 from tests.messages import mentions
 
@@ -228,11 +229,15 @@ class Played:
 
 
 @pytest.fixture(scope="module")
-def played(chain: Toolchain, tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Played:
+def _renode(chain: Toolchain) -> None:
     try:
         toolchain.find_renode()
     except ToolchainError as missing:
         pytest.skip(str(missing))
+
+
+@pytest.fixture(scope="module")
+def played(_renode: None, tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Played:
     folder = tmp_path_factory.mktemp("renode")
     events = [("round 1", "kill", [1]), ("round 2", "pause", [0]), ("round 3", "resume", [0])]
     events += [("round 3", "restart", [1, 2])]
@@ -274,6 +279,15 @@ def played(chain: Toolchain, tmp_path_factory: pytest.TempPathFactory, request: 
 def test_a_kill_a_pause_a_restart_and_a_resumed_run_come_to_the_simulations_bits(played: Played) -> None:
     assert played.resumed == 4
     assert first_difference(played.expected[:5], played.rows) is None
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_renode")
+def test_nodes_restart_between_checkpoints_and_a_failed_run_resumes_from_the_last(tmp_path: Path) -> None:
+    faults = {"event": [{"at": "round 2", "do": "restart", "nodes": [1]}]}
+    job = job_of(tmp_path, 3, rounds=5, nodes=2, faults=faults, emu={"machine": "renode", "on_loss": "stop"})
+    rows = crash_after(RenodePlace(job, tmp_path), 4)
+    assert_resumes(RenodePlace(job, tmp_path), job, tmp_path, rows, 3)
 
 
 def test_it_runs_in_a_container_too(played: Played) -> None:
