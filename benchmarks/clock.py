@@ -15,10 +15,10 @@ from unittest import mock
 
 import gossamer as gs
 from gossamer._results import recorded as _recorded
+from gossamer._study import TimedOutcome
 from gossamer.cli._check import prepare
 from gossamer.runs.studying import run_trial
 from gossamer.timing import Clock, Counts, Workload
-from gossamer.trials import TimedOutcome
 
 HERE = Path(__file__).parent
 EXAMPLE = HERE.parent / "examples" / "digits_gist.toml"

@@ -24,8 +24,8 @@ import numpy as np
 from training_cycles import FUNCTIONS_SHOWN, UNTUNED
 
 from gossamer import toolchain
+from gossamer._api._given import as_files, written
 from gossamer.cli._check import prepare
-from gossamer.door._given import as_files, written
 from gossamer.job import Job
 from gossamer.spec.nn import Model
 from gossamer.twin_emu._cycles.board import CLOCK_MHZ

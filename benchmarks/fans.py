@@ -20,13 +20,13 @@ from pathlib import Path
 import numpy as np
 from words import PAIRS, WORDS, Audio, Scene, digit_home, mixed, read
 
+from gossamer._new.starts import begin
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._trying.events import LIMITS
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.replay import replay
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ
-from gossamer.starts import begin
 
 TAUGHT_S = 32  # The lessons are over after this time.
 ASKED = 10  # Of these takes, the teacher says every second one.

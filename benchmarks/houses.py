@@ -24,8 +24,9 @@ import numpy as np
 from bursts import LEARNERS, LOSS, TEACH, ScriptedAir, Situation, Step, Task, read_task, write_fleet
 from numpy.typing import NDArray
 
-from gossamer._flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
-from gossamer.door import try_request
+from gossamer._api import try_request
+from gossamer._new.starts import begin
+from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
 from gossamer.fleet import Line, Meter, image_of, true_spans
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.fleet._building.wear import journal_years_at, noted_bytes, steady_years
@@ -37,7 +38,6 @@ from gossamer.fleet.journal import read_journal
 from gossamer.fleet.trace import trace_of
 from gossamer.runs.trying import open_try
 from gossamer.spec.constants import BurstEvent, Note
-from gossamer.starts import begin
 
 YEAR_S = 365 * 86_400
 STEADY_S = 30  # A program gives each teacher a label at this interval.

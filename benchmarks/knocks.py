@@ -20,9 +20,9 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._new.starts import begin
 from gossamer.fleet.score import Score
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.starts import begin
 
 TEACHERS = 3  # The door after these has no button presses.
 WINDOW_READINGS = 128

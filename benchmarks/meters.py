@@ -25,6 +25,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
+from gossamer._new.starts import begin
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._building.recordings import read_recordings
 from gossamer.fleet._trying.notices import Notices, judge_notices, teach_run
@@ -33,7 +34,6 @@ from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec._holding import hold_states
 from gossamer.spec._learners.examples import nearest_guess
 from gossamer.spec.front import to_bytes
-from gossamer.starts import begin
 
 U8 = NDArray[np.uint8]
 I64 = NDArray[np.int64]

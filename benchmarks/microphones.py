@@ -23,10 +23,10 @@ import soundfile
 from scipy.signal import butter, iirpeak, lfilter
 from words import LEVEL, PAIRS, Audio, Draw, across_the_room, echo, mixed, read, sensed
 
+from gossamer._new.starts import begin
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ
-from gossamer.starts import begin
 
 CLASSES = ("first", "second", "third")
 LESSONS = 3

@@ -22,7 +22,7 @@ from numpy.typing import NDArray
 
 import gossamer as gs
 from gossamer import models
-from gossamer.door._given import as_files, written
+from gossamer._api._given import as_files, written
 from gossamer.experiment import load_experiment, load_fleet
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet.image import build_fleet_image

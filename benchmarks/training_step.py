@@ -15,8 +15,8 @@ from pathlib import Path
 import numpy as np
 
 from gossamer import toolchain
+from gossamer._api._given import as_files, written
 from gossamer.cli._check import prepare
-from gossamer.door._given import as_files, written
 from gossamer.experiment import with_overrides
 from gossamer.job import Job
 from gossamer.twin_emu import time_training

@@ -35,6 +35,7 @@ import soundfile
 from numpy.typing import NDArray
 from scipy.signal import fftconvolve, lfilter
 
+from gossamer._new.starts import begin
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import AUDIO, Entry, measure_scaling, read_audio
@@ -52,7 +53,6 @@ from gossamer.spec import RATE_HZ, Verdict, heard_awake, spot_events
 from gossamer.spec._verdicts import Listener
 from gossamer.spec._wordings import cosine, fit, further_wordings, refine
 from gossamer.spec.front import to_bytes
-from gossamer.starts import begin
 
 STEP, WINDOW, SLOT, CLIP = 640, 10240, 32 * 640, 10000  # samples: of the front end, per command, and of its clip
 STEP_MS, WINDOW_MS = 1000 * STEP // RATE_HZ, 1000 * WINDOW // RATE_HZ

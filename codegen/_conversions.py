@@ -10,12 +10,12 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen import _literals
 from gossamer.codegen._labels import Classes
 from gossamer.codegen.emit import ctype, decimal, named_ends
 from gossamer.codegen.ir import DType, Tensor
 from gossamer.codegen.program import Program
-from gossamer.formats import GENERATED_BANNER
 
 
 def conversions(program: Program, classes: Classes | None = None) -> dict[str, bytes]:

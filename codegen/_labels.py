@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.codegen._camera.detector import detector_of
 from gossamer.codegen._camera.picture import picture_of
 from gossamer.codegen._label_files import ONE_PER_LINE, labels_in_metadata, read_labels
 from gossamer.codegen.ir import DType, Graph, ModelError, Tensor, shape_text
-from gossamer.words import counted
 
 _PASSING: Final = ("QUANTIZE", "DEQUANTIZE", "RESHAPE", "SQUEEZE")
 _CHOOSING: Final = ("ARG_MAX", "ARG_MIN")

@@ -16,11 +16,11 @@ from typing import Final
 import tflite
 
 from gossamer._system import system
+from gossamer._util.files import whole_file
 from gossamer.codegen._formats._schema import IDENTIFIER
 from gossamer.codegen._formats._vectors import DAMAGE
 from gossamer.codegen._formats.write import MARK
 from gossamer.errors import GossamerError
-from gossamer.files import whole_file
 
 WEIGHTS_MAGIC: Final = b"GSW1"
 WEIGHTS_SUFFIX: Final = "_weights.bin"

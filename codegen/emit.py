@@ -10,6 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
+from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen import _literals
 from gossamer.codegen._arena.storage import Region, Storage
 from gossamer.codegen._esp32s3.cores import Split
@@ -27,7 +28,6 @@ from gossamer.codegen.program import Program, Target
 from gossamer.codegen.vector._scalars import InlineRoutine
 from gossamer.codegen.vector.assembly import HEADER, in_c
 from gossamer.codegen.vector.words import WordRoutine
-from gossamer.formats import GENERATED_BANNER
 
 Q8_VERSION = 1  # of the kernels' parameters; firmware/q8/gs_q8.h has the other half
 F32_VERSION = 1  # and firmware/f32/gs_f32.h

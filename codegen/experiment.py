@@ -9,8 +9,8 @@ from enum import IntEnum, IntFlag
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen._output import write_generated
-from gossamer.formats import GENERATED_BANNER
 from gossamer.job import Job
 from gossamer.native import memory_plan, rules_text
 from gossamer.spec import roles_of

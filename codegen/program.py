@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from gossamer._field_orders import other_order
+from gossamer._util.field_orders import other_order
 from gossamer.codegen._arena import memory
 from gossamer.codegen._arena.ends import Ends
 from gossamer.codegen._arena.limits import INT16_OVER_LIMIT, check_flash, check_ram

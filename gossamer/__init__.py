@@ -10,16 +10,16 @@ docs/experiments/python.md has the rest.
 from __future__ import annotations
 
 import os
+import sys
+
+from gossamer import _moved
 
 TYPE_CHECKING = False  # as typing's, which takes longer to import than all of this
 
 if TYPE_CHECKING:
     from typing import Any, Final
 
-    from gossamer._measuring.view import Evaluation
-    from gossamer._testing import RunningBoard, RunningFleet
-    from gossamer.comparison import Comparison
-    from gossamer.door import (
+    from gossamer._api import (
         Comparisons,
         Export,
         FitResult,
@@ -35,6 +35,9 @@ if TYPE_CHECKING:
         study,
         try_fleet,
     )
+    from gossamer._measuring.view import Evaluation
+    from gossamer._results.comparison import Comparison
+    from gossamer._testing import RunningBoard, RunningFleet
     from gossamer.errors import ExperimentError, GossamerError
     from gossamer.experiment import Experiment
     from gossamer.record import Run
@@ -72,10 +75,11 @@ __version__ = "0.14.0"
 
 if os.path.isfile(os.path.join(__path__[0], "models")):  # in a clone on Windows, git writes each link as a file
     __path__.append(os.path.dirname(__path__[0]))
+sys.meta_path.insert(0, _moved.MovedFinder())
 
 _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing, and takes no time
     "Check": "gossamer.runs",
-    "Comparison": "gossamer.comparison",
+    "Comparison": "gossamer._results.comparison",
     "Cost": "gossamer.timing",
     "Evaluation": "gossamer._measuring.view",
     "Experiment": "gossamer.experiment",
@@ -89,13 +93,14 @@ _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing,
 
 
 def __getattr__(name: str) -> Any:
-    if name not in __all__:
+    has_moved = f"gossamer.{name}" in _moved.MOVED
+    if name not in __all__ and not has_moved:
         raise AttributeError(f"module 'gossamer' has no attribute {name!r}")
     from importlib import import_module
 
-    if name in ("compare", "study"):  # were modules first: see gossamer.older_names.stand_for_module
+    if has_moved or name in ("compare", "study"):  # were modules first: see gossamer.older_names.stand_for_module
         return import_module(f"gossamer.{name}")
-    value = getattr(import_module(_HOMES.get(name, "gossamer.door")), name)
+    value = getattr(import_module(_HOMES.get(name, "gossamer._api")), name)
     globals()[name] = value
     return value
 

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._interface import Interface
+from gossamer._util.interface import Interface
 from gossamer.experiment import READING, Experiment, Placement, Privacy
 from gossamer.spec import Roles, TaskDefinition, node_secret
 from gossamer.spec.image import NodeImages

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import importlib
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from importlib.abc import InspectLoader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
@@ -24,13 +24,13 @@ def _into(package: str, modules: str) -> dict[str, str]:
 
 
 _MOVED: Final = {
-    "gossamer.link.agenda": "gossamer.air.agenda",
-    "gossamer.link.medium": "gossamer.air.medium",
-    "gossamer.link.radio": "gossamer.air.radio",
+    "gossamer.link.agenda": "gossamer._network.agenda",
+    "gossamer.link.medium": "gossamer._network.medium",
+    "gossamer.link.radio": "gossamer._network.radio",
     "gossamer.link.shaped": "gossamer.link.delayed",
-    "gossamer.link.shaping": "gossamer.air.shaping",
-    "gossamer.link.ways": "gossamer.air.mobility",
-    "gossamer.twin_sim.timetable": "gossamer.air._timetable",
+    "gossamer.link.shaping": "gossamer._network.shaping",
+    "gossamer.link.ways": "gossamer._network.mobility",
+    "gossamer.twin_sim.timetable": "gossamer._network._timetable",
     **_into(
         "gossamer.codegen._formats",
         "read write model_file _keras _read_tensor _read_variables _schema _signal_options _vectors",
@@ -86,6 +86,13 @@ def find_moved() -> None:
         sys.meta_path.insert(0, _OLDER)
 
 
+def add_moved(names: Mapping[str, str]) -> _Older:
+    """Find further modules and packages by their older names from now on, and return the finder."""
+    _MOVED.update(names)
+    find_moved()
+    return _OLDER
+
+
 def keep_moved(package: str) -> None:
     """Keep the modules that moved out of a package importable, and available as its attributes."""
 
@@ -114,6 +121,9 @@ def _newer(name: str) -> str | None:
     """Return what a module is called today; None if it has no other name."""
     if name in _MOVED:
         return _MOVED[name]
+    parent, _, module = name.rpartition(".")
+    if parent in _MOVED:
+        return f"{_MOVED[parent]}.{module}"
     package, _, within = name.partition(".")
     ours = within and getattr(sys.modules.get(package), "__name__", None) == f"gossamer.{package}"
     return _MOVED.get(f"gossamer.{name}", f"gossamer.{name}") if ours else None

@@ -64,9 +64,9 @@ from gossamer._results.recorded import (
 )
 from gossamer._results.references import stored_references
 from gossamer._system import system
+from gossamer._util.files import whole_file, write_whole
 from gossamer.errors import GossamerError, RunError, close_it
 from gossamer.experiment import ORIGIN, READING, Experiment, with_kept_files
-from gossamer.files import whole_file, write_whole
 from gossamer.place import Row
 from gossamer.spec.constants import WIRE_VERSION
 from gossamer.timing import Workload

@@ -1,8 +1,7 @@
-"""Let programs import from the package that `gossamer.study` was: today a function, and gossamer.trials."""
+"""Let programs import from the package that `gossamer.study` was: today a function, and gossamer._study."""
 
-from gossamer import door, trials
-from gossamer.older_names import stand_for_module
-from gossamer.trials import (
+from gossamer import _api, _study
+from gossamer._study import (
     Cache,
     Interval,
     Outcome,
@@ -26,6 +25,7 @@ from gossamer.trials import (
     write_interval,
     write_p,
 )
+from gossamer.older_names import stand_for_module
 
 __all__ = [
     "Cache",
@@ -52,4 +52,4 @@ __all__ = [
     "write_p",
 ]
 
-stand_for_module(door.study, __name__, trials)
+stand_for_module(_api.study, __name__, _study)

@@ -6,7 +6,7 @@ import time
 from contextlib import suppress
 from typing import Final
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.job import Job
 from gossamer.link.mqtt import open_carrier
 from gossamer.spec.constants import MessageType

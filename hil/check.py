@@ -19,15 +19,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._flash_chip import SECTOR_BYTES
+from gossamer._util.files import whole_file
+from gossamer._util.flash_chip import SECTOR_BYTES
+from gossamer._util.selftest import GROUPS, judge
 from gossamer.errors import RunError
-from gossamer.files import whole_file
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
 from gossamer.hil.flash import FLASH_BAUD, Told, flash_board, read_board
 from gossamer.hil.stream import SerialStream, gather
 from gossamer.link.lines import Stream
-from gossamer.selftest import GROUPS, judge
 from gossamer.toolchain import Image, esp32s3
 
 CLOCKS_MHZ: Final = (240, 160)  # the rest is measured at the last

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.experiment import RouteSection
 from gossamer.hil._pacing import BROKER_WINDOW_FRAMES, board_patience
 from gossamer.hil.bench import Port

@@ -10,8 +10,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._given_form import GivenForm, column_names
-from gossamer._interface import Interface
+from gossamer._util.given_form import GivenForm, column_names
+from gossamer._util.interface import Interface
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment, load_sampled_fleet
 from gossamer.models._dataset import Dataset, Scaling, is_transposed

@@ -7,13 +7,13 @@ from dataclasses import replace
 
 import numpy as np
 
+from gossamer._util.text import counted
 from gossamer.errors import Problem
 from gossamer.experiment import Experiment
 from gossamer.models._dataset import Dataset
 from gossamer.models._objects import Objects
 from gossamer.models.partition import Indices
 from gossamer.spec.nn import Shape, task_words
-from gossamer.words import counted
 
 _NAMES_SHOWN = 8
 

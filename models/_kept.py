@@ -15,10 +15,10 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._interface import Interface
+from gossamer._util.formats import check_format
+from gossamer._util.interface import Interface
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
-from gossamer.formats import check_format
 from gossamer.job import Job
 from gossamer.models.prepare import deal, job_of
 

@@ -11,12 +11,12 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, Scaling
 from gossamer.models.partition import Indices
-from gossamer.words import counted
 
 _FEW_HELD_OUT: Final = 20
 

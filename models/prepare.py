@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air import Channel
+from gossamer._network import Channel
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import (
     BOX_FORMATS,

@@ -23,7 +23,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.comparison import compare
+from gossamer._results.comparison import compare
 from gossamer.record import Run, read_run
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_faults.toml"

@@ -22,7 +22,7 @@ import typer
 from hypothesis import settings
 
 from gossamer import native
-from gossamer.cache import cache_folder
+from gossamer._util.cache import cache_folder
 from gossamer.errors import GossamerError
 
 settings.register_profile("same", derandomize=True, deadline=None, database=None, print_blob=True)

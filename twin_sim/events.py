@@ -17,7 +17,7 @@ from typing import Any, Final, Protocol, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air import Timetable
+from gossamer._network import Timetable
 from gossamer.experiment import ONE_CLOCK, chooses_steps
 from gossamer.job import Job
 from gossamer.link import ENDLESS, EventClock, InProcess, StateLog, let_leave

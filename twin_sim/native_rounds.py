@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air.shaping import corrupt
+from gossamer._network.shaping import corrupt
+from gossamer._util.outcome import SCORES
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link import Coordinator
-from gossamer.outcome import SCORES
 from gossamer.place import Row
 from gossamer.spec.constants import METRIC_WORDS, PHASES, MessageType
 from gossamer.spec.messages import Metrics

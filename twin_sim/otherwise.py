@@ -14,10 +14,10 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.outcome import TESTED, Outcome, last_tested, scores_of
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link.journal import JOURNAL, read_journal
-from gossamer.outcome import TESTED, Outcome, last_tested, scores_of
 from gossamer.record import Run
 from gossamer.spec.constants import MessageType
 from gossamer.spec.image import build_image, starts_block

@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air.shaping import LinkModel
-from gossamer.comparison import Parting
+from gossamer._network.shaping import LinkModel
+from gossamer._results.comparison import Parting
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link import Coordinator

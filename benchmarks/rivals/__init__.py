@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.cache import cache_folder
+from gossamer._util.cache import cache_folder
 from gossamer.job import Job
 from gossamer.spec.settings import Settings
 

@@ -8,12 +8,12 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen import _literals
 from gossamer.codegen._camera.detector import Detector, detector_of
 from gossamer.codegen._camera.picture import Picture, picture_of, scale_of
 from gossamer.codegen.emit import ctype, decimal
 from gossamer.codegen.program import Program, Target
-from gossamer.formats import GENERATED_BANNER
 from gossamer.native import FIRMWARE
 
 _PICTURE: Final = FIRMWARE / "fleet/include/gs_picture.h"

@@ -8,6 +8,7 @@ from dataclasses import replace
 from html import escape
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.codegen._arena._names import short_names
 from gossamer.codegen._arena.memory import Plan
 from gossamer.codegen._arena.storage import Region, Storage, buffers
@@ -17,7 +18,6 @@ from gossamer.codegen._rows.planner import Arrangement
 from gossamer.codegen._rows.strips import Strip
 from gossamer.codegen.program import Program, Target
 from gossamer.report import asset, document
-from gossamer.words import counted
 
 __all__ = ["Memory", "page", "program_page"]
 

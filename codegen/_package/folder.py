@@ -14,9 +14,9 @@ from pathlib import Path, PurePosixPath
 from typing import Final
 
 from gossamer._system import system
+from gossamer._util.files import write_together
+from gossamer._util.formats import check_format
 from gossamer.errors import GossamerError
-from gossamer.files import write_together
-from gossamer.formats import check_format
 
 MANIFEST: Final = ".gossamer-package.json"
 _FORMAT: Final = 1

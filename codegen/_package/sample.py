@@ -10,6 +10,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen import _literals
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantized_inputs, read_arrays
@@ -20,7 +21,6 @@ from gossamer.codegen._quantization.quantize_file import quantized_samples
 from gossamer.codegen.emit import decimal, named_ends
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
 from gossamer.codegen.program import Program, Settings, compile_graph
-from gossamer.formats import GENERATED_BANNER
 
 _REAL_ELEMENTS_MOST: Final = 4096
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen._kernel_copies import copies
 from gossamer.codegen._linking import definition_of, link_symbol, request_of
 from gossamer.codegen._optimization import with_optimization
 from gossamer.codegen.emit import comment, emit
 from gossamer.codegen.program import Program, Target
-from gossamer.formats import GENERATED_BANNER
 
 
 def source_files(programs: Mapping[Target, Program], headers: Mapping[str, bytes]) -> tuple[dict[str, bytes], str]:

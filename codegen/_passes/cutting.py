@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from gossamer._util.text import aligned
 from gossamer.codegen.ir import Graph, ModelError, Operator, ReshapeOptions, Tensor, Variable, shape_text
-from gossamer.words import aligned
 
 
 def candidates(graph: Graph) -> list[Operator]:

@@ -12,6 +12,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.text import counted
 from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import is_packed
@@ -26,7 +27,6 @@ from gossamer.codegen._quantization._tasks.finding import Tasks, find_tasks
 from gossamer.codegen._quantization._tasks.task import ENOUGH, Answers, Task
 from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Program
-from gossamer.words import counted
 
 _CLOSE: Final = 2.0  # The noise of a task may exceed its goal by this factor on other samples than the search's.
 

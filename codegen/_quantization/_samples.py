@@ -11,6 +11,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.text import counted
 from gossamer.codegen._formats.channels import arranged_samples, check_axes
 from gossamer.codegen._inspection.accuracy import read_arrays
 from gossamer.codegen._inspection.source import real
@@ -19,7 +20,6 @@ from gossamer.codegen._quantization._outliers import Outliers, find_outliers
 from gossamer.codegen._quantization._states import Feedback, States, find_feedback, find_states, with_states
 from gossamer.codegen._quantization._unsigned import real_range
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
-from gossamer.words import counted
 
 SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=true_answers to judge the task"
 _CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit

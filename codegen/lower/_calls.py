@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._field_orders import other_order
+from gossamer._util.field_orders import other_order
 from gossamer.codegen._passes._refusals import unsupported
 from gossamer.codegen.ir import DType, Operator, OperatorError, Tensor
 

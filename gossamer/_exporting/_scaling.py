@@ -8,9 +8,9 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._interface import Interface
+from gossamer._util.formats import GENERATED_BANNER
+from gossamer._util.interface import Interface
 from gossamer.codegen import real
-from gossamer.formats import GENERATED_BANNER
 from gossamer.spec.nn import F32
 
 

@@ -22,11 +22,11 @@ from typing import Any, Final
 
 from gossamer._exporting.picture_scaling import picture_scaling
 from gossamer._typed import SUFFIX, EncoderError, beside
+from gossamer._util.files import whole_file
 from gossamer.codegen import last_operator, parse_model
 from gossamer.codegen.ir import DType, Graph, Tensor
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet, read_backbone
-from gossamer.files import whole_file
 from gossamer.fleet import export_backbone, measure_scaling
 from gossamer.native import FIRMWARE
 from gossamer.spec import Backbone, Words

@@ -18,8 +18,9 @@ from gossamer._exporting._scaling import scaled_as_in_c
 from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.networks import ModelRequest, check_request, export_model
 from gossamer._exporting.trained import Trained
-from gossamer._interface import Interface
 from gossamer._results.recorded import MODEL
+from gossamer._util.interface import Interface
+from gossamer._util.text import counted
 from gossamer.codegen import (
     Precision,
     accuracies,
@@ -46,7 +47,6 @@ from gossamer.runs.jobs import prepare
 from gossamer.spec import learner_named
 from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import F32, Network
-from gossamer.words import counted
 
 Node = int | Literal["mean"] | None
 _Samples = dict[str, NDArray[Any]]  # x as the model reads it, [n, d], and perhaps y

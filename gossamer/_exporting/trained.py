@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from gossamer._exporting._scaling import header_of
-from gossamer._interface import Interface
+from gossamer._util.interface import Interface
 from gossamer.codegen.program import Program
 from gossamer.errors import GossamerError
 from gossamer.spec.nn import F32

@@ -16,13 +16,13 @@ from gossamer._fitting.limits import NAME, compiled, quantized
 from gossamer._fitting.page import page
 from gossamer._fitting.problem import Problem
 from gossamer._fitting.result import Found
+from gossamer._util.files import write_whole
+from gossamer._util.formats import check_format
 from gossamer.codegen import conversions, find_classes, program_files
 from gossamer.codegen.export import write_all
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump
-from gossamer.files import write_whole
 from gossamer.fleet import WEIGHTS_FILE
-from gossamer.formats import check_format
 
 FORMAT: Final = 1
 CACHE: Final = "cache"

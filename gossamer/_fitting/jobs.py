@@ -15,10 +15,10 @@ from gossamer._fitting import trainer
 from gossamer._fitting.limits import Size, compiled, quantized, ranges_of, size_of
 from gossamer._fitting.samples import Samples
 from gossamer._fitting.space import Architecture, initial_weights
+from gossamer._util.files import whole_file
 from gossamer.codegen import host
 from gossamer.codegen import quantize_input as quantize
 from gossamer.codegen.program import Target
-from gossamer.files import whole_file
 from gossamer.runs.cores import Workers
 from gossamer.spec.nn import F32
 

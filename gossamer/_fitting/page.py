@@ -11,8 +11,8 @@ import numpy as np
 from gossamer._fitting.limits import Size
 from gossamer._fitting.result import Found
 from gossamer._fitting.search import Candidate
+from gossamer._util.text import counted
 from gossamer.report import card, document, framed_plot, grid, heading, log_axes, percent, size
-from gossamer.words import counted
 
 _STYLE: Final = ".tried { opacity: .35; } .front { fill: none; stroke: currentColor; stroke-width: 1.5; }"
 _SHOWN_BELOW: Final = 0.15  # of the best accuracy; worse models would squeeze the others

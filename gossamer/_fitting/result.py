@@ -15,7 +15,7 @@ from gossamer._fitting.limits import Limits, Size
 from gossamer._fitting.problem import Problem
 from gossamer._fitting.search import Candidate, multiply_adds
 from gossamer._fitting.space import Architecture
-from gossamer.words import aligned
+from gossamer._util.text import aligned
 
 
 @dataclass(frozen=True, eq=False)

@@ -10,6 +10,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.statistics import Interval, one_interval
+from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet import check_fit, given_for
@@ -20,8 +22,6 @@ from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
 from gossamer.spec.image import pack_block, parse_image
 from gossamer.spec.nn import Network, activations
-from gossamer.statistics import Interval, one_interval
-from gossamer.words import counted
 
 Settings = Mapping[str, float]  # by dotted key
 F64 = NDArray[np.float64]

@@ -14,10 +14,10 @@ from numpy.typing import NDArray
 from gossamer._measuring.simulating import final_weights, reported_weights
 from gossamer._results.last_scores import untested_nodes, untested_warnings
 from gossamer._results.traffic import COUNTED
+from gossamer._study import TimedOutcome
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.spec.nn import F32, Bool
-from gossamer.trials import TimedOutcome
 
 
 def with_absent_nodes_scored(outcome: TimedOutcome, job: Job, liars: Bool, weights: F32 | None) -> TimedOutcome:

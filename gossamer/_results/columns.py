@@ -11,7 +11,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.outcome import SCORES
+from gossamer._util.outcome import SCORES
 from gossamer.place import STATES, Row
 from gossamer.spec.constants import PHASES
 

@@ -25,12 +25,12 @@ from gossamer._results.stages import clock_warnings
 from gossamer._results.standing import standing_scores
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer._system import quoted
+from gossamer._util.formats import check_format
+from gossamer._util.outcome import TESTED, last_tested, scores_of
+from gossamer._util.table import Table
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import ONE_CLOCK, Experiment, as_recorded, load_experiment, told_apart
-from gossamer.formats import check_format
-from gossamer.outcome import TESTED, last_tested, scores_of
 from gossamer.spec import ACCURACY, Metric
-from gossamer.table import Table
 from gossamer.timing import Cost, Counts, Workload, cost_of
 
 FORMAT: Final = 1

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.outcome import row_scores
+from gossamer._util.outcome import row_scores
 from gossamer.place import Row
 
 Scores = NDArray[np.float64]

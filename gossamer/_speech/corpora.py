@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.files import sorted_paths
 from gossamer.errors import GossamerError
-from gossamer.files import sorted_paths
 from gossamer.fleet import AUDIO, Entry
 
 _LAYOUTS: Final = (

@@ -23,7 +23,7 @@ from gossamer._speech.splicing import Splicer
 from gossamer._speech.tuning import Tuner
 from gossamer._speech.voices import speak
 from gossamer._typed import SUFFIX
-from gossamer.files import bundled, write_together
+from gossamer._util.files import bundled, write_together
 from gossamer.spec import F32
 
 _PARENT: Final = bundled("models") / "speech" / "english_2.tflite"

@@ -26,10 +26,10 @@ from gossamer._speech.spectra import FRAMES_PER_HOUR, Spectra, decoded, open_spe
 from gossamer._speech.training import Trainer
 from gossamer._speech.validation import ALARMS_PER_HOUR, Validation
 from gossamer._typed import SUFFIX
+from gossamer._util.files import whole_file, write_together
+from gossamer._util.text import counted
 from gossamer.errors import GossamerError
 from gossamer.experiment import with_speech_entry
-from gossamer.files import whole_file, write_together
-from gossamer.words import counted
 
 MODEL: Final = "speech.tflite"
 ENCODER: Final = f"speech{SUFFIX}"

@@ -20,7 +20,7 @@ from gossamer._speech.run import prepare
 from gossamer._speech.spelling import train_letters
 from gossamer._speech.voices import phrases, speak
 from gossamer._typed import SUFFIX, letters
-from gossamer.files import bundled
+from gossamer._util.files import bundled
 
 _MODEL: Final = bundled("models") / "speech" / "english_2.tflite"
 _PHRASES: Final = 7200  # Synthetic voices say so many.

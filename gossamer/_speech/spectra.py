@@ -18,8 +18,8 @@ from numpy.typing import NDArray
 from scipy.fft import rfft
 
 from gossamer._speech.corpora import Utterance
+from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.files import whole_file
 from gossamer.fleet import Entry, is_silent, read_audio
 from gossamer.spec import BANDS, F32, FRAME, HOP, POINTS, RATE_HZ, bank, taper
 

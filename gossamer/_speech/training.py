@@ -19,8 +19,8 @@ from gossamer._speech.cuts import groups_of
 from gossamer._speech.examples import COMMANDS, PAIRS, Batch, Examples
 from gossamer._speech.network import Ear, TextEncoder
 from gossamer._speech.progress import tracked
+from gossamer._util.files import whole_file
 from gossamer.errors import GossamerError
-from gossamer.files import whole_file
 
 _ADAM_RATE, _MUON_RATE, _DECAY = 4e-3, 0.015, 0.05
 _WARM_STEPS: Final = 30

@@ -12,11 +12,11 @@ from typing import Any, Final
 
 import pytest
 
-from gossamer import door
+from gossamer import _api
+from gossamer._api import try_request
 from gossamer._testing.clock import Clock
 from gossamer._testing.real_time import ABOVE_DRIVER, RealClock, open_bench
 from gossamer._testing.running import RunningFleet
-from gossamer.door import try_request
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet import BenchOptions, describe_driver
 from gossamer.record import Run
@@ -103,12 +103,12 @@ class Bench:
             options["set"] = {**(options.get("set") or {}), "emu.backend": "docker"}
         self._run_folders.append(Path(options.setdefault("out", self._scratch / f"run-{len(self._run_folders) + 1}")))
         try:
-            run = door.run(
+            run = _api.run(
                 self._locate(experiment) if isinstance(experiment, str | Path) else experiment, place, **options
             )
         except GossamerError as error:
             raise error.with_traceback(None) from None
-        if not (verdict := door.judge(run, max_lost=max_lost)):
+        if not (verdict := _api.judge(run, max_lost=max_lost)):
             raise AssertionError("; ".join(verdict.failures).replace("--max-lost ", "max_lost="))
         return run
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from itertools import takewhile
 from typing import Final, Generic, TypeVar
 
+from gossamer._api import SURE
 from gossamer._testing.levels import KEPT, Level, Levels, level_name
-from gossamer.door import SURE
 from gossamer.experiment import Fleet
 from gossamer.fleet import PIN_CAUSES, Line, follows_reports
 from gossamer.fleet.boards import Event

@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import Final
 
 from gossamer import __version__, toolchain
-from gossamer._flash_chip import SECTOR_BYTES
+from gossamer._util.files import whole_file
+from gossamer._util.flash_chip import SECTOR_BYTES
 from gossamer.cli._check_board import backup_folder, board_at, run_program
 from gossamer.codegen import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.errors import GossamerError, RunError
-from gossamer.files import whole_file
 from gossamer.runs.progress import print_board
 from gossamer.toolchain import Image, esp32s3
 from gossamer.twin_emu import BENCH_END as END

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from gossamer._util.files import write_together
 from gossamer.cli._check import prepare, print_groups
-from gossamer.files import write_together
 from gossamer.native import rules_sources, rules_text
 from gossamer.runs import write_module_files
 from gossamer.runs.bench import check_ram, ram_parts
@@ -84,7 +84,7 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
 
     The key is that of GOSSAMER_KEY_FILE, as for nodes behind a broker; else a new one, kept for boards behind lines.
     """
-    from gossamer.keys import given_key, guarding, is_key_given, new_key
+    from gossamer._util.keys import given_key, guarding, is_key_given, new_key
     from gossamer.toolchain import pack_identity
 
     job = prepare(experiment, overrides)

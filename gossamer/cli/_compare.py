@@ -6,11 +6,11 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from gossamer._results.comparison import Comparison, compare
+from gossamer._results.logs import merged
 from gossamer._results.recorded import correction_warnings
 from gossamer._system import quoted
-from gossamer.comparison import Comparison, compare
 from gossamer.errors import RunError
-from gossamer.logs import merged
 from gossamer.record import Run, read_run
 from gossamer.report import describe, figures_table, render, write_page
 from gossamer.runs import Case, write_junit

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.cli._printing import warn
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import Experiment, place_problems
 from gossamer.report import IMAGES_SHOWN, holdings_page, objects_card, write_page
 from gossamer.runs.jobs import load
-from gossamer.words import counted
 
 if TYPE_CHECKING:
     from gossamer.models import Column, Dataset, Dealt

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.cli._check import prepare
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.job import Job
@@ -47,7 +47,7 @@ def prepare_part(path: Path, overrides: Sequence[str]) -> Job:
 def start_nodes(path: Path, overrides: Sequence[str], nodes: str, gateway: str, keep: Path | None) -> int:
     """Run emulated nodes that connect to a gateway; return the worst exit status."""
     with ending_on_signals():
-        from gossamer.keys import given_key
+        from gossamer._util.keys import given_key
         from gossamer.twin_emu import run_nodes
 
         job = prepare_part(path, overrides)
@@ -76,7 +76,7 @@ def coordinate(path: Path, overrides: Sequence[str], out: Path, stop_at: float |
 
 def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path) -> None:
     """Carry frames between nodes and the experiment's broker, until a signal comes."""
-    from gossamer.keys import given_key
+    from gossamer._util.keys import given_key
     from gossamer.twin_emu import serve
 
     job = prepare_part(path, overrides)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from gossamer._fitting.result import Found
 from gossamer._fitting.run import FitRequest, fit_model, tune_fleet
+from gossamer._util.files import named_from
 from gossamer.cli._judge import aside, print_object
 from gossamer.cli._run import Printer
 from gossamer.experiment import as_toml
-from gossamer.files import named_from
 
 
 def run_fit(request: FitRequest, for_programs: bool) -> None:

@@ -8,7 +8,8 @@ from dataclasses import asdict
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from gossamer._quantities import duration, significant
+from gossamer._util.quantities import duration, significant
+from gossamer._util.text import counted
 from gossamer.cli._printing import print_table
 from gossamer.cli._trial_progress import TrialProgress
 from gossamer.experiment import Fleet
@@ -35,7 +36,6 @@ from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs import Asked, Thresholds, Verdict, fleet_figures, judge_fleet
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.words import counted
 
 if TYPE_CHECKING:
     from gossamer.fleet import Margins

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from gossamer._system import quoted
+from gossamer._util.text import counted
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import RunError
 from gossamer.fleet import FlashRequest, FlashResult, Placement, flash_fleet
 from gossamer.runs import TerminalDialog
-from gossamer.words import counted
 
 
 def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:

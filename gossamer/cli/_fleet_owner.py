@@ -12,10 +12,12 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._system import quoted
+from gossamer._util.files import write_together
+from gossamer._util.keys import keep_out_of_git
+from gossamer._util.text import counted
 from gossamer.cli._printing import note, typed_lines
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.files import write_together
 from gossamer.fleet import (
     HEAD_BYTES,
     OUT,
@@ -43,11 +45,9 @@ from gossamer.fleet.image import FEATURE_SCALE
 from gossamer.fleet.partitions import build_folder, places_of, planned_release, restore_release
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
-from gossamer.keys import keep_out_of_git
 from gossamer.record import check_free, is_run
 from gossamer.report import BUTTONS
 from gossamer.spec import NEAREST
-from gossamer.words import counted
 
 _REBUILD = "under [fleet], then build and flash again"
 _FOR_CABLE = "release.bin"

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from gossamer._util.text import counted
 from gossamer.cli._otherwise import print_otherwise
 from gossamer.errors import RunError
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.otherwise import History, check_overrides
 from gossamer.fleet.replay import Replayed, replay
-from gossamer.words import counted
 
 _GAPS_NAMED = 5
 

@@ -12,9 +12,9 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._results.comparison import Comparison, mean
 from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded
-from gossamer.comparison import Comparison, mean
 from gossamer.timing import Cost
 
 _FORMAT: Final = 1  # of the objects; later ones may have more keys

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from gossamer._study import is_fleet_study, load_study
 from gossamer._system import IS_LINUX, WAIT_S
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
@@ -19,7 +20,6 @@ from gossamer.fleet.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
 from gossamer.record import RunReader, is_run
 from gossamer.runs.studying import kept_in
-from gossamer.trials import is_fleet_study, load_study
 
 
 def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> None:

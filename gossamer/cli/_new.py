@@ -6,16 +6,16 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer._start_boards import board_notes
-from gossamer._start_ci import NO_ADDRESS, REQUIREMENTS
-from gossamer._start_signals import Plan, Request, make_plan, read_signals
-from gossamer._start_tables import BoardTables, deal, example_tables, read_tables
+from gossamer._new.boards import board_notes
+from gossamer._new.ci import NO_ADDRESS, REQUIREMENTS
+from gossamer._new.signals import Plan, Request, make_plan, read_signals
+from gossamer._new.starts import STARTS, begin
+from gossamer._new.tables import BoardTables, deal, example_tables, read_tables
+from gossamer._util.files import bundled
 from gossamer.cli._new_signals import learn_signals
 from gossamer.cli._new_tables import learn_tables
 from gossamer.errors import RunError
-from gossamer.files import bundled
 from gossamer.fleet import link_project
-from gossamer.starts import STARTS, begin
 
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
 

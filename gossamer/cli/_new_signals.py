@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from gossamer._start_signals import Plan, Preview, preview, train, write_checks, write_project
-from gossamer._start_tables import listed, write_weights
+from gossamer._new.signals import Plan, Preview, preview, train, write_checks, write_project
+from gossamer._new.tables import listed, write_weights
+from gossamer._util.text import counted
 from gossamer.experiment import WEIGHTS_FILE, load_fleet
-from gossamer.words import counted
 
 _MARGIN: Final = 0.1  # The project's checks fail this far below the simulated accuracy.
 _BLANK_ACCURACY: Final = 0.5

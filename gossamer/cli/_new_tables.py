@@ -6,11 +6,11 @@ import textwrap
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._start_tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
+from gossamer._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
 from gossamer._system import quoted
+from gossamer._util.text import counted
 from gossamer.errors import GossamerError
 from gossamer.experiment import WEIGHTS_FILE, load_fleet
-from gossamer.words import counted
 
 _SCORES: Final = {
     "alone": "alone: each board learns only its own rows",
@@ -55,7 +55,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
 
 def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[str, float], Any]:
     """Complete the project, and return the accuracies and the forest. Raises GossamerError."""
-    from gossamer._fitting.preview import Preview, Rows
+    from gossamer._new.table_preview import Preview, Rows
     from gossamer.fleet import write_learned_rows
 
     fleet, samples = load_fleet(fleet_file), tables.samples

@@ -9,8 +9,8 @@ from typing import Final, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.outcome import Outcome
 from gossamer.cli._printing import print_table
-from gossamer.outcome import Outcome
 from gossamer.spec import ACCURACY, Metric
 
 _Settings = TypeVar("_Settings")
@@ -47,7 +47,7 @@ def print_otherwise(
 
 
 def _cell(values: NDArray[np.float64], form: str) -> str:
-    from gossamer.statistics import one_interval  # what it needs takes long to import
+    from gossamer._util.statistics import one_interval  # what it needs takes long to import
 
     found = one_interval(values.tolist())
     return f"{found.mean:{form}}" + (f" ± {found.half:{form}}" if len(values) > 1 else "")

@@ -10,7 +10,7 @@ from contextlib import suppress
 from queue import SimpleQueue
 
 from gossamer._system import IS_WINDOWS
-from gossamer.words import aligned
+from gossamer._util.text import aligned
 
 
 def print_table(

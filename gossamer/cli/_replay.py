@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from gossamer._util.text import counted
 from gossamer.cli._check import prepare
 from gossamer.cli._otherwise import print_otherwise
 from gossamer.cli._run import Printer
@@ -15,7 +16,6 @@ from gossamer.record import read_run, recorded_reading
 from gossamer.runs.running import build_core
 from gossamer.twin_sim.otherwise import History, check_overrides
 from gossamer.twin_sim.replay import replay
-from gossamer.words import counted
 
 
 def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = None) -> bool:

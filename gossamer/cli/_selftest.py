@@ -6,9 +6,9 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.selftest import GROUPS, Verdict, judge
 from gossamer.cli._check_board import board_at, run_program
 from gossamer.errors import RunError, need_linux
-from gossamer.selftest import GROUPS, Verdict, judge
 from gossamer.toolchain import esp32s3
 
 _LISTEN_S: Final = 60.0

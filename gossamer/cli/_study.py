@@ -8,15 +8,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from gossamer._quantities import significant
 from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
 from gossamer._results.references import as_shown, reference_label
-from gossamer.cli._printing import print_table
-from gossamer.cli._run import Printer
-from gossamer.errors import ExperimentError, Problem
-from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
-from gossamer.runs.studying import Found, StudyEnding, StudyRequest
-from gossamer.trials import (
+from gossamer._study import (
     FleetEnding,
     grouped,
     has_privacy,
@@ -35,6 +29,12 @@ from gossamer.trials import (
     write_p,
     write_score,
 )
+from gossamer._util.quantities import significant
+from gossamer.cli._printing import print_table
+from gossamer.cli._run import Printer
+from gossamer.errors import ExperimentError, Problem
+from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
+from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 
 __all__ = ["StudyRequest", "run_studies"]
 

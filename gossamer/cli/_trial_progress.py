@@ -8,10 +8,10 @@ import time
 from collections import deque
 from typing import Final, Self
 
+from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet import Line, Narrator
 from gossamer.fleet.boards import Event
-from gossamer.words import counted
 
 _REDRAW_S: Final = 0.1
 _LAST_LINES: Final = 10

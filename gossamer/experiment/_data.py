@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
 
-from gossamer._git import LINE_ENDS
+from gossamer._util.git import LINE_ENDS
 from gossamer.errors import Problem
 from gossamer.experiment._annotations import BOX_FORMATS, list_images
 from gossamer.experiment._data_formats import FORMATS, Format, kind_of_all

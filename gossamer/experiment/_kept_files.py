@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path, PureWindowsPath
 from typing import Any, Final
 
-from gossamer._given_form import FORM_FILE, GivenForm
+from gossamer._util.given_form import FORM_FILE, GivenForm
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment

@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer.files import sorted_paths
+from gossamer._util.files import sorted_paths
 
 
 def matching(folder: Path, name: str, *, by_number: bool = False) -> list[Path]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
 
-from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES
+from gossamer._util.flash_chip import CHECKPOINT_HEAD_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES
 from gossamer.experiment._boards import KIB, MIB, MODULES, BoardsSection, Profile, size_text
 from gossamer.experiment._room import FREE_RAM_BYTES
 from gossamer.spec.constants import Block

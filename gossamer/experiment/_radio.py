@@ -12,8 +12,8 @@ import numpy as np
 from numpy.typing import NDArray
 from pydantic import BeforeValidator, Field
 
+from gossamer._util.streams import EnvironmentStream, fractions
 from gossamer.experiment._section import NodeId, Section
-from gossamer.streams import EnvironmentStream, fractions
 
 Metres = Annotated[float, Field(gt=0, le=1e6)]
 Coordinate = Annotated[float, Field(ge=0, le=1e6)]

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.errors import RunError
 from gossamer.fleet._broker.entities import replacing
 from gossamer.fleet._broker.forget import Forgetter

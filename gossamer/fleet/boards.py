@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final, Self
 
 from gossamer._system import system
+from gossamer._util.keys import keep_out_of_git
 from gossamer.errors import RunError
 from gossamer.experiment import BoardKind
 from gossamer.fleet._board_events import Event, event_of
@@ -28,7 +29,6 @@ from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
-from gossamer.keys import keep_out_of_git
 from gossamer.link.lines import NodeLog
 from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, core_sources, executable, fleet_sources
 from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note

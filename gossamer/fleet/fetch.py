@@ -11,8 +11,8 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.files import write_together
 from gossamer.errors import RunError
-from gossamer.files import write_together
 from gossamer.fleet._building.weights_file import WEIGHTS_FILE, Given, mean_of
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32, FEATURE_OFFSET, FEATURE_SCALE, scaling_of

@@ -18,13 +18,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
+from gossamer._util.files import write_together
+from gossamer._util.formats import check_format
+from gossamer._util.keys import read_key
 from gossamer.errors import RunError
 from gossamer.experiment import STORED_BACKBONE, Fleet, load_stored_fleet
-from gossamer.files import write_together
 from gossamer.fleet._building.project import OUT
 from gossamer.fleet.image import data_key, fleet_words
-from gossamer.formats import check_format
-from gossamer.keys import read_key
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import parse_image
 

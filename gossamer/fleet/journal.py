@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from gossamer._appending import append_bytes
-from gossamer._flash_chip import SECTOR_BYTES
+from gossamer._util.appending import append_bytes
+from gossamer._util.flash_chip import SECTOR_BYTES
+from gossamer._util.formats import check_format
 from gossamer.errors import RunError
-from gossamer.formats import check_format
 from gossamer.spec.constants import FLEET_VERSION, NONCE_BYTES, Note
 
 CHAPTER: Final = struct.Struct("<5I")  # board, image CRC, rounds, and two words for gs_replay.c

@@ -13,6 +13,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.outcome import Outcome
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.given import given_for
@@ -30,7 +31,6 @@ from gossamer.fleet.image import (
 )
 from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, read_journal
 from gossamer.fleet.twin import Twin
-from gossamer.outcome import Outcome
 from gossamer.spec import roles_of
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics

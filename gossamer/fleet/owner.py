@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.formats import check_format
 from gossamer.fleet._broker.sealing import unseal
 from gossamer.fleet.journal import Entry, Joiner
-from gossamer.formats import check_format
 from gossamer.spec.constants import (
     COORDINATOR,
     FLEET_VERSION,

@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._system import quoted
+from gossamer._util.files import partial_files, write_together
+from gossamer._util.keys import guarding, keep_out_of_git, new_secret
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Fleet
-from gossamer.files import partial_files, write_together
 from gossamer.fleet._building.board_files import board_files, board_variables
 from gossamer.fleet._building.cautions import cautions, settle_bits
 from gossamer.fleet._building.changes import Cost, Harm, check_feature_order, compare
@@ -33,7 +34,6 @@ from gossamer.fleet._releases.signing import OWNER_KEY
 from gossamer.fleet._releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store
 from gossamer.fleet.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder, read_fleet_key
 from gossamer.fleet.image import has_same_front, scaling_of, without_class_names
-from gossamer.keys import guarding, keep_out_of_git, new_secret
 from gossamer.toolchain import pack_identity
 
 _TABLE: Final = "partitions.csv"

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection
 
 import numpy as np
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet.fetch import Learned
 from gossamer.fleet.folder import FleetFolder
@@ -13,7 +14,6 @@ from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.replay import Replayed, replay
 from gossamer.spec.nn import Network, activations
-from gossamer.words import counted
 
 
 def recall(

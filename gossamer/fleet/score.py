@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._field_orders import other_order
+from gossamer._util.field_orders import other_order
 from gossamer.fleet._messages import Line
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet._trying.events import Outcome, event_pairs

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._results.recorded import RecordWriteError
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._broker.burst_log import BurstLog
 from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
@@ -28,7 +29,6 @@ from gossamer.record import Recorder, is_run, recorded_engine
 from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Ask, Note, Trouble
 from gossamer.spec.messages import Metrics
-from gossamer.words import counted
 
 _GONE_MS: Final = 300_000  # of silence, as boards have it
 _UNIX_MS: Final = 2**32  # the virtual times of `fleet try` are below it, and those of a clock above

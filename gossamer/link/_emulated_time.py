@@ -16,8 +16,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from gossamer.air import Timetable
-from gossamer.air.agenda import Agenda
+from gossamer._network import Timetable
+from gossamer._network.agenda import Agenda
 from gossamer.errors import NodeLostError, RunError
 from gossamer.experiment import chooses_steps
 from gossamer.job import Job

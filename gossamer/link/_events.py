@@ -7,7 +7,7 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from gossamer.air.agenda import Agenda
+from gossamer._network.agenda import Agenda
 from gossamer.errors import NodeLostError
 from gossamer.link.dialogue import Patience
 from gossamer.place import Tell

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from gossamer.air import Timetable
-from gossamer.air.medium import Links
-from gossamer.air.radio import Radio
+from gossamer._network import Timetable
+from gossamer._network.medium import Links
+from gossamer._network.radio import Radio
 from gossamer.timing import Timeline
 
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.air import Timetable
+from gossamer._network import Timetable
 from gossamer.errors import GossamerError, NodeLostError
 from gossamer.experiment import ONE_CLOCK, Experiment
 from gossamer.job import Job

@@ -13,7 +13,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.errors import RunError, need_linux
 from gossamer.link.ports import free_port, listens
 from gossamer.link.processes import die_with

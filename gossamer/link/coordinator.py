@@ -18,7 +18,9 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air.shaping import corrupt
+from gossamer._network.shaping import corrupt
+from gossamer._util.outcome import SCORES
+from gossamer._util.text import counted
 from gossamer.errors import NodeLostError
 from gossamer.experiment import TimeSection, metrics_of, ranges
 from gossamer.job import Job
@@ -27,7 +29,6 @@ from gossamer.link._exchange import PROGRESS_S, Exchange
 from gossamer.link._in_process import InProcess
 from gossamer.link.dialogue import Dialogue, Patience, Say, Transport, say_nothing
 from gossamer.link.server import Server
-from gossamer.outcome import SCORES
 from gossamer.place import Row
 from gossamer.spec.constants import (
     COMMIT_SKIP_CHECKPOINT,
@@ -45,7 +46,6 @@ from gossamer.spec.messages import Ack, Hello, Metrics, Peers, Provision
 from gossamer.spec.plan import Absence
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import Header
-from gossamer.words import counted
 
 FOREVER: Final = 1 << 32  # as the end of an absence
 Revive = Callable[[int, NodeLostError, int], bool]

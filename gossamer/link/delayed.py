@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 
-from gossamer.air.agenda import Agenda
-from gossamer.air.shaping import LinkModel
+from gossamer._network.agenda import Agenda
+from gossamer._network.shaping import LinkModel
 from gossamer.link.dialogue import Carrier
 
 

@@ -10,10 +10,10 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.air.agenda import Agenda
-from gossamer.air.medium import AlwaysThere, Links, Medium, Presence
-from gossamer.air.radio import Radio
-from gossamer.air.shaping import LinkModel
+from gossamer._network.agenda import Agenda
+from gossamer._network.medium import AlwaysThere, Links, Medium, Presence
+from gossamer._network.radio import Radio
+from gossamer._network.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, Experiment
 from gossamer.job import Job

@@ -14,9 +14,9 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.files import write_whole
+from gossamer._util.formats import check_format
 from gossamer.errors import GossamerError, NodeLostError, RunError
-from gossamer.files import write_whole
-from gossamer.formats import check_format
 from gossamer.job import Job
 from gossamer.link._checkpoints import CheckpointSchedule
 from gossamer.link._virtual import VirtualCoordinator, check_virtual_clock

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._appending import append_bytes
+from gossamer._util.appending import append_bytes
 from gossamer.errors import NodeLostError
 from gossamer.spec.wire import CobsStream, cobs_encode
 
@@ -102,7 +102,7 @@ class NodeLog:
 
     @classmethod
     def of(cls, folder: Path, node: int) -> NodeLog:
-        """Return a node's log in a folder of logs, under the name by which `gossamer.logs` finds it."""
+        """Return a node's log in a folder of logs, under the name by which `gossamer._results.logs` finds it."""
         return cls(folder / f"node-{node:05}.log")
 
     def note(self, garbage: bytes) -> None:

@@ -40,7 +40,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import NodeLostError, RunError
 from gossamer.link.broker import LocalBroker, require_broker
 from gossamer.link.dialogue import Carrier

@@ -7,7 +7,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment, RouteSection
 from gossamer.job import Job

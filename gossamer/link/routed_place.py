@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from gossamer.air.shaping import LinkModel
+from gossamer._network.shaping import LinkModel
 from gossamer.experiment import RouteSection
 from gossamer.job import Job
 from gossamer.link.delayed import DelayedCarrier

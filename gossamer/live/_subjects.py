@@ -6,9 +6,9 @@ import time
 from pathlib import Path
 from typing import Protocol
 
-from gossamer import report, trials
-from gossamer.files import write_whole
-from gossamer.logs import log_files
+from gossamer import _study, report
+from gossamer._results.logs import log_files
+from gossamer._util.files import write_whole
 from gossamer.record import RunReader
 from gossamer.report import BOARDS, GUESSES, REQUESTS, REVIEW, read_boards
 
@@ -56,9 +56,9 @@ class LiveRun:
 class LiveStudy:
     """Follow a study (`Subject`); it need not have begun."""
 
-    def __init__(self, study: trials.Study, cache: trials.Cache) -> None:
+    def __init__(self, study: _study.Study, cache: _study.Cache) -> None:
         self._study, self._cache = study, cache
-        self._known: dict[str, trials.Outcome] = {}  # by digest
+        self._known: dict[str, _study.Outcome] = {}  # by digest
 
     def state(self) -> object:
         """Return which trials are kept."""
@@ -71,7 +71,7 @@ class LiveStudy:
             if trial.digest in kept and (outcome := self._known.get(trial.digest) or self._cache.load(trial)):
                 self._known[trial.digest] = outcome
                 found.append((trial, outcome))
-        return trials.body(self._study, found, ended=False)
+        return _study.body(self._study, found, ended=False)
 
 
 def _stamp(path: Path) -> tuple[int, int] | None:

@@ -6,9 +6,9 @@ import hashlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossamer.cache import cache_folder, forget_unused, make_cache_folder, reuse
+from gossamer._util.cache import cache_folder, forget_unused, make_cache_folder, reuse
+from gossamer._util.files import write_whole
 from gossamer.errors import RunError
-from gossamer.files import write_whole
 from gossamer.native._compiler import BuildError
 from gossamer.spec.constants import CONFIG_WORDS, DEEP_LAYERS_MAX, IMAGE_HEADER_BYTES, LAYERS_MAX
 

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gossamer._lazy import share_lazily
+from gossamer._results.comparison import compare
 from gossamer._results.recorded import Recorded
-from gossamer.comparison import compare
+from gossamer._util.files import write_whole
 from gossamer.errors import RunError
-from gossamer.files import write_whole
 from gossamer.report._assets import COLORS, SCRIPT, asset
 from gossamer.report._boards import BOARDS, BOARDS_FORMAT, BUTTONS, REQUESTS, TRACE_ENDED, read_boards
 from gossamer.report._bursts import Burst, BurstPart, read_bursts, write_bursts

@@ -13,14 +13,14 @@ from typing import Final
 import numpy as np
 from pydantic import TypeAdapter, ValidationError
 
+from gossamer._util.files import write_whole
+from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.files import write_whole
 from gossamer.report._chart import Series, chart, ticks
 from gossamer.report._files import read_stored
 from gossamer.report._markup import card, grid, with_units
 from gossamer.report._numbers import compact, size
 from gossamer.report._review import ScoreTable, table_card
-from gossamer.words import counted
 
 _FILE: Final = "bursts.json"
 _FORMAT: Final = 1

@@ -8,10 +8,10 @@ from html import escape
 from statistics import median
 from typing import Final, Literal
 
+from gossamer._util.text import counted
 from gossamer.report._assets import COLORS
 from gossamer.report._markup import with_units
 from gossamer.report._numbers import amount
-from gossamer.words import counted
 
 PLOT_WIDTH: Final = 300  # the range of a plot's `x`
 _HEIGHT: Final = 120

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from html import escape
 from itertools import groupby
 
-from gossamer.comparison import Comparison
+from gossamer._results.comparison import Comparison
+from gossamer._util.text import counted
 from gossamer.report._assets import COLORS
 from gossamer.report._numbers import option_text, score_change
-from gossamer.words import counted
 
 
 def run_mark(name: str, number: int) -> str:

@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._quantities import duration, joules, significant, time_unit
+from gossamer._util.quantities import duration, joules, significant, time_unit
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import Series, measured_chart, scale_note
 from gossamer.report._comparing import run_mark

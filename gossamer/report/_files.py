@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+from gossamer._util.formats import check_format
 from gossamer.errors import RunError
-from gossamer.formats import check_format
 
 
 def read_stored(path: Path, newest_format: int) -> dict[str, Any] | None:

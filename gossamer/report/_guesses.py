@@ -10,13 +10,13 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import ticks
 from gossamer.report._files import read_stored
 from gossamer.report._markup import card
 from gossamer.report._numbers import percent
-from gossamer.words import counted
 
 GUESSES: Final = "guesses.json"  # in a run folder; gossamer/fleet/_trying/guess_file.py writes it
 GUESSES_FORMAT: Final = 1

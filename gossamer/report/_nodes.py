@@ -9,8 +9,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.logs import last_words
 from gossamer._results.recorded import Recorded
-from gossamer.logs import last_words
 from gossamer.report._each_node import each_node
 from gossamer.report._graph import graph
 from gossamer.report._markup import card, grid

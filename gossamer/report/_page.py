@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from html import escape
 
+from gossamer._results.comparison import Comparison
 from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell, recorded_guarantee
 from gossamer._results.recorded import Recorded, read_events
 from gossamer._results.references import as_shown, labelled
-from gossamer.comparison import Comparison
+from gossamer._util.text import counted
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._boards import boards_section, mend_ended, read_boards
 from gossamer.report._bursts import bursts_section, read_bursts
@@ -26,7 +27,6 @@ from gossamer.report._stages import stages_section
 from gossamer.report._tally import Tally, noun, run_names
 from gossamer.report._words import score_heading
 from gossamer.spec import Metric, learner_named
-from gossamer.words import counted
 
 _POINTS_PAGE, _POINTS_LEAST = 360, 60  # points of all lines of a chart, and of one: a page stays below 200 kB
 _EARLIER = (

@@ -9,16 +9,16 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._quantities import significant
+from gossamer._results.comparison import mean
 from gossamer._results.recorded import Recorded
 from gossamer._results.stages import phases_of, scores_at
-from gossamer.comparison import mean
+from gossamer._util.quantities import significant
+from gossamer._util.text import aligned
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import Series, measured_chart, scale_note
 from gossamer.report._comparing import run_mark
 from gossamer.report._markup import grid
 from gossamer.report._numbers import score_writer
-from gossamer.words import aligned
 
 _SHARES_LISTED: Final = np.array([0.125, 0.25, 0.5, 0.75, 1.0])  # Of the time, for the table of scores.
 _POINTS: Final = 60

@@ -9,11 +9,11 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.comparison import mean
 from gossamer._results.last_scores import with_last_scores
 from gossamer._results.recorded import Recorded, last_scores_of
 from gossamer._results.standing import standing_scores
 from gossamer._results.traffic import COUNTED
-from gossamer.comparison import mean
 from gossamer.report._chart import SPREAD, spread
 from gossamer.spec.constants import PHASES
 from gossamer.spec.plan import Plan

@@ -8,12 +8,12 @@ from typing import Any
 
 import numpy as np
 
+from gossamer._results.comparison import Comparison, FreeDifference, mean
 from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded
-from gossamer.comparison import Comparison, FreeDifference, mean
+from gossamer._util.text import aligned, counted
 from gossamer.report._numbers import with_interval
 from gossamer.report._stages import stage_lines
-from gossamer.words import aligned, counted
 
 _KEYS_SHOWN = 12
 _DIFFERENCES_SHOWN = 4

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from gossamer.trials import Outcome, References, Study, Trial
+from gossamer._study import Outcome, References, Study, Trial
 
 Found = list[tuple[Trial, Outcome]]
 

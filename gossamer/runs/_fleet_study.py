@@ -7,18 +7,18 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import fmean
 
+from gossamer._study import Cache, FleetEnding, FleetOutcome, FleetTrial, in_line, load_fleet_study, write_winners
+from gossamer._util.processors import processors
+from gossamer._util.text import aligned, counted
 from gossamer.errors import GossamerError, RunError, close_it
 from gossamer.experiment import Fleet, ranges
 from gossamer.fleet import app_of, follows_reports, has_events, unit_of
 from gossamer.fleet.score import Score
-from gossamer.processors import processors
 from gossamer.runs._judging.fleets import fleet_figures, is_silent
 from gossamer.runs.cores import on_cores
 from gossamer.runs.studying import StudyRequest
 from gossamer.runs.trying import SURE, TryRequest, try_boards
 from gossamer.runs.watching import Watcher
-from gossamer.trials import Cache, FleetEnding, FleetOutcome, FleetTrial, in_line, load_fleet_study, write_winners
-from gossamer.words import aligned, counted
 
 
 def run_fleet_study(request: StudyRequest, watcher: Watcher) -> FleetEnding:

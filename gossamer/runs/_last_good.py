@@ -13,11 +13,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from gossamer._results.recorded import way_on
+from gossamer._util.text import counted
 from gossamer.errors import CoreError, GossamerError, NodeLostError
 from gossamer.job import Job
 from gossamer.record import Recorder
 from gossamer.runs._recovering import weights_after
-from gossamer.words import counted
 
 
 @contextmanager

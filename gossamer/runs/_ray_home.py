@@ -15,9 +15,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from gossamer.cache import make_cache_folder
+from gossamer._util.cache import make_cache_folder
+from gossamer._util.files import write_whole
 from gossamer.errors import RunError
-from gossamer.files import write_whole
 
 _HOMES: Final = ("HOME", "USERPROFILE")
 _REAL_HOMES: Final = "GOSSAMER_REAL_HOMES"  # their values as JSON, which workers inherit

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gossamer.comparison import mean
+from gossamer._results.comparison import mean
 from gossamer.place import Row
 from gossamer.record import RunReader
 

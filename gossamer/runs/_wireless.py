@@ -12,7 +12,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from gossamer.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer._util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer._util.keys import given_key, is_key_given, kept_key, new_key
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, ranges
 from gossamer.fleet import (
@@ -31,7 +32,6 @@ from gossamer.hil import absent_nodes
 from gossamer.hil.networked import NetworkedPlace, reserved
 from gossamer.hil.usb import UsbBench
 from gossamer.job import Job
-from gossamer.keys import given_key, is_key_given, kept_key, new_key
 from gossamer.link.mqtt import check_address, require_client
 from gossamer.link.remote_place import check_remote_faults
 from gossamer.place import Tell

@@ -97,7 +97,7 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
 
 def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Callable[[Port, str], None]) -> Place:
     """Open the place; `told` hears what boards are doing while they are made ready."""
-    from gossamer.keys import kept_key
+    from gossamer._util.keys import kept_key
     from gossamer.runs._dialog import TerminalDialog
 
     if IS_WINDOWS:  # which cannot wait for a port
@@ -136,7 +136,7 @@ def prepare_wired(
 
     Returns the bench that flashes it, which board is which node, and the run's key. Nothing is written yet.
     """
-    from gossamer.keys import new_key
+    from gossamer._util.keys import new_key
     from gossamer.runs._wired import IdfBench, bare_bench
 
     if _fits_bare_metal(job):
@@ -179,7 +179,7 @@ def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, di
 
 def _key_of_flashed(job: Job) -> bytes:
     """Return the key of boards that were flashed by hand: the one given, else the one kept. Raises RunError."""
-    from gossamer.keys import given_key, is_key_given, kept_key
+    from gossamer._util.keys import given_key, is_key_given, kept_key
 
     return given_key() if is_key_given() else kept_key(job.image)
 

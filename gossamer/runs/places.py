@@ -47,7 +47,7 @@ def _open_boards(
         assert bench is not None
         return open_hil(job, bench, folder, tell, told)
     if job.experiment.emu.backend == "remote":
-        from gossamer.keys import given_key
+        from gossamer._util.keys import given_key
         from gossamer.link.remote_place import RemotePlace
 
         return RemotePlace(job, folder, job.experiment.emu, given_key(), tell=tell)
@@ -112,7 +112,7 @@ def _check_emulation(experiment: Experiment) -> None:
 
     emu, wait_s = experiment.emu, 0.0
     if emu.backend == "remote":
-        from gossamer.keys import given_key
+        from gossamer._util.keys import given_key
         from gossamer.twin_emu import BROKER_WAIT_S
 
         given_key()

@@ -12,11 +12,11 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
 from gossamer._results.standing import Scores, Standing
-from gossamer.outcome import row_scores
+from gossamer._util.outcome import row_scores
+from gossamer._util.text import counted
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
 from gossamer.spec import ACCURACY, Metric
-from gossamer.words import counted
 
 if TYPE_CHECKING:
     from gossamer.hil import Port

@@ -19,6 +19,7 @@ from gossamer._results.extra_columns import node_means
 from gossamer._results.recorded import last_scores_of, untested_nodes_of
 from gossamer._results.references import labelled
 from gossamer._system import quoted
+from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import READING, Experiment, trained_with
 from gossamer.job import Job
@@ -38,7 +39,6 @@ from gossamer.runs.watching import Watcher, in_words
 from gossamer.spec.nn import F32
 from gossamer.timing import Workload, table_warnings
 from gossamer.track import reach
-from gossamer.words import counted
 
 if TYPE_CHECKING:
     from gossamer.runs.bench import BenchRequest

@@ -11,38 +11,10 @@ from pathlib import Path
 
 from gossamer._measuring.last_scores import with_absent_nodes_scored
 from gossamer._measuring.place import callbacks_of, measured
+from gossamer._network import Channel
 from gossamer._results.constant import constant_score
 from gossamer._results.guarantee import Guarantee
-from gossamer.air import Channel
-from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
-from gossamer.experiment import (
-    BOX_FORMATS,
-    COSTS_CORRECTED,
-    FOLDERS_CORRECTED,
-    HEADERS_CORRECTED,
-    LOGS_CORRECTED,
-    READING,
-    TESTS_DRAWN,
-    WHITE_BACKGROUND,
-    Experiment,
-    idle_options,
-    load_fleet,
-    rules_warnings,
-)
-from gossamer.place import tell_nobody
-from gossamer.processors import processors
-from gossamer.report import check_matplotlib, write_page
-from gossamer.runs._findings import Found as Found
-from gossamer.runs._findings import StudyEnding as StudyEnding
-from gossamer.runs._profiles import misfits, place_misfits
-from gossamer.runs._study_references import find_references
-from gossamer.runs.cores import Workers, on_cores
-from gossamer.runs.places import check_place, open_place, runs_in_real_time
-from gossamer.runs.running import build_core
-from gossamer.runs.watching import Watcher
-from gossamer.timing import CYCLE_TABLES, Workload, cycle_table_of
-from gossamer.track import Tracker, reach
-from gossamer.trials import (
+from gossamer._study import (
     Cache,
     Outcome,
     ReferenceCache,
@@ -65,7 +37,35 @@ from gossamer.trials import (
     write_study_figures,
     write_winners,
 )
-from gossamer.words import counted
+from gossamer._util.processors import processors
+from gossamer._util.text import counted
+from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
+from gossamer.experiment import (
+    BOX_FORMATS,
+    COSTS_CORRECTED,
+    FOLDERS_CORRECTED,
+    HEADERS_CORRECTED,
+    LOGS_CORRECTED,
+    READING,
+    TESTS_DRAWN,
+    WHITE_BACKGROUND,
+    Experiment,
+    idle_options,
+    load_fleet,
+    rules_warnings,
+)
+from gossamer.place import tell_nobody
+from gossamer.report import check_matplotlib, write_page
+from gossamer.runs._findings import Found as Found
+from gossamer.runs._findings import StudyEnding as StudyEnding
+from gossamer.runs._profiles import misfits, place_misfits
+from gossamer.runs._study_references import find_references
+from gossamer.runs.cores import Workers, on_cores
+from gossamer.runs.places import check_place, open_place, runs_in_real_time
+from gossamer.runs.running import build_core
+from gossamer.runs.watching import Watcher
+from gossamer.timing import CYCLE_TABLES, Workload, cycle_table_of
+from gossamer.track import Tracker, reach
 
 
 @dataclass(frozen=True)

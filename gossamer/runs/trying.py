@@ -9,8 +9,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast
 
+from gossamer._network.shaping import LinkModel
 from gossamer._system import system
-from gossamer.air.shaping import LinkModel
+from gossamer._util.keys import new_secret
+from gossamer._util.text import counted
 from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet, has_independent_frames, load_fleet
 from gossamer.fleet import (
@@ -61,11 +63,9 @@ from gossamer.fleet.image import data_key, scaling_of
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
 from gossamer.fleet.watch import Watcher, watching
-from gossamer.keys import new_secret
 from gossamer.link.processes import files_for
 from gossamer.native import BuildError
 from gossamer.runs._asking import Asked, Questions, load_teacher
-from gossamer.words import counted
 
 if TYPE_CHECKING:  # Only the runs that use emulators import them.
     from gossamer.fleet import ChipAir, ChipProgram, Margins

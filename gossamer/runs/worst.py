@@ -11,15 +11,15 @@ from random import Random
 from statistics import median
 from typing import Final
 
+from gossamer._study import TimedOutcome
+from gossamer._util.files import write_whole
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
-from gossamer.files import write_whole
 from gossamer.runs.cores import Workers
 from gossamer.runs.jobs import prepare
 from gossamer.runs.studying import on_this_machine, run_trial
 from gossamer.runs.troubles import REACH, Limits, Schedule, limits_of, size, smaller, with_troubles
 from gossamer.runs.watching import Watcher
-from gossamer.trials import TimedOutcome
 
 LEAST_BUDGET: Final = 40
 _DRAWN: Final = 5  # one in so many runs tries a schedule drawn blindly

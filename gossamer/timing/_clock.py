@@ -12,10 +12,10 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
+from gossamer._util.flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
+from gossamer._util.streams import EnvironmentStream, between, fractions
 from gossamer.experiment import COSTS_CORRECTED, READING, Experiment
 from gossamer.spec.constants import PolicyKind
-from gossamer.streams import EnvironmentStream, between, fractions
 from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts, SharedChannel
 from gossamer.timing._power import Currents

@@ -10,8 +10,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._flash_chip import CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES, SECTOR_ERASES_MAX
-from gossamer._quantities import duration
+from gossamer._util.flash_chip import CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES, SECTOR_ERASES_MAX
+from gossamer._util.quantities import duration
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import COSTS_CORRECTED, READING, Experiment, drains, ranges
 from gossamer.timing._billing import bill
@@ -21,7 +22,6 @@ from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts
 from gossamer.timing._oversize import oversize_warnings
 from gossamer.timing._workload import Workload
-from gossamer.words import counted
 
 F64 = NDArray[np.float64]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air import Channel
+from gossamer._network import Channel
 from gossamer.experiment import Experiment
 from gossamer.timing._billing import Bill
 from gossamer.timing._clock import Clock, Rounds

@@ -12,7 +12,7 @@ from typing import Any, ClassVar, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.air import Channel
+from gossamer._network import Channel
 from gossamer.experiment import Experiment
 from gossamer.place import Row
 from gossamer.spec.constants import PolicyKind

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gossamer._flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
+from gossamer._util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
 from gossamer.job import Job
 from gossamer.timing._memory import memory_wait_s
 from gossamer.timing._tuned import board_costs, board_table

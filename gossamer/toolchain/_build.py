@@ -21,8 +21,8 @@ from types import MappingProxyType
 from typing import Final
 
 from gossamer._system import quoted
-from gossamer.cache import building, forget_unused, reuse
-from gossamer.files import whole_file
+from gossamer._util.cache import building, forget_unused, reuse
+from gossamer._util.files import whole_file
 from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs, shared_object
 from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain

@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from gossamer._interface import Interface
+from gossamer._util.interface import Interface
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.models._frameworks import keras, keras_layers, pytorch

@@ -9,6 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.experiment import READING, DataSection
 from gossamer.models._dataset import Column, Dataset, HoldOut, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
@@ -18,7 +19,6 @@ from gossamer.models.files._raw import Raw
 from gossamer.models.files._suspects import is_clock, refuse_guessed_columns, warn_of_answers, without_counts
 from gossamer.models.files._targets import read_targets
 from gossamer.spec import TaskDefinition
-from gossamer.words import counted
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
 _BYTE: Final = 1 / 255

@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted, from_cell
 from gossamer.experiment import HEADERS_CORRECTED, LOGS_CORRECTED, READING, DataSection
 from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._dates import is_moment, time_direction
@@ -26,7 +27,6 @@ from gossamer.models.files._numerals import MISSING, Mark, is_number, number, nu
 from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_column, label_names
 from gossamer.models.files._sheet import Row, Sheet, find_sheet, plain_sheet
 from gossamer.models.files._text import UTF16_MARKS, Text, find_text
-from gossamer.words import counted, from_cell
 
 _START_BYTES: Final = 1 << 20
 _CUT_ROWS_MIN: Final = 5  # Fewer rows do not show which width is the right one.

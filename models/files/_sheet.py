@@ -15,11 +15,11 @@ from functools import cached_property
 from itertools import islice, pairwise
 from typing import Final
 
+from gossamer._util.text import from_cell
 from gossamer.models.files._dates import is_moment
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks
 from gossamer.models.files._text import Text
-from gossamer.words import from_cell
 
 Row = tuple[int, list[str]]  # its last line in the file, its cells
 

@@ -12,6 +12,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.experiment import FOLDERS_CORRECTED, DataSection
 from gossamer.models.files._check import is_test_part
 from gossamer.models.files._class_files import (
@@ -29,7 +30,6 @@ from gossamer.models.files._one_hot import with_named_classes, with_trailing_cla
 from gossamer.models.files._raw import Labels, Raw, Request, label_names
 from gossamer.models.files._several import read_several
 from gossamer.models.files._suspects import without_counts, without_ids
-from gossamer.words import counted
 
 _INCOMPLETE_MAX: Final = 0.2  # A file with a larger share of incomplete rows is refused.
 _NAMED: Final = 3

@@ -34,6 +34,7 @@ RELEASED = (
     "dfd4dec9",
     "d831f449",
     "7632c31a",
+    "92991a3f",
 )
 ROOT = Path(__file__).parents[2]
 

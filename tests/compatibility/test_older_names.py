@@ -113,6 +113,26 @@ for older, newer in {rows}.items():
     python(tmp_path, "-c", script)
 
 
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    "program",
+    [
+        "from gossamer.words import counted; import gossamer._util.text as text; assert counted is text.counted",
+        "import gossamer; assert gossamer.starts.STARTS and not hasattr(gossamer, 'nothing')",
+        "import gossamer.air.radio as old, gossamer._network.radio as new; assert old is new",
+        "import pickle; assert pickle.loads(b'cgossamer.trials._file\\nStudy\\n.').__name__ == 'Study'",
+        "from gossamer import door; import gossamer; assert door.run is gossamer.run",
+    ],
+)
+def test_what_left_the_top_of_the_package_is_found_as_the_first_import(tmp_path: Path, program: str) -> None:
+    python(tmp_path, "-c", program)
+
+
+def test_importing_the_package_loads_only_its_small_finder(tmp_path: Path) -> None:
+    program = "import sys, __future__; before = set(sys.modules); import gossamer; print(*set(sys.modules) - before)"
+    assert set(python(tmp_path, "-c", program).split()) == {"gossamer", "gossamer._moved"}
+
+
 MOVED = """
 import pickle
 import gossamer.codegen.export, gossamer.twin_emu

@@ -13,12 +13,12 @@ import numpy as np
 import pytest
 
 from gossamer import models, native, toolchain
+from gossamer._util.keys import kept_key
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._sections import LinkBetween, LinkSection
 from gossamer.hil import usb
-from gossamer.keys import kept_key
 from gossamer.record import read_run
 from tests.messages import mentions
 

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from gossamer import models, twin_sim
-from gossamer.comparison import Parting, compare
+from gossamer._results.comparison import Parting, compare
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.place import Row

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.door import _given
+from gossamer._api import _given
 from gossamer.rules import RulesError, load
 from tests.experiment.small_run import BASE, HEAD
 

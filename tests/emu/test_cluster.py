@@ -23,13 +23,13 @@ import pytest
 import yaml
 
 from gossamer import models
+from gossamer._util.keys import KEY_FILE_VARIABLE, given_key
 from gossamer.cli import main
 from gossamer.cli._emu import parse_nodes, split_address
 from gossamer.cli._options import INTERRUPTED_EXIT
 from gossamer.cli._run import Ending, RunRequest
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
-from gossamer.keys import KEY_FILE_VARIABLE, given_key
 from gossamer.link.lines import Line
 from gossamer.link.ports import free_port
 from gossamer.record import different_keys, read_events

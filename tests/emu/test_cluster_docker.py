@@ -21,8 +21,8 @@ from typing import Any
 import pytest
 import yaml
 
+from gossamer._results.comparison import compare
 from gossamer.cli import main
-from gossamer.comparison import compare
 from gossamer.experiment import load_experiment
 from gossamer.record import read_run
 from gossamer.toolchain._install import cache_folder

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from gossamer import toolchain
+from gossamer._util.selftest import judge
 from gossamer.native import NODE_FOLDERS, core_sources
-from gossamer.selftest import judge
 from gossamer.toolchain import SELFTEST, Image, ToolchainError
 from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, Counts, link, run
 from gossamer.twin_emu._cycles.chip import MODEL

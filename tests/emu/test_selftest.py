@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from gossamer._bundling import flatten_includes
+from gossamer._util.selftest import GROUPS, expected, judge
 from gossamer.native import FIRMWARE, core_sources
-from gossamer.selftest import GROUPS, expected, judge
 from gossamer.spec import rng
 from gossamer.toolchain import SELFTEST, WIDE_LOADS, Toolchain, build_image, run_image
 from gossamer.twin_emu._checks.selftest import on_qemu

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from gossamer._study import TimedOutcome
 from gossamer.cli import main
 from gossamer.errors import NodeLostError
 from gossamer.job import Job
@@ -19,7 +20,6 @@ from gossamer.place import Row
 from gossamer.record import read_run
 from gossamer.runs.studying import run_trial
 from gossamer.spec.constants import PHASES
-from gossamer.trials import TimedOutcome
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job

@@ -14,10 +14,10 @@ import pytest
 import gossamer as gs
 from gossamer import models
 from gossamer._results.learning import learning_warnings
+from gossamer._study import load_study
 from gossamer.experiment import HEALS_NAMED, dump, load_experiment
 from gossamer.rules import Rules, RulesError, as_file, load
 from gossamer.runs import studying
-from gossamer.trials import load_study
 from tests.messages import mentions
 from tests.trials.small_study import Here
 

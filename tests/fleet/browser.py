@@ -16,8 +16,9 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
+from gossamer._new.site import starter_fleet
 from gossamer.experiment import Fleet
-from gossamer.fleet._browser.site import starter_fleet, write_site
+from gossamer.fleet._browser.site import write_site
 from gossamer.fleet._building.voices import _spoken
 
 needs_zig = pytest.mark.skipif(not importlib.util.find_spec("ziglang"), reason="pip install 'gossamer-twin[cc]'")

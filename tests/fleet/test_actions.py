@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
@@ -24,7 +25,6 @@ from gossamer.fleet.partitions import table_of
 from gossamer.fleet.trace import NOBODY
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
-from gossamer.starts import begin
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.test_home import render
 from tests.fleet.test_releases_idf import write_flash

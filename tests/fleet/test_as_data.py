@@ -12,12 +12,12 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
+from gossamer._study import FleetEnding, FleetOutcome, load_fleet_study
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, dump, load_experiment, load_fleet
 from gossamer.fleet._building.recorded_lessons import IDLE_APP
 from gossamer.record import read_run
-from gossamer.trials import FleetEnding, FleetOutcome, load_fleet_study
 from tests.archives import unpack
 from tests.messages import mentions
 

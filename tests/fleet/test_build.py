@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer._system import system
 from gossamer.cli import main
 from gossamer.fleet._building import fit as _fit
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import without_class_names
 from gossamer.native import BuildError
-from gossamer.starts import begin
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 

@@ -16,12 +16,12 @@ import pytest
 import soundfile
 from numpy.typing import NDArray
 
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet.folder import FleetFolder
-from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ, STEP
 from tests.fleet.test_front_models import image_of
 from tests.fleet.test_sensing import SOUND, assert_streams_agree

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._api import try_request
 from gossamer.cli import main
-from gossamer.door import try_request
 from gossamer.errors import RunError
 from gossamer.fleet import find_chip_tools
 from gossamer.runs.trying import open_try

@@ -13,7 +13,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer.broker import CA_FILE_VARIABLE
+from gossamer._util.broker import CA_FILE_VARIABLE
 from gossamer.cli import main
 from gossamer.fleet._flashing import console, idf
 from gossamer.fleet._flashing.contents import parse_table

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.cli import _fleet_owner, main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._building.board_files import pins_folder

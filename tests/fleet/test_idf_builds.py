@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._new.starts import STARTS
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._flashing.contents import Board
@@ -14,7 +15,6 @@ from gossamer.fleet._flashing.idf import OLDEST, Idf, installed
 from gossamer.fleet._flashing.node_program import Connection, variant_for
 from gossamer.fleet._flashing.program import Variant
 from gossamer.hil import Port
-from gossamer.starts import STARTS
 from tests.fleet.device_bench import check_codec
 from tests.link_fakes import small_job
 

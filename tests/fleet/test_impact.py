@@ -8,11 +8,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features
-from gossamer.starts import begin
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.test_front import windows
 from tests.outside import outside

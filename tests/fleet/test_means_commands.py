@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 
 from gossamer._fitting.from_fleet import fleet_problem
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
@@ -24,7 +25,6 @@ from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.report import read_bursts
 from gossamer.spec.constants import BurstEvent, Note
-from gossamer.starts import begin
 from tests.fleet.sensors import open_air, write_fleet
 from tests.fleet.test_commands import needs_emulator
 from tests.fleet.test_owner import built_in, carry

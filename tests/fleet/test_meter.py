@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
@@ -27,7 +28,6 @@ from gossamer.spec import UNKNOWN
 from gossamer.spec._holding import hold_states
 from gossamer.spec._learners.examples import nearest_guess
 from gossamer.spec.front import to_bytes
-from gossamer.starts import begin
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.test_commands import needs_emulator
 from tests.messages import mentions

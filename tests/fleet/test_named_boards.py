@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._start_boards import write_boards
+from gossamer._new.boards import write_boards
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet, named_boards

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.fleet.home import discovery
-from gossamer.starts import begin
 from tests.messages import mentions
 
 

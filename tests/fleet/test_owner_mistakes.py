@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.link.broker import LocalBroker
-from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.test_first_lessons import clips, with_noise
 from tests.fleet.test_media_traces import write_wav

@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from gossamer import _flash_chip as chip
-from gossamer.air import Channel
+from gossamer._network import Channel
+from gossamer._util import flash_chip as chip
 from gossamer.experiment import RadioSection
 from gossamer.fleet._building import journal_sizes
 from gossamer.fleet._building.tables import TABLES, places_of

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from gossamer import RunningFleet
+from gossamer._new.starts import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
@@ -19,7 +20,6 @@ from gossamer.fleet._building.sdkconfig import INBOX, RadioOptions
 from gossamer.fleet._trying.espnow import RadioModel, Work
 from gossamer.spec.constants import Note
 from gossamer.spec.wire import Header
-from gossamer.starts import begin
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.fleet.test_espnow import MTU, STALL, message
 from tests.messages import mentions

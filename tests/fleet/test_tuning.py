@@ -14,6 +14,7 @@ import pytest
 
 from gossamer._fitting.settings import Tuned, tune_settings
 from gossamer._fitting.spreading import label_next, spread_labels
+from gossamer._util.statistics import Interval
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
@@ -21,7 +22,6 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image
 from gossamer.models import load
 from gossamer.runs.watching import Watcher
-from gossamer.statistics import Interval
 from tests.fleet.sensors import APP, write_files, write_fleet
 from tests.messages import mentions
 

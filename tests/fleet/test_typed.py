@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._new.starts import begin
 from gossamer._typed.encoding import HEADER
 from gossamer._typed.pronouncing import PHONEMES
 from gossamer.cli import main
@@ -19,7 +20,6 @@ from gossamer.fleet._building.front import front_sources
 from gossamer.fleet._building.given_examples import describe_commands
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, given_rows_of
-from gossamer.starts import begin
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.test_built_in_speech import write_trace

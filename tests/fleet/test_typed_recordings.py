@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 import soundfile
 
+from gossamer._new.starts import begin
 from gossamer.cli import main
-from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.test_built_in_speech import COMMANDS, commands, write_trace
 from tests.fleet.test_first_lessons import clips

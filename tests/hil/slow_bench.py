@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from gossamer.air.agenda import Agenda
+from gossamer._network.agenda import Agenda
 from gossamer.errors import NodeLostError
 from gossamer.hil._pacing import board_patience, line_window_frames
 from gossamer.hil.place import TRIES

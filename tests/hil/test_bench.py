@@ -18,6 +18,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from gossamer._util.keys import kept_key, new_key
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.hil import Port
@@ -26,7 +27,6 @@ from gossamer.hil.hear import hear
 from gossamer.hil.locks import Locks
 from gossamer.hil.place import assign
 from gossamer.hil.usb import UsbBench, find_ports, tell_apart
-from gossamer.keys import kept_key, new_key
 from gossamer.spec.constants import COORDINATOR, SPEC_VERSION, WIRE_VERSION, MessageType
 from gossamer.spec.messages import Hello
 from gossamer.spec.wire import Frame, cobs_encode, pack_frame

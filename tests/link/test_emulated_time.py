@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from gossamer.air import Timetable
+from gossamer._network import Timetable
 from gossamer.errors import NodeLostError, RunError
 from gossamer.link._emulated_time import EmulatedTime
 from gossamer.spec.constants import COORDINATOR, MessageType

@@ -20,8 +20,8 @@ from typing import Any
 
 import pytest
 
-from gossamer.air.shaping import LinkModel
-from gossamer.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer._network.shaping import LinkModel
+from gossamer._util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.job import Job

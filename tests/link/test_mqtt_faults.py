@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.broker import Address
+from gossamer._util.broker import Address
 from gossamer.errors import RunError
 from gossamer.link import broker, mqtt
 from gossamer.link.mqtt import Client, End
@@ -114,7 +114,7 @@ def test_a_client_that_takes_our_name(tmp_path: Path) -> None:
 
 def test_an_end_that_was_stopped_for_longer_than_the_broker_waits(tmp_path: Path) -> None:
     code = (
-        "import sys; from gossamer.link import mqtt; from gossamer.broker import Address\n"
+        "import sys; from gossamer.link import mqtt; from gossamer._util.broker import Address\n"
         "mqtt._KEEPALIVE_S = 1\n"
         "end = mqtt.End(mqtt.Client(Address('127.0.0.1', int(sys.argv[1])), 'a', 'gateway', probe_bytes=9), 'out', 1)\n"
         "end.send(0, [b'here'])\n"

@@ -9,10 +9,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer.air.medium import AlwaysThere, Presence
-from gossamer.air.mobility import RandomWaypoints
-from gossamer.air.radio import Radio
-from gossamer.air.shaping import ROUTE, LinkModel
+from gossamer._network.medium import AlwaysThere, Presence
+from gossamer._network.mobility import RandomWaypoints
+from gossamer._network.radio import Radio
+from gossamer._network.shaping import ROUTE, LinkModel
 from gossamer.experiment import FieldSection
 from tests.link_fakes import small_job
 

@@ -13,8 +13,8 @@ from PIL import Image
 
 import gossamer as gs
 from gossamer import models
-from gossamer.door._datasets import without_datasets
-from gossamer.door._given import as_files
+from gossamer._api._datasets import without_datasets
+from gossamer._api._given import as_files
 from gossamer.job import Job
 from tests.messages import mentions
 

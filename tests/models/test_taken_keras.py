@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.door._models import take
+from gossamer._api._models import take
 from tests.messages import mentions
 from tests.taken import OTHERS, computed
 

@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.door import _torch_datasets
-from gossamer.door._datasets import without_datasets
+from gossamer._api import _torch_datasets
+from gossamer._api._datasets import without_datasets
 from gossamer.errors import ExperimentError
 
 pytestmark = pytest.mark.long  # Importing PyTorch takes seconds.

@@ -32,18 +32,22 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
         {"gossamer._system"},
         {"filelock", "platformdirs", "pywintypes", "win32api", "win32file", "win32security"},
     ),
-    "gossamer.air": ({"gossamer.air", "gossamer.experiment", "gossamer.spec", "gossamer.streams"}, {"numpy"}),
+    "gossamer._network": (
+        {"gossamer._network", "gossamer.experiment", "gossamer.spec", "gossamer._util.streams"},
+        {"numpy"},
+    ),
     "gossamer.link.mqtt": ({"gossamer"}, {"paho"}),
     "gossamer.link._embedded_broker": (set(), {"amqtt"}),
     "gossamer._results.recorded": ({"gossamer"}, {"numpy", "orjson"}),
     "gossamer._measuring": ({"gossamer", "models", "twin_sim"}, {"numpy"}),
-    "gossamer._fitting.preview": ({"gossamer"}, {"numpy", "sklearn"}),
+    "gossamer._new.table_preview": ({"gossamer"}, {"numpy", "sklearn"}),
+    "gossamer.cli._schemas": ({"gossamer"}, {"pydantic"}),
     "gossamer.cli._new_tables": ({"gossamer"}, {"joblib"}),
-    "gossamer._start_tables": ({"gossamer", "models"}, {"numpy", "sklearn"}),
-    "gossamer._start_signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn", "cbor2"}),
+    "gossamer._new.tables": ({"gossamer", "models"}, {"numpy", "sklearn"}),
+    "gossamer._new.signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn", "cbor2"}),
     "gossamer._reader": ({"gossamer", "models"}, {"numpy", "orjson", "matplotlib"}),
-    "gossamer.door._torch_datasets": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.door._datasets": ({"gossamer", "models"}, {"numpy"}),
+    "gossamer._api._torch_datasets": ({"gossamer", "models"}, {"numpy"}),
+    "gossamer._api._datasets": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.experiment._accounting": ({"gossamer.errors"}, {"dp_accounting"}),
     "gossamer.experiment._annotations._yolo": ({"gossamer"}, {"yaml"}),
     "models.files._boxes": ({"gossamer", "models"}, {"numpy", "PIL"}),
@@ -56,21 +60,21 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer._speech": ({"gossamer", "codegen"}, {"numpy", "scipy", "torch", "rich"}),
     "gossamer._speech.voices": ({"gossamer"}, {"numpy", "scipy", "onnxruntime", "piper"}),
     "gossamer._typed": ({"gossamer._typed"}, set()),
-    "gossamer.door._export": ({"gossamer", "codegen", "models"}, {"numpy"}),
-    "gossamer.door._models": ({"gossamer", "models"}, set()),
+    "gossamer._api._export": ({"gossamer", "codegen", "models"}, {"numpy"}),
+    "gossamer._api._models": ({"gossamer", "models"}, set()),
     "gossamer.runs._calibrating": ({"gossamer", "twin_emu"}, {"numpy"}),
     "models._frameworks": ({"gossamer", "models"}, {"numpy", "pydantic", "tflite", "torch", "h5py", "tf_keras"}),
     "gossamer.record": ({"gossamer"}, {"numpy", "orjson"}),
     "gossamer.report._markup": ({"gossamer.report._assets"}, {"numpy", "orjson"}),
     "gossamer.report._paper": ({"gossamer"}, {"numpy", "matplotlib"}),
-    "gossamer.trials._paper": ({"gossamer"}, {"numpy", "matplotlib"}),
-    "gossamer.door._study": ({"gossamer"}, {"matplotlib"}),
+    "gossamer._study._paper": ({"gossamer"}, {"numpy", "matplotlib"}),
+    "gossamer._api._study": ({"gossamer"}, {"matplotlib"}),
     "gossamer.live._files": ({"gossamer.live"}, {"starlette"}),
     "gossamer.live._loopback": (set(), {"starlette", "uvicorn"}),
     "gossamer.live._server": ({"gossamer.live", "gossamer.errors"}, {"orjson", "starlette"}),
     "gossamer.rules": ({"gossamer.rules", "gossamer.spec", "gossamer.errors"}, {"numpy"}),
     "gossamer.rules.methods._privacy": ({"gossamer.errors"}, {"dp_accounting"}),
-    "gossamer.trials": ({"gossamer"}, {"numpy", "pydantic"}),
+    "gossamer._study": ({"gossamer"}, {"numpy", "pydantic"}),
     "gossamer.fleet._flashing": ({"gossamer", "hil"}, {"esp_idf_nvs_partition_gen"}),
     "gossamer.fleet._as_data.dataset": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._hil": ({"gossamer", "hil"}, {"numpy"}),
@@ -87,10 +91,10 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer.experiment._fleets.speech_entry": ({"gossamer"}, {"tflite", "flatbuffers"}),
     "gossamer.fleet._building.backbone": ({"gossamer", "codegen"}, {"numpy"}),
     "gossamer.fleet._traces.rates": ({"gossamer"}, {"numpy", "scipy"}),
-    "gossamer.statistics": (set(), {"numpy", "scipy"}),
+    "gossamer._util.statistics": (set(), {"numpy", "scipy"}),
     "gossamer.track": ({"gossamer"}, {"numpy", "mlflow"}),
     "gossamer.toolchain._esptool_child": (set(), {"esptool"}),
-    "gossamer.door": ({"gossamer"}, {"numpy", "pydantic", "IPython"}),
+    "gossamer._api": ({"gossamer"}, {"numpy", "pydantic", "IPython"}),
     "gossamer._testing.bench": ({"gossamer"}, {"pytest"}),
     "gossamer._pytest_plugin": ({"gossamer"}, {"pytest"}),
     "gossamer.runs": ({"gossamer", "models", "twin_sim", "twin_emu", "hil"}, {"rich"}),
@@ -116,21 +120,24 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "codegen._inspection.litert": ({"codegen"}, {"numpy", "ai_edge_litert"}),
     "codegen.forests.read": ({"gossamer", "codegen"}, {"joblib", "sklearn"}),
 }
-# The modules and packages of gossamer, codegen and twin_emu, lowest first: each imports only those of earlier lines.
+# The parts of gossamer, _util, codegen and twin_emu, lowest first: each imports only those of earlier lines.
 LAYERS = """
-    _appending _bundling _field_orders _lazy _pins _system _typed
-    _docstrings _flash_chip _quantities files older_names outcome place processors spec statistics table words
-    codegen errors selftest streams
-    _git
-    _given_form _interface broker cache codegen._optimization codegen.ir formats keys rules
+    _bundling _lazy _system _typed _util.appending _util.field_orders _util.pins
+    _util _util.docstrings _util.files _util.flash_chip _util.outcome _util.processors _util.quantities
+    _util.statistics _util.table _util.text older_names place spec
+    _moved _util.selftest _util.streams codegen errors
+    _util.git
+    _util.broker _util.cache _util.formats _util.given_form _util.interface _util.keys
+    codegen._optimization codegen.ir rules
     codegen._passes experiment
-    _start_boards _start_ci air job
+    _network job
     native
     timing
-    _results link models
-    _start_tables codegen._formats codegen.kernels comparison logs toolchain
-    codegen._kernel_copies codegen._output codegen.lower hil report starts twin_emu.firmware
-    _reader codegen._arena codegen.arduino codegen.experiment codegen.vector trials
+    link models
+    _results
+    codegen._formats codegen.kernels toolchain
+    codegen._kernel_copies codegen._output codegen.lower hil report twin_emu.firmware
+    _reader _study codegen._arena codegen.arduino codegen.experiment codegen.vector
     codegen._esp32s3 codegen._literals codegen._linking codegen._label_files
     codegen._rows
     codegen._weights_file codegen.program record
@@ -143,10 +150,10 @@ LAYERS = """
     codegen._package twin_emu._cycles
     twin_emu twin_emu._checks
     runs
-    _exporting _schemas
-    _speech _start_signals
+    _exporting
+    _new _speech
     _fitting
-    cli door
+    _api cli
     _testing
     _pytest_plugin
     compare study
@@ -167,6 +174,7 @@ SIGNAL = sorted((ROOT / "firmware" / "signal").glob("*.[ch]"))
 
 
 MODULES = [module_name(path) for path in SOURCES]
+SHORT_NAMES = [module.removeprefix("gossamer.") for module in MODULES]
 KNOWN = frozenset(MODULES)
 
 
@@ -196,7 +204,7 @@ def layer_of(name: str) -> str:
     """Return the entry of LAYERS that a module, or a name within one, belongs to."""
     first, _, rest = name.removeprefix("gossamer.").partition(".")
     inner = f"{first}.{rest.partition('.')[0]}"
-    is_own = first in ("codegen", "twin_emu") and any(inside(module, [inner]) for module in MODULES)
+    is_own = first in ("_util", "codegen", "twin_emu") and any(inside(module, [inner]) for module in SHORT_NAMES)
     return inner if is_own else first
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._results.comparison import compare
 from gossamer.cli._compare import compare_runs, describe, report_runs
-from gossamer.comparison import compare
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.record import Recorder, read_run

@@ -9,10 +9,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._util.outcome import last_tested
 from gossamer.cli import main
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import JOURNAL, Journal
-from gossamer.outcome import last_tested
 from gossamer.record import read_run
 from gossamer.runs.jobs import prepare
 from gossamer.twin_sim import events

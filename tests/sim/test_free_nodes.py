@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
+from gossamer._results.comparison import compare
 from gossamer.cli import main
-from gossamer.comparison import compare
 from gossamer.errors import ExperimentError, NodeLostError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.job import Job

@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 from gossamer import models
-from gossamer.air import Timetable
+from gossamer._network import Timetable
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, load_experiment

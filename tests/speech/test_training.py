@@ -11,9 +11,9 @@ import pytest
 import soundfile
 
 from gossamer._typed import WordingError, beside
+from gossamer._util.files import bundled
 from gossamer.cli import main
 from gossamer.experiment import read_backbone
-from gossamer.files import bundled
 from tests.messages import mentions
 
 pytestmark = pytest.mark.slow(group="speech training")

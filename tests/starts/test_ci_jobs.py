@@ -13,11 +13,11 @@ import pydantic_core
 import pytest
 import yaml
 
-from gossamer import _start_ci
+from gossamer._new import ci
+from gossamer._new.starts import STARTS
 from gossamer.cli import main
 from gossamer.fleet._flashing import idf
 from gossamer.record import read_run
-from gossamer.starts import STARTS
 from tests.messages import mentions
 from tests.testing.projects import run_pytest
 
@@ -170,7 +170,7 @@ def test_the_jobs_pin_the_installed_packages_and_those_that_they_need(new):
 
 def installed_from(monkeypatch, origin):
     record = SimpleNamespace(read_text=lambda name: origin and json.dumps(origin), version="1", requires=[])
-    monkeypatch.setattr(_start_ci.metadata, "distribution", lambda name: record)
+    monkeypatch.setattr(ci.metadata, "distribution", lambda name: record)
 
 
 @pytest.mark.parametrize(

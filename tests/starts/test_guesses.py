@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._start_tables import deal, read_tables
+from gossamer._new.tables import deal, read_tables
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._trying.score_table import score_notes

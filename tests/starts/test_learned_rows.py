@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 from gossamer import try_fleet
-from gossamer._start_tables import read_tables
+from gossamer._new.tables import read_tables
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import starts
+from gossamer._new import starts
+from gossamer._new.starts import STARTS
 from gossamer.cli import main
 from gossamer.record import read_run
-from gossamer.starts import STARTS
 
 # The other starters are tested in fleet/test_starters.py and test_tables.py.
 PLAIN = [kind for kind, start in STARTS.items() if not (start.board or start.takes_tables)]

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import gossamer
-from gossamer._start_signals import Plan, Request, make_plan, read_signals
+from gossamer._new.signals import Plan, Request, make_plan, read_signals
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet import Line

@@ -14,14 +14,14 @@ import numpy as np
 import pytest
 
 from gossamer import try_fleet
-from gossamer._start_tables import BoardTables, deal, read_tables
+from gossamer._new.starts import begin
+from gossamer._new.tables import BoardTables, deal, read_tables
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet import check_fit, image_of
 from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.spec.image import parse_image
-from gossamer.starts import begin
 from tests.messages import mentions
 
 LABELS = np.random.default_rng(2).permutation(np.arange(30) % 3).tolist()

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from gossamer import native
-from gossamer.cache import cache_folder, make_cache_folder
+from gossamer._util.cache import cache_folder, make_cache_folder
 from gossamer.errors import GossamerError
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-import gossamer.processors
-from gossamer.processors import processors
+import gossamer._util.processors
+from gossamer._util.processors import processors
 
 
 @pytest.mark.parametrize(
@@ -38,13 +38,13 @@ def test_a_quota_counts(
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(64)), raising=False)
-    monkeypatch.setattr(gossamer.processors, "_GROUPS", tmp_path / "self")
-    monkeypatch.setattr(gossamer.processors, "_MOUNTS", tmp_path)
+    monkeypatch.setattr(gossamer._util.processors, "_GROUPS", tmp_path / "self")
+    monkeypatch.setattr(gossamer._util.processors, "_MOUNTS", tmp_path)
     assert processors() == count
 
 
 def test_elsewhere_there_are_no_control_groups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(gossamer.processors, "_GROUPS", tmp_path / "none")
+    monkeypatch.setattr(gossamer._util.processors, "_GROUPS", tmp_path / "none")
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.setattr(os, "cpu_count", lambda: 3)
     assert processors() == 3

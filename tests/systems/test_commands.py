@@ -20,8 +20,8 @@ import numpy as np
 import pytest
 
 from gossamer._system import IS_LINUX
+from gossamer._util.files import bundled
 from gossamer.cli import main
-from gossamer.files import bundled
 
 pytestmark = pytest.mark.long
 HOME = "Jürgens 模型"  # no single code page has both

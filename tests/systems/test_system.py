@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 
 from gossamer._system import IS_LINUX, IS_WINDOWS, quoted, system
+from gossamer._util.files import bundled, write_together, write_whole
 from gossamer.cli import main
 from gossamer.experiment._annotations._yolo import _images_in
 from gossamer.experiment._data import DataSection, _found
-from gossamer.files import bundled, write_together, write_whole
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.runs.cores import on_cores
 

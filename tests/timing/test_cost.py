@@ -16,9 +16,10 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer.air import Channel
+from gossamer._api._watch import Curves
+from gossamer._network import Channel
+from gossamer._study import TimedOutcome
 from gossamer.cli import main
-from gossamer.door._watch import Curves
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Placement, RadioSection, load_experiment
 from gossamer.native import memory_plan
@@ -28,7 +29,6 @@ from gossamer.runs.progress import BarProgress, LineProgress
 from gossamer.runs.studying import run_trial
 from gossamer.timing import Clock, Cost, Counts, Workload
 from gossamer.track import _curves
-from gossamer.trials import TimedOutcome
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job
 from tests.messages import mentions

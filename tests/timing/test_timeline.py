@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.air import Timetable
+from gossamer._network import Timetable
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.report import cost_lines

@@ -15,16 +15,16 @@ from urllib.request import urlopen
 import numpy as np
 import pytest
 
+from gossamer._study import Cache
+from gossamer._util.files import write_whole
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
-from gossamer.files import write_whole
 from gossamer.live import LiveRun, LiveServer, LiveStudy
 from gossamer.live._drawing import Drawing
 from gossamer.record import Run, RunReader, read_run
 from gossamer.report import SCRIPT, Series, body, chart, document, size
 from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
-from gossamer.trials import Cache
 from tests.fakes import record_run
 from tests.messages import mentions
 from tests.ui.browser import needs_browser, open_tab

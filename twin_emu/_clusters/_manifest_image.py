@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer._pins import CONSTRAINTS, PYTHON
+from gossamer._util.pins import CONSTRAINTS, PYTHON
 from gossamer.errors import RunError
 from gossamer.native import FIRMWARE, added_sources
 from gossamer.rules import c_source, load

@@ -7,8 +7,8 @@ import zlib
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.experiment import Experiment
-from gossamer.keys import KEY_FILE_VARIABLE
 from gossamer.twin_emu._clusters._manifest_image import CODE_VARIABLE, PLACE, code_digest
 
 BROKER_IMAGE: Final = "eclipse-mosquitto:2"

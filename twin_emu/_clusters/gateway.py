@@ -12,8 +12,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from gossamer.air.shaping import LinkModel
-from gossamer.broker import Address
+from gossamer._network.shaping import LinkModel
+from gossamer._util.broker import Address
 from gossamer.errors import RunError
 from gossamer.link import Carrier
 from gossamer.link.delayed import DelayedCarrier

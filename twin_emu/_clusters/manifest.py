@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer._pins import CONSTRAINTS, constraints
+from gossamer._util.pins import CONSTRAINTS, constraints
 from gossamer.errors import RunError
 from gossamer.experiment import BOX_FORMATS, Experiment
 from gossamer.spec.constants import KEY_BYTES, LAYERS_MAX

@@ -8,11 +8,11 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from typing import Any, Final
 
+from gossamer._util.processors import processors
 from gossamer.codegen import DATA_RAM_BYTES, Split
 from gossamer.codegen.ir import shape_text
 from gossamer.codegen.lower import Call, Function, Struct
 from gossamer.codegen.program import Program
-from gossamer.processors import processors
 from gossamer.twin_emu._cycles.board import DEFAULT, Board
 from gossamer.twin_emu._cycles.frame import FrameTiming
 from gossamer.twin_emu._cycles.job import Job

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer.files import whole_file
+from gossamer._util.files import whole_file
 from gossamer.toolchain import Image
 from gossamer.twin_emu._machines.monitor import TIMEOUT_S, Monitor
 

@@ -7,9 +7,9 @@ import socket
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._util.keys import read_key
 from gossamer.errors import NodeLostError, RunError
 from gossamer.job import Job
-from gossamer.keys import read_key
 from gossamer.link import Patience
 from gossamer.link.lines import Line, NodeLog
 from gossamer.link.remote_place import DONE_TO_NODES

@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._exporting.arduino.sources import KEY_HEADER
+from gossamer._util.files import write_whole
+from gossamer._util.keys import guarding
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.files import write_whole
 from gossamer.fleet import fingerprint_of, fingerprints_by_folder, image_of
 from gossamer.fleet.folder import KEY, FleetFolder, is_fleet_folder
 from gossamer.fleet.image import fleet_words, scaling_of
 from gossamer.fleet.partitions import write_partitions
-from gossamer.keys import guarding
 from gossamer.spec.errors import MalformedError
 
 _DEFINITION: Final = "gs_sketch_fleet.c"

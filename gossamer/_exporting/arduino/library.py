@@ -13,14 +13,14 @@ from gossamer._exporting.arduino.sketchbook import sketchbooks
 from gossamer._exporting.arduino.sources import KEY_HEADER, PORT, key_header, source_files
 from gossamer._exporting.arduino.texts import EXAMPLE, PLATFORM, library_texts
 from gossamer._system import quoted
+from gossamer._util.files import write_whole
+from gossamer._util.keys import guarding
 from gossamer.codegen import Package, check_package_names, title_of, write_package, written_before
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.files import write_whole
 from gossamer.fleet import check_backbone, check_fit, linked_folder, needs_numbers
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
-from gossamer.keys import guarding
 
 _SOURCES: Final = "src/gossamer"
 _PLATFORMIO: Final = "platformio.ini"

@@ -10,9 +10,9 @@ from typing import Final
 import numpy as np
 
 from gossamer._exporting.backbones.layers import PICTURE
+from gossamer._util.files import sorted_paths
 from gossamer.codegen.ir import Array
 from gossamer.errors import GossamerError
-from gossamer.files import sorted_paths
 from gossamer.fleet import AUDIO, PICTURES, Entry, is_silent, read_audio, read_picture
 from gossamer.spec import HOP, RATE_HZ, log_mel
 

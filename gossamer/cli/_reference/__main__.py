@@ -6,11 +6,11 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from gossamer._schemas import schema_files, schemas
 from gossamer.cli._reference.c_api import c_api_page
 from gossamer.cli._reference.commands import commands_page
 from gossamer.cli._reference.options import options_page
 from gossamer.cli._reference.python_api import python_api_page
+from gossamer.cli._schemas import schema_files, schemas
 from gossamer.codegen import keep_generated as keep
 
 ROOT: Final = Path(__file__).resolve().parents[3]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from gossamer._docstrings import in_one_line
+from gossamer._util.docstrings import in_one_line
 from gossamer.cli._reference.markdown import fenced, prose
 
 

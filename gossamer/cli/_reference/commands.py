@@ -11,7 +11,7 @@ from typing import Any, Final, get_args, get_type_hints
 
 import typer
 
-from gossamer._docstrings import in_one_line
+from gossamer._util.docstrings import in_one_line
 from gossamer.cli import app, headings
 from gossamer.cli._reference.markdown import fenced, prose, table
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Any, Final
 
-from gossamer._schemas import Schema
 from gossamer.cli._reference.markdown import prose, table
+from gossamer.cli._schemas import Schema
 from gossamer.experiment import as_toml
 
 _INTRODUCTIONS: Final = {

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from importlib import import_module
 from typing import Any, Final
 
-from gossamer._docstrings import attributes, definition, in_one_line, module_tree
+from gossamer._util.docstrings import attributes, definition, in_one_line, module_tree
 from gossamer.cli._reference.markdown import fenced, prose, table
 from gossamer.experiment import Experiment
 

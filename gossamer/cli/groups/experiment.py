@@ -72,7 +72,7 @@ def schema(
 
     With them, an editor completes, explains and checks the options of experiment, fleet and study files.
     """
-    from gossamer._schemas import schema_files
+    from gossamer.cli._schemas import schema_files
 
     out.mkdir(parents=True, exist_ok=True)
     print("Add the matching line at the top of your TOML file. The path is relative to that file.")

@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._util.files import sorted_paths
 from gossamer.experiment._annotations._listing import (
     Annotated,
     Box,
@@ -15,7 +16,6 @@ from gossamer.experiment._annotations._listing import (
     numbers,
     read_text,
 )
-from gossamer.files import sorted_paths
 
 _IMAGES: Final = (".jpg", ".jpeg", ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff", ".ppm", ".pgm")
 _MEND: Final = "give a data.yaml with `names` and `train`, or a classes.txt beside the images"

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, get_type_hints
 
 from pydantic import Field, InstanceOf, PlainSerializer, create_model, model_validator
 
+from gossamer._util.files import bundled
 from gossamer.errors import GossamerError
 from gossamer.experiment._explain import Finding, explain_choice
 from gossamer.experiment._fleets.backbone_file import read_backbone
 from gossamer.experiment._section import Section
-from gossamer.files import bundled
 from gossamer.spec import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.experiment._graphs import all_arcs
 from gossamer.experiment._idle.classes import has_attacks, method_of, read_only_by
 from gossamer.experiment._idle.findings import Idle, if_given, is_given, value_of
@@ -12,7 +13,6 @@ from gossamer.experiment._policies import SegmentedGossipPolicy
 from gossamer.experiment._setup import Setup
 from gossamer.experiment._words import fifo_places
 from gossamer.spec import topology
-from gossamer.words import counted
 
 # This option of a policy or a method says to how many of its peers a node turns.
 _PEER_COUNTS: Final = {

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from gossamer._util.text import counted
 from gossamer.experiment._idle.classes import has_attacks
 from gossamer.experiment._idle.findings import Idle, if_given, value_of
 from gossamer.experiment._setup import Setup
-from gossamer.words import counted
 
 _LONGER = "raise experiment.rounds"
 

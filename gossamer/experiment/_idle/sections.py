@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.experiment._checks import exact
 from gossamer.experiment._idle.findings import Idle, if_given, is_given, is_spelled_out
 from gossamer.experiment._policies import GistPolicy
@@ -13,7 +14,6 @@ from gossamer.experiment._rules_needs import chooses_steps
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.experiment._setup import Setup
 from gossamer.rules import SCORES, ScoreSource, score_named
-from gossamer.words import counted
 
 _AVERAGED_SCORES: Final = tuple(score.name.lower() for score, row in SCORES.items() if row.source is ScoreSource.STEPS)
 

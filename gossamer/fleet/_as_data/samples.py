@@ -19,10 +19,10 @@ from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._system import system
-from gossamer.cache import building, forget_unused, make_cache_folder, reuse
+from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
+from gossamer._util.files import whole_file
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.files import whole_file
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet._building.recorded_lessons import IDLE_APP, SLOW_STEP_MS, stored_samples
 from gossamer.fleet._building.recordings import read_recordings

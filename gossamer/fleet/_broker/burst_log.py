@@ -8,10 +8,10 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.report import Burst, BurstPart, read_bursts, size, write_bursts
 from gossamer.spec.constants import BurstEvent
 from gossamer.spec.messages import Metrics
-from gossamer.words import counted
 
 _NOTE: Final = struct.Struct("<III")  # The event, the burst's number, and the bytes sent since the board's start.
 _BURSTS_KEPT: Final = 50

@@ -10,12 +10,12 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.fleet._broker.sealing import seal, unseal
 from gossamer.spec.constants import COORDINATOR, NONCE_BYTES, Answer, MessageType
 from gossamer.spec.errors import FrameError
 from gossamer.spec.image import parse_image
 from gossamer.spec.wire import Reassembler, ReplayWindow, fragment_message, pack_frame, parse_frame
-from gossamer.words import counted
 
 Teacher = Callable[[NDArray[np.uint8]], NDArray[np.float64]]  # the stored features [F] -> probabilities [classes]
 _QUESTION: Final = struct.Struct("<IBB")  # the features follow

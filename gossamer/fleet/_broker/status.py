@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
+from gossamer._util.files import write_whole
 from gossamer.experiment import Fleet
-from gossamer.files import write_whole
 from gossamer.fleet._trying.limits import limit_in_use
 from gossamer.fleet.owner import TROUBLES, Here
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED

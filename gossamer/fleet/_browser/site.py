@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import json
 import shutil
-import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
 from gossamer._typed import letters
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.experiment import Fleet
 from gossamer.fleet._browser.description import (
     ENCODER_FILE,
     LETTERS_FILE,
@@ -22,19 +21,9 @@ from gossamer.fleet._browser.description import (
 from gossamer.fleet._browser.module import board_module, need_zig
 from gossamer.fleet._building.given import image_of
 from gossamer.report import asset
-from gossamer.starts import STARTS, begin
 
 _HERE: Final = Path(__file__).parent
 _SHARED_WITH_REPORTS: Final = ("colors.css", "boards.css", "board.svg")
-# The starter `words` gets a lamp, and a class that boards do not know until one of them has been taught.
-_OVERRIDES: Final = {
-    "words": (
-        'fleet.classes=["lights on", "lights off", "open the blinds", "abracadabra"]',
-        "fleet.say={ abracadabra = [] }",
-        'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]',
-    ),
-    "camera": (),
-}
 
 
 def write_site(fleets: Sequence[Fleet], folder: Path, say: Callable[[str], None] = print) -> None:
@@ -64,16 +53,3 @@ def _write_fleet(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> dict
         (folder / ENCODER_FILE).write_bytes(encoder.data)
     (folder / "fleet.json").write_text(json.dumps(description), "utf-8", newline="\n")
     return {"name": fleet.name, "input": description["input"], "path": f"{folder.name}/"}
-
-
-def starter_fleet(kind: str, folder: Path) -> Fleet:
-    """Make a starter's project in a folder, and return its fleet as the documentation site shows it."""
-    begin(folder / kind, kind)
-    return load_fleet(folder / kind / STARTS[kind].file, _OVERRIDES[kind])
-
-
-def write_starter_site(folder: Path) -> None:
-    """Write the site of the starters `words` and `camera`. Raises GossamerError, OSError."""
-    need_zig()
-    with tempfile.TemporaryDirectory() as projects:
-        write_site([starter_fleet(kind, Path(projects)) for kind in _OVERRIDES], folder)

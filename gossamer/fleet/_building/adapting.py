@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._interface import F64
+from gossamer._util.interface import F64
 from gossamer.errors import RunError
 from gossamer.experiment import ConversionError, Fleet, Rewriter
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, Given

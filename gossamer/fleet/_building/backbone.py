@@ -11,14 +11,14 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.cache import cache_folder, forget_unused, make_cache_folder, reuse
+from gossamer._util.cache import cache_folder, forget_unused, make_cache_folder, reuse
+from gossamer._util.files import write_together
 from gossamer.codegen import file_name, fingerprint_of
 from gossamer.codegen.emit import emit, weights_file
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import DType
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target
-from gossamer.files import write_together
 from gossamer.native import FAST, FIRMWARE, BuildError, shared_library
 from gossamer.spec import I8, Backbone
 

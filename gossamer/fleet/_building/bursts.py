@@ -7,7 +7,7 @@ import struct
 from collections.abc import Iterator
 from typing import Final
 
-from gossamer.air import Channel
+from gossamer._network import Channel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, RadioSection
 from gossamer.fleet._building.outlines import lacks_room_for_outlines

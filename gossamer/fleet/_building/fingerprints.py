@@ -11,9 +11,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.keys import read_key
 from gossamer.errors import RunError
 from gossamer.fleet.folder import KEY, is_fleet_folder, read_fleet_key
-from gossamer.keys import read_key
 
 FINGERPRINT: Final = "key-fingerprint.txt"
 EARLIER: Final = "earlier"  # holds a numbered folder for each earlier image or key

@@ -7,7 +7,12 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
 
-from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES
+from gossamer._util.flash_chip import (
+    CHECKPOINT_HEAD_BYTES,
+    CHECKPOINT_PARTITION_BYTES,
+    CHECKPOINT_PLACES_MIN,
+    SECTOR_BYTES,
+)
 from gossamer.errors import RunError
 from gossamer.experiment import (
     BLOCK_BYTES_WITH_CAMERA,

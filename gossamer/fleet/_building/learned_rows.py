@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.formats import check_format
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.weights_file import F32, Given
-from gossamer.formats import check_format
 
 _FILE: Final = "learned_rows.crc"
 _FORMAT: Final = 1

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer.files import named_from, write_whole
+from gossamer._util.files import named_from, write_whole
 from gossamer.native import FIRMWARE
 
 OUT: Final = "out"  # the folder of `fleet build`, beside the fleet file

@@ -11,9 +11,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.files import sorted_paths
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.files import sorted_paths
 from gossamer.fleet._building.front import front_features, without_darkness
 from gossamer.fleet._building.row_tables import row_scaling, row_traces
 from gossamer.fleet._building.voices import lacks_recordings, synthetic_traces

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Self
 
+from gossamer._util.files import write_whole
 from gossamer.errors import RunError
-from gossamer.files import write_whole
 from gossamer.fleet.folder import KEY, FleetFolder, is_fleet_folder
 from gossamer.hil.bench import as_mac
 from gossamer.spec.constants import COORDINATOR

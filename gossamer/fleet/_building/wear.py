@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from gossamer._flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
+from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.burst_length import burst_length
 from gossamer.fleet._building.fit import board_sizes

@@ -12,12 +12,12 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._interface import Interface
+from gossamer._util.formats import check_format
+from gossamer._util.interface import Interface
 from gossamer.errors import RunError
 from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
 from gossamer.experiment import Experiment, Fleet, MisfitError, layer_options, network_of
 from gossamer.fleet._building.outlines import OUTLINE_ROWS, U8, outlines_by_class
-from gossamer.formats import check_format
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from gossamer._util.keys import keep_out_of_git
 from gossamer.fleet._chip.board import ChipBoard, Margins
 from gossamer.fleet._chip.emulator import BLANK_EFUSES, EFUSES, FLASH
 from gossamer.fleet._chip.project import ChipProgram
 from gossamer.fleet.boards import Air, Board
 from gossamer.fleet.trace import Trace
-from gossamer.keys import keep_out_of_git
 
 
 class ChipAir(Air):

@@ -15,7 +15,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Final
 
-from gossamer._appending import append_bytes
+from gossamer._util.appending import append_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._chip import console
 from gossamer.fleet._chip.console import Fault

@@ -9,8 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.files import write_whole
 from gossamer.errors import RunError
-from gossamer.files import write_whole
 from gossamer.fleet._building.fingerprints import EARLIER
 from gossamer.fleet._flashing.network import Network
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
 
+from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.experiment import BoardKind, Fleet
-from gossamer.files import write_changed
 from gossamer.fleet._building.project import LINK, link_project, linked_folder
 from gossamer.fleet._flashing.idf import Idf
 from gossamer.fleet._flashing.program import Program, Variant

@@ -14,12 +14,12 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final, Self
 
-from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer._util.files import write_whole
+from gossamer._util.keys import guarding
 from gossamer.errors import RunError
 from gossamer.experiment import NodeLink
-from gossamer.files import write_whole
 from gossamer.fleet._flashing.sectors import SECTOR_BYTES
-from gossamer.keys import guarding
 
 NETWORK: Final = "network.json"
 WIFI_VARIABLE: Final = "GOSSAMER_WIFI_PASSWORD"

@@ -10,7 +10,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Literal
 
-from gossamer.cache import building, forget_unused, make_cache_folder, reuse
+from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
+from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.experiment import (
     FREE_RAM_BYTES,
@@ -22,7 +23,6 @@ from gossamer.experiment import (
     Profile,
     node_room_bytes,
 )
-from gossamer.files import write_changed
 from gossamer.fleet._flashing.contents import Board
 from gossamer.fleet._flashing.idf import Idf
 from gossamer.fleet._flashing.program import Program, read_program, run_build

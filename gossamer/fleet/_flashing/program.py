@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Final, Literal
 
 from gossamer._system import quoted
+from gossamer._util.files import write_whole
 from gossamer.errors import RunError
 from gossamer.experiment import BoardKind, NodeBuffers, NodeLink, Profile, fleet_room
-from gossamer.files import write_whole
 from gossamer.fleet._building.board_files import psram_options
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.sdkconfig import RADIO, read_settings

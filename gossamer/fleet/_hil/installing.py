@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._system import system
+from gossamer._util.keys import new_secret
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import BoardKind, Fleet
 from gossamer.fleet._building.project import linked_folder
@@ -24,9 +26,7 @@ from gossamer.fleet._trying.espnow import fits_radio
 from gossamer.hil import Port
 from gossamer.hil.flash import side_by_side, write_in_order
 from gossamer.hil.usb import UsbBench
-from gossamer.keys import new_secret
 from gossamer.toolchain import pack_identity
-from gossamer.words import counted
 
 # A board's tag has this in the place of a fleet's fingerprint. So any checkout knows that it holds nothing of value.
 _UNDER_TEST: Final = b"board under test"

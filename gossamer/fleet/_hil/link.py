@@ -10,7 +10,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from gossamer._appending import append_bytes
+from gossamer._util.appending import append_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._chip import console
 from gossamer.fleet._chip.console import Fault

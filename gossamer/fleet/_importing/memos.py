@@ -13,8 +13,8 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.fleet._traces.audio import in_frames
-from gossamer.words import counted
 
 _FRAMES_PER_S: Final = 50  # the times below are in these frames
 _LOWEST_HZ: Final = 200  # hum, wind and handling are mostly below it

@@ -11,10 +11,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from gossamer._git import LINE_ENDS
 from gossamer._system import system
+from gossamer._util.files import sorted_paths
+from gossamer._util.git import LINE_ENDS
 from gossamer.errors import RunError
-from gossamer.files import sorted_paths
 
 MANIFEST: Final = ".imported.json"
 _LITTER: Final = (MANIFEST, ".DS_Store", "Thumbs.db", "desktop.ini")

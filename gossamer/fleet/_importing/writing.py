@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, TextIO
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import as_cell
 from gossamer.errors import RunError
 from gossamer.fleet._importing.dealing import Lessons
 from gossamer.fleet._importing.target import Example, Sense, Target
@@ -21,7 +22,6 @@ from gossamer.fleet._traces.lessons import SAID_MS, SETTLE_MS
 from gossamer.fleet._traces.pictures import COLUMNS, INDEX, write_picture
 from gossamer.fleet._traces.sounds import TOLD, TRUTH
 from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.words import as_cell
 
 if TYPE_CHECKING:
     from _csv import Writer

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._building.fingerprints import doubt_about_key
 from gossamer.fleet._releases.courier import Courier, Status
@@ -16,7 +17,6 @@ from gossamer.fleet._releases.wiring import check_wiring
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
 from gossamer.fleet.image import image_crc
 from gossamer.spec.constants import Verdict
-from gossamer.words import counted
 
 Converse = Callable[[Courier, Callable[[], bool]], None]  # carries a courier's frames until it is done
 TOLERANCE: Final = 5

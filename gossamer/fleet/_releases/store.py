@@ -15,12 +15,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
-from gossamer._git import LINE_ENDS, add_lines
+from gossamer._util.files import write_together
+from gossamer._util.formats import check_format
+from gossamer._util.git import LINE_ENDS, add_lines
 from gossamer.errors import RunError
-from gossamer.files import write_together
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import image_crc
-from gossamer.formats import check_format
 
 FORMAT: Final = 1
 RELEASES, IMAGE, WEIGHTS = "releases", "experiment.bin", "backbone_net_weights.bin"

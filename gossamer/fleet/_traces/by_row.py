@@ -11,11 +11,11 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, FrontSection
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, SPAN_ROWS, Rows, Spool, blank_rows
-from gossamer.words import counted
 
 _ROW_MS_MIN: Final = 100  # A board needs time to store a sample.
 SETTLE_MS: Final = 50_000  # The last burst usually ends within this time after the last lesson.

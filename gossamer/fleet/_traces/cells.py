@@ -10,11 +10,11 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import from_cell
 from gossamer.errors import RunError
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.models.files import MISSING, Block, IntegerCells, Mark, folded, is_number, number, numbers
-from gossamer.words import from_cell
 
 NO_STATE: Final = ("unavailable", "unknown")  # as Home Assistant has a sensor without a value
 _PLAIN_INTEGER: Final = re.compile("0|-?[1-9][0-9]{0,5}")

@@ -21,6 +21,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import TracesSection
 from gossamer.fleet._traces.cells import NO_STATE
@@ -41,7 +42,6 @@ from gossamer.models.files import (
     marks,
     number,
 )
-from gossamer.words import counted
 
 HISTORY_TAIL_MS: Final = 1_800_000  # An export ends with the last change, so its last state is played for this long.
 _COLUMNS: Final = ("entity_id", "state", "last_changed")

@@ -9,8 +9,8 @@ from functools import lru_cache
 from itertools import islice
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.models.files import Findings, Row, Table, Text, in_blocks
-from gossamer.words import counted
 
 _LOOKED_AT: Final = 400  # lines
 _LINE_MAX: Final = 4096  # letters

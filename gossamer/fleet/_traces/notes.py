@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from gossamer.words import counted
+from gossamer._util.text import counted
 
 _WARNINGS_SHOWN: Final = 12
 

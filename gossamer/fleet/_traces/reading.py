@@ -14,6 +14,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, FrontSection, TracesSection
 from gossamer.fleet._traces.by_row import is_by_row, takes_rows
@@ -30,7 +31,6 @@ from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, b
 from gossamer.fleet._traces.sample_files import names_sample_files, wanted_columns
 from gossamer.fleet._traces.times import MS_PER, Clock, Dates
 from gossamer.models.files import Findings, RaggedError, UnreadableError
-from gossamer.words import counted
 
 _SLOWEST: Final = 0.9  # of the fleet's rate; a slower recording lacks frequencies that boards will see
 _SLOWEST_UPSAMPLED: Final = 0.045

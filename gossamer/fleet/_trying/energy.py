@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Self
 
-from gossamer.air import Channel
+from gossamer._network import Channel
 from gossamer.experiment import Experiment, RadioSection
 from gossamer.timing import NOMINAL_MAH, Currents
 

@@ -2,8 +2,8 @@
 
 All boards share one channel and take turns, one fragment each. A board's learning task empties its inbox between pieces
 of work, but not while it sends or writes flash. Sizes, reassembly and the journal are the firmware's own code
-(firmware/port/pc/model). Radio and flash take as long as in experiments (`gossamer.air.Channel` and
-`gossamer._flash_chip`), and computation takes no time. Boards that do not hear each other still take turns, and
+(firmware/port/pc/model). Radio and flash take as long as in experiments (`gossamer._network.Channel` and
+`gossamer._util.flash_chip`), and computation takes no time. Boards that do not hear each other still take turns, and
 frames neither collide nor are repeated.
 """
 
@@ -23,7 +23,7 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from gossamer.air import Channel
+from gossamer._network import Channel
 from gossamer.experiment import RadioSection
 from gossamer.fleet._building.journal_sizes import PIECE_HEAD_BYTES
 from gossamer.fleet._building.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES, RadioOptions, declared

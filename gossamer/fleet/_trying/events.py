@@ -11,10 +11,10 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet._trying.guesses import Guesses, Mistake, Truths
 from gossamer.spec import Verdict, heard_awake, spot_events
-from gossamer.words import counted
 
 LIMITS: Final = tuple(number / 100 for number in range(100))
 _HOUR_MS: Final = 3_600_000

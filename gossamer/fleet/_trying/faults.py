@@ -9,9 +9,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.fleet._trying.guesses import Mistake, Truths
 from gossamer.spec import ANOMALY, NORMAL
-from gossamer.words import counted
 
 _I64 = NDArray[np.int64]
 _TIMES_LISTED: Final = 5

@@ -11,8 +11,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.files import write_whole
 from gossamer.experiment import Fleet
-from gossamer.files import write_whole
 from gossamer.fleet._trying.scoring import Answers, follows_reports, has_events
 from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet._trying.events import LIMITS, Outcome, rate_bound, suggest_limit
 from gossamer.fleet._trying.score_table import share_text
 from gossamer.fleet._trying.scoring import follows_reports
 from gossamer.fleet.score import Score
 from gossamer.report import Headline
-from gossamer.words import counted
 
 _ENOUGH_H: Final = 0.5  # without events: no alarm in less time still allows over 6 per hour
 _AROUND: Final = (-20, -10, -5, 0, 5, 10, 20)  # the rows of the table, in hundredths from the suggested limit

@@ -13,6 +13,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.rows import NOBODY, RELEASED
@@ -28,7 +29,6 @@ from gossamer.fleet._trying.appliance_runs import (
 )
 from gossamer.fleet.trace import Trace
 from gossamer.spec import UNKNOWN
-from gossamer.words import counted
 
 _I64 = NDArray[np.int64]
 _Presses = list[tuple[int, int]]  # The time and the label of each.

@@ -8,8 +8,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.files import write_whole
+from gossamer._util.text import counted
 from gossamer.experiment import Fleet
-from gossamer.files import write_whole
 from gossamer.fleet._trying.clip_choice import choose_clips, count_dark
 from gossamer.fleet._trying.cutting import frame_url
 from gossamer.fleet._trying.guess_file import confusion_of
@@ -20,7 +21,6 @@ from gossamer.fleet._trying.scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, RegionView, Review, ScoreTable, Spread, SpreadBoard
-from gossamer.words import counted
 
 _FRAMES_SHOWN: Final = 4
 

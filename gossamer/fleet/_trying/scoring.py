@@ -10,6 +10,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.clipping import clipping_notes
@@ -32,7 +33,6 @@ from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.spec import ANOMALY, CHANGED, F32, UNKNOWN, Verdict
 from gossamer.spec.constants import Trouble
-from gossamer.words import counted
 
 SHORT_TRACE: Final = "towards the end of the trace"  # when a board is scored whose trace ends before the others are
 _SETTLE_MS: Final = 5000  # from the last label until all boards are expected to know it

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from gossamer.words import counted
+from gossamer._util.text import counted
 
 OVERLOAD: Final = 0.9  # A channel that is busy for this share of a minute has no room for a command.
 _USE_TIMING: Final = "to see the effect, set fleet.trial = { timed = true } and run on the PC"

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet import NOBODY, Strain, describe_driver, has_events, rate_bound, unit_of
 from gossamer.fleet.score import Score
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import Check, Verdict
-from gossamer.words import counted
 
 _HOUR_MS: Final = 3_600_000
 _NOTHING: Final = (0, 0.0)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 
-from gossamer.comparison import compare, mean
+from gossamer._results.comparison import compare, mean
+from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_events
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds
 from gossamer.runs._judging.verdict import LOST_EXIT, UNFINISHED_EXIT, Check, Verdict
-from gossamer.words import counted
 
 
 def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) -> Verdict:

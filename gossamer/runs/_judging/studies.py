@@ -7,13 +7,13 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from statistics import fmean
 
+from gossamer._study import FleetEnding, FleetStudy, Study, grouped, in_line
+from gossamer._util.text import counted
 from gossamer.errors import GossamerError
 from gossamer.runs._findings import Found, StudyEnding
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import FAILED_EXIT, Check, Verdict
-from gossamer.trials import FleetEnding, FleetStudy, Study, grouped, in_line
-from gossamer.words import counted
 
 _FLEET_THRESHOLDS = {"min_accuracy": "accuracy", "min_found": "found", "max_false_alarms": "false_alarms_per_hour"}
 

@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, Address
+from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, Address
+from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.keys import KEY_FILE_VARIABLE
 from gossamer.link.mqtt import Client
 from gossamer.link.ports import free_port
 from tests.hil.idf.nodes import boards

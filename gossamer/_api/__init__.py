@@ -1,0 +1,27 @@
+"""Be what `import gossamer` offers to programs and notebooks; docs/experiments/python.md describes it."""
+
+from gossamer._api._compare import Comparisons, compare
+from gossamer._api._export import Export, export
+from gossamer._api._fit import FitResult, fit
+from gossamer._api._judge import judge
+from gossamer._api._run import check, load, run
+from gossamer._api._study import StudyResult, study
+from gossamer._api._try import FleetResult, try_fleet, try_request
+from gossamer.runs.trying import SURE
+
+__all__ = [
+    "Comparisons",
+    "Export",
+    "FitResult",
+    "FleetResult",
+    "StudyResult",
+    "check",
+    "compare",
+    "export",
+    "fit",
+    "judge",
+    "load",
+    "run",
+    "study",
+    "try_fleet",
+]

@@ -1,0 +1,43 @@
+"""Compare runs."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import cast
+
+from gossamer._results import comparison
+from gossamer._results.comparison import Comparison
+from gossamer.record import Run, read_run
+
+
+class Comparisons(list[Comparison]):
+    """A list with one `Comparison` of the first run with each other run. It prints as `gossamer compare` does."""
+
+    @property
+    def runs(self) -> list[Run]:
+        """All runs, starting with the one that the others are compared with."""
+        return cast("list[Run]", [self[0].first, *(found.second for found in self)])  # as `compare` was given them
+
+    @property
+    def agree(self) -> bool:
+        """Whether all runs are identical; for free-running nodes, whether their accuracies are indistinguishable."""
+        return all(found.agrees for found in self)
+
+    def __str__(self) -> str:
+        from gossamer.report import describe, figures_table
+
+        parts = [figures_table(self.runs, self), *("\n".join(describe(found)) for found in self)]
+        return "\n\n".join(parts)
+
+    __repr__ = __str__
+
+    def _repr_html_(self) -> str:
+        from gossamer.report import framed, render
+
+        return framed(render(self.runs))
+
+
+def compare(first: Run | Path | str, second: Run | Path | str, *others: Run | Path | str) -> Comparisons:
+    """Compare runs or run folders bit for bit, and find their first difference. Raises GossamerError."""
+    runs = [run if isinstance(run, Run) else read_run(Path(run)) for run in (first, second, *others)]
+    return Comparisons(comparison.compare(runs))

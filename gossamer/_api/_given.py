@@ -1,0 +1,484 @@
+"""Write an experiment that was made in Python as files: then it runs as any other, here or from the command line."""
+
+from __future__ import annotations
+
+import io
+import math
+import shutil
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from itertools import islice
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._api._datasets import without_datasets
+from gossamer._api._frames import Frames
+from gossamer._api._graphs import topology_options
+from gossamer._api._models import Taken, is_model, take
+from gossamer._results.longer import is_longer
+from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
+from gossamer._util.given_form import FORM_FILE, GivenForm
+from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
+from gossamer.experiment import (
+    CLASS_PARTITIONS,
+    READING,
+    TAGS,
+    Experiment,
+    as_toml_line,
+    dump,
+    inherited_warnings,
+    load_experiment,
+    names_rules,
+    with_overrides,
+)
+from gossamer.record import GIVEN, check_free, different_keys, is_run, recorded_reading
+from gossamer.runs.running import RunRequest, folder_of
+from gossamer.spec import task_of
+from gossamer.spec.constants import Task
+
+Given = str | Path | Mapping[str, Any] | Experiment  # an experiment: its file, its sections, or one that was read
+Options = Mapping[str, Any] | None  # by dotted key
+Sections = dict[str, dict[str, Any]]
+
+_FILE: Final = "experiment.toml"
+_PATHS: Final = (
+    ("data", "file"),
+    ("data", "test_file"),
+    ("data", "labels_file"),
+    ("data", "test_labels_file"),
+    ("model", "weights"),
+    ("model", "node_weights"),
+    ("churn", "trace"),
+    ("topology", "path"),
+)
+_PYTHON: Final = {**TAGS, "metrics": "callback"}  # the key that may name a Python file, by section
+_ARRAYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
+
+
+@dataclass
+class Files:
+    """Hold an experiment's sections, and the files they name by their names."""
+
+    sections: Sections
+    others: dict[str, bytes] = field(default_factory=dict)
+    file: Path | None = None  # of an experiment that is a file already
+    warnings: list[str] = field(default_factory=list)  # about the graph and the model, which the files do not show
+
+    def write(self, folder: Path) -> Path:
+        """Write all; return the experiment."""
+        if self.file is not None and not self.others:
+            return self.file
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / FORM_FILE).unlink(missing_ok=True)  # of an earlier run that failed in its first round
+        for name, content in self.others.items():
+            (folder / name).write_bytes(content)
+        if self.file is not None:
+            return self.file
+        (folder / _FILE).write_text(dump(self.sections), "utf-8", newline="\n")
+        return folder / _FILE
+
+
+@contextmanager
+def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
+    """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
+    files, given = as_files(experiment, options), options
+    options, request = from_here(files, options), replace(request, warnings=tuple(files.warnings))
+    if files.file is not None and not files.others:
+        yield replace(request, experiment=files.file, overrides=overrides(options))
+        return
+    with written(files) as (path, made):
+        asked = replace(request, experiment=path, overrides=overrides(options, made))
+        loaded = load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
+        folder = folder_of(asked)
+        if files.file is None and options:  # The file must be the experiment that runs.
+            named = {key: _rules_name(value) if isinstance(value, type) else value for key, value in options.items()}
+            files.sections = with_overrides(path, overrides(named))
+            files.write(made)
+            # The new file no longer shows which of its options were meant for another policy.
+            request = replace(request, untold=inherited_warnings(loaded))
+        if request.resume and is_run(folder):
+            if _changed_file(files, folder / GIVEN) and (reading := recorded_reading(folder)) < READING:
+                # That version decoded the pictures of a data set in another way.
+                files = replace(as_files(experiment, given, reading), sections=files.sections)
+                files.write(made)
+            _check_same(files, path, folder / GIVEN)
+        else:
+            check_free(folder)
+    own = folder / GIVEN
+    with _without_places(own):
+        try:
+            file = files.write(own)
+            # A run's folder runs no rule file by itself; these are the caller's own, so they are named again.
+            named = _rule_files(files) if is_run(folder) else {}
+            yield replace(request, experiment=file, overrides=overrides({**named, **(options or {})}, own), out=folder)
+        finally:
+            if not is_run(folder):
+                shutil.rmtree(own, ignore_errors=True)
+                with suppress(OSError):
+                    folder.rmdir()
+
+
+def from_here(files: Files, options: Options) -> Options:
+    """Make the paths among options absolute if the experiment has no file that they could be relative to."""
+    if files.file is not None or not options:
+        return options
+    paths = {".".join(key) for key in _PATHS}
+    code = {".".join(key) for key in _PYTHON.items()}
+    outside = {
+        key
+        for key in code
+        if names_rules(value := options.get(key)) and str(value).rpartition(":")[0] not in files.others
+    }
+    return {key: _absolute(value, files.others) if key in paths | outside else value for key, value in options.items()}
+
+
+def _rule_files(files: Files) -> dict[str, str]:
+    values = {f"{name}.{key}": files.sections.get(name, {}).get(key) for name, key in _PYTHON.items()}
+    return {key: str(value) for key, value in values.items() if names_rules(value)}
+
+
+@contextmanager
+def written(files: Files) -> Iterator[tuple[Path, Path]]:
+    """Write an experiment's files for as long as it takes to look at them; yield the experiment and their folder."""
+    with TemporaryDirectory(prefix="gossamer-") as folder, _without_places(Path(folder)):
+        yield files.write(Path(folder)), Path(folder)
+
+
+@contextmanager
+def _without_places(folder: Path) -> Iterator[None]:
+    """Leave out the lines of files that the user has not written."""
+    try:
+        yield
+    except ExperimentError as error:
+        own = str(folder / _FILE)
+        raise ExperimentError(replace(p, where="") if p.where.startswith(own) else p for p in error.problems) from None
+
+
+def _changed_file(files: Files, before: Path) -> str | None:
+    """Name a file of data or weights that a folder lacks, or has with other bytes."""
+    for name, content in files.others.items():
+        is_data = not name.endswith(".py") and name != FORM_FILE
+        if is_data and (not (old := before / name).is_file() or old.read_bytes() != content):
+            return name
+    return None
+
+
+def _check_same(files: Files, path: Path, before: Path) -> None:
+    """Raise RunError where a run that shall go on began with other files; rules are told apart by what they mean."""
+    mend = "use the original inputs, or start a new run with another out"
+    if name := _changed_file(files, before):
+        raise RunError(f"was recorded with another {name}", str(before.parent), mend)
+    if files.file is not None:
+        return
+    info = read_info(before.parent)
+    recorded = read_recorded_experiment(before.parent, info)  # runs none of the folder's files
+    asked = as_begun(load_experiment(path), before.parent).resolved()
+    keys = different_keys(asked, recorded).keys() - {"model.weights", "model.node_weights"}
+    if keys and not is_longer(_with_weights_of(recorded, asked), recorded, before.parent):
+        mend = way_on(before.parent, recorded, info.get("rounds", 0)) or mend
+        raise RunError(
+            f"was recorded with another experiment ({', '.join(sorted(keys))} differ)", str(before.parent), mend
+        )
+
+
+def _with_weights_of(recorded: Experiment, asked: Experiment) -> Experiment:
+    """Name the recorded copies of the first weights, which were compared already."""
+    files = {key: getattr(recorded.model, key) for key in ("weights", "node_weights")}
+    return asked.model_copy(update={"model": asked.model.model_copy(update=files)})
+
+
+def overrides(options: Options, folder: Path = Path()) -> tuple[str, ...]:
+    """Return options by dotted key as the command line takes them; classes of rules stand in files of a folder."""
+    own = folder.resolve()
+    values = {
+        key: f"{own}/{_rules_name(value)}" if isinstance(value, type) else _plain(value)
+        for key, value in (options or {}).items()
+    }
+    return tuple(f"{key}={as_toml_line(value)}" for key, value in values.items())
+
+
+def _rules_name(cls: type) -> str:
+    return f"{cls.__name__}.py:{cls.__name__}"
+
+
+def _rules(cls: type, section: str) -> dict[str, bytes]:
+    """Return the file of a class of rules. Raises GossamerError."""
+    from gossamer.rules import Rules, as_file
+
+    if section not in TAGS or not issubclass(cls, Rules):
+        mend = "policy.name and schedule.policy take classes derived from gossamer.rules.Rules"
+        raise GossamerError(f"{cls.__name__} is not a subclass of Rules", section, mend)
+    return {f"{cls.__name__}.py": as_file(cls, "policy" if section == "policy" else "schedule").encode()}
+
+
+def as_files(experiment: Given, options: Options = None, reading: int = READING) -> Files:
+    """Turn sections, or an experiment that was read, into files; so, too, the classes among options that change it.
+
+    Raises: GossamerError.
+    """
+    files = _as_files(experiment, reading)
+    for key, value in (options or {}).items():
+        if isinstance(value, type):
+            files.others |= _rules(value, key.partition(".")[0])
+    return files
+
+
+def _as_files(experiment: Given, reading: int) -> Files:
+    if isinstance(experiment, str | Path):
+        return Files({}, file=Path(experiment))
+    if isinstance(experiment, Experiment):
+        return Files(experiment.written_values())
+    sections = dict(experiment)
+    files, nodes = Files({}), None
+    if "topology" in sections:
+        sections["topology"], nodes = topology_options(sections["topology"], files.warnings)
+    if isinstance(sections.get("boards"), list | tuple):
+        sections["boards"] = {"groups": sections["boards"]}
+    shape, frames = None, Frames()
+    if isinstance(given := sections.get("data"), Mapping):
+        model = sections.get("model")
+        is_torch = hasattr(model.get("layers") if isinstance(model, Mapping) else model, "named_modules")
+        sections["data"] = without_datasets(given, is_torch, reading, files.warnings)
+    if isinstance(given := sections.get("data"), Mapping) and not _has_targets(sections.get("train")):
+        sections["data"] = _with_blank_labels(given)
+    if isinstance(given := sections.get("data"), Mapping) and "shards" in given:
+        sections["data"] = {**given, "shards": (shards := _shards(given["shards"], frames))}
+        shape = shards[0][0].shape[1:]
+    elif isinstance(given, Mapping) and given.get("x") is not None:
+        shape = _array(given["x"], "x").shape[1:]
+    taken = _model(sections, shape)
+    if taken is not None:
+        files.others["weights.npy"] = _npy(taken.weights)
+        files.warnings += taken.warnings
+    for name, section in sections.items():
+        if not isinstance(section, Mapping):
+            raise ExperimentError([Problem("", name, f"is {type(section).__name__}", "give a mapping of its options")])
+        files.sections[name] = dict(section)
+    head = files.sections.setdefault("experiment", {})
+    head.setdefault("name", "notebook")
+    head.setdefault("seed", 1)
+    data = files.sections.get("data", {})
+    if _ARRAYS & data.keys():
+        if "shards" in data:
+            head.setdefault("nodes", len(data["shards"]))
+        if _is_by_node(data.get("test")):
+            asked = files.sections.setdefault("metrics", {})
+            asked["built_in"] = list(dict.fromkeys([*asked.get("built_in", ()), "local_test"]))
+        files.others |= _data(data, taken, frames)
+    if nodes is not None and head.setdefault("nodes", nodes) != nodes and head["nodes"] != 1:
+        what = f"the graph has {nodes} nodes, and experiment.nodes is {head['nodes']}"
+        raise ExperimentError([Problem("", "topology", what, "change one of them")])
+    for key in ("weights", "node_weights"):
+        if isinstance(weights := files.sections.get("model", {}).get(key), np.ndarray):
+            files.others[f"{key}.npy"] = _npy(weights.astype(np.float32))
+            files.sections["model"][key] = f"{key}.npy"
+    for name, key in _PATHS:
+        if key in (section := files.sections.get(name, {})):
+            section[key] = _absolute(section[key], files.others)
+    for name, key in TAGS.items():
+        value = files.sections.get(name, {}).get(key)
+        if isinstance(value, type):
+            files.others |= _rules(value, name)
+            files.sections[name][key] = _rules_name(value)
+        elif isinstance(value, str) and names_rules(value):
+            files.sections[name][key] = str(Path(value).resolve())
+    if callable(callback := files.sections.get("metrics", {}).get("callback")):
+        mend = 'pass it as gs.run(..., callback=function), or name its file here: "FILE.py:FUNCTION"'
+        raise ExperimentError([Problem("", "metrics.callback", "is a function", mend)])
+    if names_rules(callback):
+        files.sections["metrics"]["callback"] = str(Path(str(callback)).resolve())
+    files.sections = {name: plain_options(part) for name, part in files.sections.items()}
+    return files
+
+
+def _absolute(value: Any, own: Mapping[str, bytes]) -> Any:
+    """Return a path as it is found from anywhere; there is no file that it is beside."""
+    if isinstance(value, list | tuple):
+        return [_absolute(item, own) for item in value]
+    return value if value in own or not isinstance(value, str | Path) else str(Path(value).resolve())
+
+
+# --- models and data --------------------------------------------------------------------------------------------------
+
+
+def _model(sections: dict[str, Any], shape: Sequence[int] | None) -> Taken | None:
+    """Put the options of a Keras or PyTorch model in its place; return what was taken over."""
+    section = sections.get("model")
+    if isinstance(section, Sequence) and not isinstance(section, str):
+        sections["model"] = {"layers": list(section)}
+        return None
+    own: dict[str, Any] = dict(section) if isinstance(section, Mapping) else {"layers": section}
+    if not is_model(own.get("layers")):
+        return None
+    task = train.get("task") if isinstance(train := sections.get("train"), Mapping) else None
+    taken = take(own["layers"], shape, own.get("input"), task or "classification", own.pop("batch_norm", None))
+    sections["model"] = {**own, "input": list(taken.input), "layers": taken.layers(), "weights": "weights.npy"}
+    if (learning := taken.trainable()) is not None and isinstance(sections.get("train"), Mapping):
+        sections["train"] = {"trainable": learning, **sections["train"]}
+    return taken
+
+
+def _has_targets(train: Any) -> bool:
+    name = str(train.get("task")).upper() if isinstance(train, Mapping) else ""
+    return name not in Task.__members__ or task_of(Task[name]).has_targets
+
+
+def _with_blank_labels(data: Mapping[str, Any]) -> dict[str, Any]:
+    """Pair the samples that come without labels with labels that nothing reads, unless the partition needs some."""
+
+    def paired(part: Any) -> Any:
+        return part if _is_pair(part) else (part, np.zeros(_array(part, "x").shape[:1]))
+
+    own = dict(data)
+    if own.get("x") is not None and own.get("partition") not in CLASS_PARTITIONS:
+        own.setdefault("y", paired(_array(own["x"], "x"))[1])
+    if isinstance(own.get("shards"), Iterable):
+        own["shards"] = [paired(shard) for shard in own["shards"]]
+    if own.get("test") is not None and not _is_by_node(own["test"]):
+        own["test"] = paired(own["test"])
+    return own
+
+
+def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str, bytes]:
+    """Return the files for the arrays of [data], and say in the section what is where."""
+    arrays: dict[str, NDArray[Any]] = {}
+    shards = []
+    if "shards" in data:
+        if {"x", "y"} & data.keys():
+            raise ExperimentError([Problem("", "data", "has both shards and x, y", "give one of the two")])
+        shards = data.pop("shards")
+        arrays["node"] = np.repeat(np.arange(len(shards)), [len(y) for _, y in shards])
+        x, y = (_joined([shard[i] for shard in shards], "data.shards") for i in (0, 1))
+        data |= {"partition": "nodes", "group": "node"}
+    else:
+        missing = {"x", "y"} - data.keys()
+        if missing:
+            raise ExperimentError([Problem("", f"data.{key}", "is missing", "give x and y") for key in sorted(missing)])
+        x, y = (_array(frames.aligned(data.pop(key), key, key), key) for key in ("x", "y"))
+    for key in ("split", "group"):
+        if not isinstance(data.get(key, ""), str):
+            arrays[key] = _array(data[key], key)
+            data[key] = key
+    if (test := data.pop("test", None)) is not None:
+        mend = "give one pair (x, y) for all nodes; or, with data.shards, a list with a pair for each node"
+        tests = [_pair(own, "test", mend, frames) for own in (test if _is_by_node(test) else [test])]
+        if _is_by_node(test) and len(tests) != len(shards):
+            what = f"has {len(tests)} test sets for {len(shards)} shards"
+            raise ExperimentError([Problem("", "data.test", what, mend)])
+        test_x, test_y = (_joined([own[i] for own in tests], "data.test") for i in (0, 1))
+        arrays["split"] = np.repeat(["train", "test"], [len(y), len(test_y)])
+        arrays |= {
+            key: np.concatenate([arrays[key], arrays[key][:1].repeat(len(test_y))])
+            for key in arrays.keys() & {"node", "group"}
+        }
+        if _is_by_node(test):
+            arrays["node"][len(y) :] = np.repeat(np.arange(len(tests)), [len(own) for _, own in tests])
+        x, y = _joined([x, test_x], "data.test"), _joined([y, test_y], "data.test")
+        data["split"] = "split"
+    shape, order = list(x.shape[1:]), []
+    if taken is not None:
+        positions = np.arange(math.prod(shape))
+        moved = taken.arranged(positions.reshape(1, *shape)).ravel()
+        order = [] if np.array_equal(moved, positions) else moved.tolist()
+        data.setdefault("scaling", "none")  # the model sees samples as it saw them before
+        x = taken.arranged(x)
+    arrays = {"x": x, "y": y, **arrays}
+    content = io.BytesIO()
+    np.savez(content, **arrays)  # type: ignore[arg-type]
+    data["file"] = "data.npz"
+    form = GivenForm(shape, frames.names.get("x", []), order)
+    return {"data.npz": content.getvalue()} | ({FORM_FILE: form.dumps()} if form.columns or order else {})
+
+
+def _shards(value: Any, frames: Frames) -> list[tuple[NDArray[Any], NDArray[Any]]]:
+    """Return each node's samples and labels. Raises ExperimentError."""
+    mend = "give a pair (x, y) or a PyTorch or Hugging Face Dataset for each node, or a partitioner of flwr-datasets"
+    shards = list(value) if isinstance(value, Iterable) and not isinstance(value, str | Mapping) else []
+    if not shards:
+        raise ExperimentError([Problem("", "data.shards", "is not a list of shards", mend)])
+    return [_pair(shard, f"shards[{number}]", mend, frames) for number, shard in enumerate(shards)]
+
+
+def _pair(value: Any, key: str, mend: str, frames: Frames) -> tuple[NDArray[Any], NDArray[Any]]:
+    """Return samples and their labels. Raises ExperimentError."""
+    parts = list(islice(value, 3)) if isinstance(value, Iterable) and not isinstance(value, str | Mapping) else []
+    if len(parts) != 2 or any(isinstance(part, Mapping) or _is_pair(part) for part in parts):
+        raise ExperimentError([Problem("", f"data.{key}", "is not a pair of samples and labels", mend)])
+    x, y = (_array(frames.aligned(part, role, key), key) for role, part in zip("xy", parts, strict=True))
+    if not (x.ndim and y.ndim and len(x) == len(y)):
+        what = f"has samples of shape {list(x.shape)} and labels of shape {list(y.shape)}"
+        raise ExperimentError([Problem("", f"data.{key}", what, "give one label for each sample")])
+    return x, y
+
+
+def _is_by_node(test: Any) -> bool:
+    return isinstance(test, list | tuple) and bool(test) and all(map(_is_pair, test))
+
+
+def _is_pair(value: Any) -> bool:
+    """Tell a pair of samples and labels from two samples, which have the same shape."""
+    try:
+        return isinstance(value, tuple | list) and len(value) == 2 and np.shape(value[0]) != np.shape(value[1])
+    except ValueError:
+        return False
+
+
+def _array(value: Any, key: str) -> NDArray[Any]:
+    """Return what numpy makes of an array, a table of pandas or a tensor. Raises ExperimentError."""
+    mend = "give numbers, or words for labels, in rows of equal length"
+    try:
+        array = np.asarray(value)
+    except ValueError as error:
+        raise ExperimentError([Problem("", f"data.{key}", f"is not an array: {error}", mend)]) from error
+    if array.dtype.kind == "O" and all(isinstance(item, str) for item in array.ravel()):
+        array = array.astype(str)  # words, as pandas has them
+    if array.dtype.kind == "O":
+        raise ExperimentError([Problem("", f"data.{key}", "holds Python objects", mend)])
+    return array
+
+
+def _joined(parts: Sequence[NDArray[Any]], where: str) -> NDArray[Any]:
+    try:
+        return np.concatenate([part for part in parts if len(part)] or parts)  # An empty list has no shape or type.
+    except ValueError as error:
+        shapes = ", ".join(str(list(part.shape)) for part in parts[:4])
+        raise GossamerError(f"has arrays of the shapes {shapes}", where, "give all samples one shape") from error
+
+
+def _npy(array: NDArray[Any]) -> bytes:
+    content = io.BytesIO()
+    np.save(content, array, allow_pickle=False)
+    return content.getvalue()
+
+
+def plain_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return options with only the values that TOML has. Raises GossamerError."""
+    return {key: _plain(value) for key, value in options.items()}
+
+
+def _plain(value: Any) -> Any:
+    """Turn numpy's values, paths and tuples into what TOML has."""
+    match value:
+        case np.ndarray():
+            return value.tolist()
+        case np.generic():
+            return value.item()
+        case Path():
+            return str(value)
+        case Set() if all(isinstance(item, tuple) for item in value):  # links; networkx's G.edges is a mapping, too
+            return [_plain(item) for item in value]
+        case Mapping():
+            return {str(key): _plain(item) for key, item in value.items()}
+        case list() | tuple():
+            return [_plain(item) for item in value]
+        case str() | bool() | int() | float() | None:
+            return value
+        case _:
+            raise GossamerError(
+                f"{value!r} is not a valid option value", type(value).__name__, "give a number, text, list or mapping"
+            )

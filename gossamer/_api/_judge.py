@@ -1,0 +1,74 @@
+"""Judge a run, a study or a fleet."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Protocol
+
+from gossamer import runs
+from gossamer._api._study import StudyResult
+from gossamer.errors import GossamerError
+from gossamer.record import Run, read_run
+from gossamer.runs import Thresholds, Verdict
+
+if TYPE_CHECKING:
+    from gossamer.experiment import Fleet
+    from gossamer.fleet.score import Score
+
+
+class ScoredFleet(Protocol):
+    """A fleet that was run with traces."""
+
+    @property
+    def fleet(self) -> Fleet: ...
+
+    @property
+    def scores(self) -> Sequence[Score]: ...
+
+
+def judge(
+    result: Run | StudyResult | ScoredFleet | str | Path,
+    *,
+    min_accuracy: float | None = None,
+    target: float | None = None,
+    max_bytes: int | None = None,
+    max_seconds: float | None = None,
+    max_joules: float | None = None,
+    equal_to: Run | str | Path | None = None,
+    max_lost: int | None = None,
+    min_found: float | None = None,
+    max_false_alarms: float | None = None,
+    cases: Sequence[str] = (),
+) -> Verdict:
+    """Check a run, a run folder, a study or a fleet against thresholds, as the flags of the same names do.
+
+    A run must also have finished without losing a node. `cases` selects the cases of a study that are judged. The
+    verdict is true if every check passed, so a test can say `assert gs.judge(run, min_accuracy=0.9)`.
+
+    Raises: GossamerError if a threshold does not apply to this kind of result.
+    """
+    thresholds = Thresholds(
+        min_accuracy=min_accuracy,
+        target=target,
+        max_bytes=max_bytes,
+        max_seconds=max_seconds,
+        max_joules=max_joules,
+        equal_to=None if equal_to is None else _as_run(equal_to),
+        max_lost=max_lost,
+        min_found=min_found,
+        max_false_alarms=max_false_alarms,
+    )
+    if isinstance(result, StudyResult):
+        return runs.judge_study(result.ending, thresholds, [cases] if isinstance(cases, str) else cases)
+    if cases:
+        raise GossamerError("only a study has cases", "cases", "leave the argument out")
+    if isinstance(result, Run | str | Path):
+        return runs.judge_run(_as_run(result), thresholds)
+    if not hasattr(result, "scores"):
+        raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
+    return runs.judge_fleet(result.fleet, result.scores, thresholds)
+
+
+def _as_run(run: Run | str | Path) -> Run:
+    return run if isinstance(run, Run) else read_run(Path(run))

@@ -1,0 +1,97 @@
+"""Run an experiment, check one, and open what was recorded."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal
+
+from gossamer._api._given import Given, as_files, from_here, overrides, placed, written
+from gossamer._api._watch import choose
+from gossamer._measuring.built_in import Callback
+from gossamer._util.text import counted
+from gossamer.experiment import Experiment
+from gossamer.record import Run, read_run
+from gossamer.runs.bench import BenchRequest
+from gossamer.runs.jobs import prepare
+from gossamer.runs.running import RunRequest, missing_nodes, run_experiment
+from gossamer.runs.watching import Terminal
+
+
+def run(
+    experiment: Given,
+    on: Literal["sim", "host", "emu", "hil"] = "sim",
+    *,
+    set: Mapping[str, Any] | None = None,
+    engine: Literal["auto", "numpy", "native"] = "auto",
+    out: str | Path | None = None,
+    resume: bool = False,
+    threads: int | None = None,
+    virtual: int = 0,
+    ports: Sequence[str] = (),
+    boards: str | Path | None = None,
+    flash: bool = True,
+    track: str | None = None,
+    show: bool = True,
+    callback: Callback | None = None,
+    stop_at: float | None = None,
+    wifi: str | None = None,
+    broker: str | None = None,
+    yes: bool = False,
+    references: bool = False,
+) -> Run:
+    """Run an experiment and record it, as `gossamer run` does, and return the run.
+
+    `experiment` is a file, or a mapping of its tables, which may contain arrays, models and rule classes. `set`
+    overrides options, as in `{"train.lr": 0.1}`. `virtual`, `ports`, `boards`, `flash`, `wifi`, `broker` and `yes`
+    apply to `on="hil"`.
+
+    `show=False` hides the progress. `callback` receives an `Evaluation` with all nodes' weights at each evaluation. It
+    may return a dictionary of numbers or of arrays [nodes], which become columns of the run
+    (docs/experiments/studies.md). With `stop_at`, the run finishes as soon as its mean score reaches that value.
+    `references=True` adds training on the pooled samples, and nodes alone, to `Run.references`.
+
+    The first Ctrl-C finishes the round and raises KeyboardInterrupt; the same call with `resume=True` continues.
+
+    Raises: GossamerError, with the same message as the command line.
+    """
+    bench = BenchRequest(tuple(ports), None if boards is None else Path(boards), virtual, flash, wifi, broker, yes)
+    bench.check(on)
+    request = RunRequest(
+        experiment=Path(),
+        overrides=(),
+        on=on,
+        engine=engine,
+        out=None if out is None else Path(out),
+        resume=resume,
+        threads=threads,
+        bench=bench if on == "hil" else None,
+        track=track,
+        callback=callback,
+        stop_at=stop_at,
+        references=references,
+    )
+    with placed(experiment, set, request) as whole:
+        watcher = choose(show)
+        ending = run_experiment(whole, watcher)
+    found = ending.read()
+    if not ending.finished:
+        rounds = f"{found.rounds} of {counted(found.experiment.experiment.rounds, 'round')}"
+        raise KeyboardInterrupt(
+            f"interrupted after {rounds}; repeat the call with resume=True to continue: {ending.folder}"
+        )
+    missing, words = missing_nodes(ending, found)
+    if missing:
+        watcher.warn(words)
+    return found
+
+
+def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experiment:
+    """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError."""
+    with written(files := as_files(experiment, set)) as (path, folder):
+        return prepare(path, overrides(from_here(files, set), folder), Terminal().warn).experiment.resolved()
+
+
+def load(folder: str | Path) -> Run:
+    """Open a run folder, even if the run is unfinished. Raises GossamerError."""
+    return read_run(Path(folder))

@@ -1,0 +1,152 @@
+"""Run a study."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+from gossamer import runs
+from gossamer._api._given_study import study_name, write_study
+from gossamer._api._watch import choose
+from gossamer._study import (
+    FleetEnding,
+    Rank,
+    chosen_settings,
+    grouped,
+    is_fleet_study,
+    latex_table,
+    page,
+    ranking,
+    reference_means,
+    study_figure,
+    summary,
+    table_rows,
+    warnings_of,
+)
+from gossamer._util.table import Table
+from gossamer.errors import GossamerError
+from gossamer.record import GIVEN
+from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+
+@dataclass(frozen=True)
+class StudyResult:
+    """The results of a study. Printing it shows the summary."""
+
+    ending: StudyEnding | FleetEnding
+    """The underlying results, from which the other attributes are derived."""
+
+    @property
+    def folder(self) -> Path:
+        """The folder with the tables and the report."""
+        return self.ending.folder
+
+    @property
+    def failed(self) -> tuple[str, ...]:
+        """The error messages of the trials that have no result."""
+        return self.ending.failed
+
+    @property
+    def warnings(self) -> list[str]:
+        """Warnings about cases that may not have done what was intended, as in `Run.warnings`."""
+        if isinstance(self.ending, FleetEnding):
+            return self.ending.warnings
+        return warnings_of(self.ending.found, self.ending.references)
+
+    @property
+    def table(self) -> Table:
+        """The final figures with one row per trial, as in `table.csv`."""
+        if isinstance(self.ending, FleetEnding):
+            return Table.of(self.ending.rows())
+        return Table.of(table_rows(self.ending.found, self.ending.study.target))
+
+    @property
+    def ranking(self) -> dict[str, list[Rank]]:
+        """The cases from best to worst, for each combination of the grid. Without a grid, the only key is ""."""
+        if isinstance(self.ending, FleetEnding):
+            return self.ending.ranking
+        return {where: ranking(cases) for where, cases in grouped(self.ending.found).items()}
+
+    @property
+    def references(self) -> dict[str, dict[str, float]]:
+        """The means over seeds of the scores in `Run.references`, with the same keys as `ranking`.
+
+        They take as many steps as the best case, with settings chosen on validation samples. A study of a fleet
+        has none.
+        """
+        if isinstance(self.ending, FleetEnding):
+            return {where: {} for where in self.ranking}
+        return {where: reference_means(self.ending.references, where) for where in grouped(self.ending.found)}
+
+    @property
+    def settings(self) -> dict[str, dict[str, Mapping[str, Any]]]:
+        """The best validated setting of each case that has a `grid`, by the keys of `ranking` and then by case."""
+        if isinstance(self.ending, FleetEnding):
+            return {where: {} for where in self.ranking}
+        return chosen_settings(self.ending.found)
+
+    def figure(
+        self, x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds", situation: str | None = None
+    ) -> Figure:
+        """Draw each case's mean score over `x`, with its 95 % interval over seeds, as a matplotlib figure.
+
+        It is as wide as a column of a paper, and needs the extra `figures`. With a grid, `situation` is a key of
+        `ranking`. Raises GossamerError.
+        """
+        ending = self._of_experiments()
+        return study_figure(ending.study, ending.found, ending.references, situation, x)
+
+    def latex(self) -> str:
+        """Return the ranking as a LaTeX `tabular`, as in `ranking.tex`. Raises GossamerError for a fleet."""
+        ending = self._of_experiments()
+        return latex_table(ending.study, ending.found, ending.references)
+
+    def _of_experiments(self) -> StudyEnding:
+        if isinstance(self.ending, FleetEnding):
+            raise GossamerError("a study of a fleet has no figures or LaTeX", str(self.folder), "use its `table`")
+        return self.ending
+
+    def __str__(self) -> str:
+        if isinstance(self.ending, FleetEnding):
+            return self.ending.summary()
+        return summary(self.ending.study, self.ending.found, self.ending.references)
+
+    def _repr_html_(self) -> str:
+        from gossamer.report import framed
+
+        if isinstance(self.ending, FleetEnding):
+            return framed(self.ending.page())
+        return framed(page(self.ending.study, self.ending.found, self.ending.references))
+
+
+def study(
+    file: str | Path | Mapping[str, Any],
+    *,
+    out: str | Path | None = None,
+    cache: str | Path | None = None,
+    jobs: int | None = None,
+    engine: Literal["local", "ray"] = "local",
+    ray_address: str | None = None,
+    track: str | None = None,
+    show: bool = True,
+) -> StudyResult:
+    """Run a study as `gossamer study` does, skipping the trials that already have a result.
+
+    `file` can also be a mapping of the study's tables. Its experiments may then be all that `run` takes, and its
+    options may be rule classes. They are written to the folder `given` among the results.
+
+    `jobs` is the number of parallel trials; the default is one per core. Trials run in separate processes, so a script
+    must call this under `if __name__ == "__main__":`. Raises GossamerError.
+    """
+    folders = [None if path is None else Path(path) for path in (out, cache)]
+    if isinstance(file, Mapping):
+        file = write_study(file, (folders[0] or Path("runs") / f"{study_name(file)}-study") / GIVEN)
+    request = StudyRequest(Path(file), folders[0], folders[1], jobs, engine, ray_address, track)
+    if is_fleet_study(request.study):
+        return StudyResult(runs.run_fleet_study(request, choose(show)))
+    return StudyResult(run_study(request, choose(show)))

@@ -1,0 +1,286 @@
+"""Let free nodes share one channel: carrier sense, backoff, and collisions (docs/experiments/faults.md).
+
+A sender waits for `gap_us` of silence, and counts down a random backoff while it senses no carrier. Two nodes that
+start in the same slot collide. Each retry doubles the window, and a frame that [link] drops uses all its retries. The
+receiver must be within `range_m` when the frame starts, and awake at its start and end. Neither it nor another node
+within `sense_m` of it may transmit meanwhile. The delays of [link] follow the transmission, and occupy neither the
+channel nor the sender.
+
+Source: Bianchi, "Performance analysis of the IEEE 802.11 distributed coordination function", JSAC 18 (2000), whose
+throughput and collision rate this model reaches.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import cache
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._network._channel import Channel
+from gossamer._network.agenda import Agenda
+from gossamer._network.medium import Presence
+from gossamer._network.mobility import RandomWaypoints
+from gossamer._network.shaping import ROUTE, LinkModel
+from gossamer._util.streams import EnvironmentStream
+from gossamer.experiment import Experiment, RadioSection
+from gossamer.spec import rng
+from gossamer.spec.wire import Header
+
+_NEVER: Final = np.iinfo(np.int64).max
+_DRAWN: Final = 64  # backoffs at once
+
+
+@dataclass(eq=False)
+class _Sending:
+    """Hold a frame on the air."""
+
+    node: int
+    to: int
+    end_ns: int
+    heard: NDArray[np.bool_]  # by whom, [N]; the node itself among them
+    trouble: str | None  # why it will not be read
+
+
+class Radio:
+    """Be a channel with carrier sense (`gossamer._network.medium.Medium`). Counts time in whole nanoseconds.
+
+    A node that has something to send waits for silence of `gap_us`, then counts a drawn number of slots down while the
+    silence lasts, and sends. It notices another's carrier after one slot: who begins within the same slot collides.
+    """
+
+    def __init__(
+        self, experiment: Experiment, shaper: LinkModel, presence: Presence, retries_losses: bool = True
+    ) -> None:
+        self._retries_losses = retries_losses  # Earlier runs gave up a frame that [link] dropped at once.
+        self._channel = Channel.of(experiment.radio)
+        head, self._options = experiment.experiment, self._channel.options
+        nodes = head.nodes
+        self.lost: list[bytes] = []
+        self.idle: list[int] = []
+        self._seed = head.seed
+        self._links = shaper
+        self._presence = presence
+        self._ways = RandomWaypoints(head.seed, nodes, experiment.field)
+        self._range2, self._sense2 = _squares(self._options)
+        self._gap_ns, self._slot_ns = 1000 * self._options.gap_us, 1000 * self._options.slot_us
+        self._queues: list[deque[bytes]] = [deque() for _ in range(nodes)]  # the first is being sent
+        self._tries = [0] * nodes  # of the first frame, that failed
+        self._backoffs = [_Backoffs(head.seed, node) for node in range(nodes)]
+        self._waits = np.zeros(nodes, np.bool_)  # has a frame, and does not send it yet
+        self._slots = np.zeros(nodes, np.int64)  # to count down
+        self._counts_ns = np.zeros(nodes, np.int64)  # since when it counts
+        self._sends_ns = np.full(nodes, _NEVER)  # when it has counted down; never: it is silent, or hears another
+        self._hears = np.zeros(nodes, np.int64)  # how many carriers
+        self._on_air: list[_Sending] = []
+        self._arrived: deque[tuple[int, bytes]] = deque()
+        self._delayed: Agenda[tuple[int, list[bytes]]] = Agenda()  # A receiver and a frame's copies, by nanoseconds.
+        self._delays_s: list[deque[float]] = [deque() for _ in range(nodes)]  # of the first frames of each queue
+        self._frame_ns = cache(self._channel.frame_ns)
+        self._everybody = np.ones(nodes, np.bool_)
+        self._next_ns: float = _NEVER  # of the next event
+        self._sending_ns = [0] * nodes
+        self._airtime_ns = 0
+        self._count: Counter[str] = Counter()
+
+    @property
+    def next_s(self) -> float:
+        """Return when somebody begins or ends sending; 0 where a frame has arrived."""
+        if self._arrived:
+            return 0.0
+        return float("inf") if self._next_ns == _NEVER else self._next_ns / 1e9
+
+    @property
+    def facts(self) -> Mapping[str, Any]:
+        """Count frames by what became of them, and the time on the air of all senders together."""
+        return {"airtime_s": self._airtime_ns / 1e9, **dict(sorted(self._count.items()))}
+
+    def offer(self, frame: bytes, now_s: float) -> None:
+        """Put a frame at the end of its source's queue."""
+        now_ns = round(now_s * 1e9)
+        self._go_on(now_ns)
+        node = Header.of(frame).src
+        self._queues[node].append(frame)
+        if len(self._queues[node]) == 1:
+            self._contend(node, now_ns, tries=0)
+            self._next_ns = min(self._next_ns, int(self._sends_ns[node]))
+
+    def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
+        """Go on until now; yield what has arrived."""
+        self._go_on(round(now_s * 1e9))
+        while self._arrived:
+            yield self._arrived.popleft()
+
+    def holds(self, node: int) -> bool:
+        """Whether a node's queue is not empty."""
+        return bool(self._queues[node])
+
+    def take_sending_s(self, node: int) -> tuple[float, float]:
+        """Return how long a node has transmitted since the last call, twice: it has one transmitter for all links."""
+        sending_s = self._sending_ns[node] / 1e9
+        self._sending_ns[node] = 0
+        return sending_s, sending_s
+
+    def peers(self, listed: NDArray[np.uint16], node: int, now_s: float) -> NDArray[np.uint16]:
+        """Return those in range, if the experiment says so."""
+        if self._options.neighbours == "topology":
+            return listed
+        self._go_on(round(now_s * 1e9))  # the ways of nodes are not asked for times before
+        return listed[self._distances2(node, now_s)[listed] <= self._range2]
+
+    def _distances2(self, node: int, now_s: float) -> NDArray[np.float64]:
+        """Return the squares of all nodes' distances from one, in square metres."""
+        away = self._ways.at(now_s) - self._ways.at(now_s)[node]
+        return np.asarray(away[:, 0] * away[:, 0] + away[:, 1] * away[:, 1])
+
+    # --- what happens in time -----------------------------------------------------------------------------------------
+
+    def _go_on(self, now_ns: int) -> None:
+        """Let begin and end what is due, in order; who ends comes first."""
+        while self._next_ns <= now_ns:
+            begin_ns = int(self._sends_ns.min())
+            end_ns = min((sending.end_ns for sending in self._on_air), default=_NEVER)
+            self._next_ns = min(begin_ns, end_ns, self._delayed.next_s)
+            if self._next_ns > now_ns:
+                return
+            if self._delayed.next_s == self._next_ns:
+                for node, copies in self._delayed.due(self._next_ns):
+                    self._arrive(node, copies, self._next_ns)
+            elif end_ns <= begin_ns:
+                for sending in [sending for sending in self._on_air if sending.end_ns == end_ns]:
+                    self._end(sending)
+            else:
+                for node in (self._sends_ns == begin_ns).nonzero()[0].tolist():
+                    self._begin(node, begin_ns)
+
+    def _contend(self, node: int, now_ns: int, tries: int) -> None:
+        """Let a node wait for its turn to send its first frame, which failed so often."""
+        self._tries[node] = tries
+        window = min((self._options.window + 1 << tries) - 1, max(self._options.window, self._options.window_max))
+        self._slots[node] = slots = self._backoffs[node].draw(window + 1)
+        self._waits[node] = True
+        if not self._hears[node]:
+            self._counts_ns[node] = now_ns + self._gap_ns
+            self._sends_ns[node] = now_ns + self._gap_ns + slots * self._slot_ns
+
+    def _count_down(self, nodes: NDArray[np.int64], silent_ns: int) -> None:
+        """Let nodes count on, if they hear nobody; silence began, or begins, then."""
+        nodes = nodes[self._hears[nodes] == 0]
+        self._counts_ns[nodes] = silent_ns + self._gap_ns
+        self._sends_ns[nodes] = silent_ns + self._gap_ns + self._slots[nodes] * self._slot_ns
+
+    def _begin(self, node: int, now_ns: int) -> None:
+        self._sends_ns[node] = _NEVER
+        now_s = now_ns / 1e9
+        if not self._presence.awake(node, now_s):
+            self._postpone(node, now_ns)
+            return
+        frame = self._queues[node][0]
+        to = Header.of(frame).dst
+        airtime_ns, busy_ns = self._frame_ns(len(frame))
+        sending = _Sending(node, to, now_ns + busy_ns, self._everybody, None)
+        if self._options.range_m is not None:
+            distances2 = self._distances2(node, now_s)
+            sending.heard = distances2 <= self._sense2
+            if distances2[to] > self._range2:
+                sending.trouble = "out_of_range"
+        if sending.trouble is None and not self._presence.awake(to, now_s):
+            sending.trouble = "asleep"
+        for other in self._on_air:
+            if other.heard[to]:
+                sending.trouble = sending.trouble or "collided"
+            if sending.heard[other.to]:
+                other.trouble = other.trouble or "collided"
+        self._on_air.append(sending)
+        self._waits[node] = False
+        self._airtime_ns += airtime_ns
+        self._sending_ns[node] += airtime_ns
+        self._count["sent"] += 1
+        self._fall_silent(sending.heard, now_ns)
+
+    def _fall_silent(self, heard: NDArray[np.bool_], now_ns: int) -> None:
+        """Stop the countdown of those who notice a carrier in time; only slots that were silent to their end count."""
+        stopped = (heard & self._waits & (self._hears == 0) & (self._sends_ns >= now_ns + self._slot_ns)).nonzero()[0]
+        self._slots[stopped] -= np.maximum(0, now_ns - self._counts_ns[stopped]) // self._slot_ns
+        self._sends_ns[stopped] = _NEVER
+        self._hears += heard
+
+    def _end(self, sending: _Sending) -> None:
+        node, now_ns = sending.node, sending.end_ns
+        self._on_air.remove(sending)
+        self._hears -= sending.heard
+        self._count_down((sending.heard & self._waits & (self._sends_ns == _NEVER)).nonzero()[0], now_ns)
+        trouble = sending.trouble
+        if trouble is None and not self._presence.awake(sending.to, now_ns / 1e9):
+            trouble = "asleep"
+        copies = [] if trouble else self._links.fate(self._queues[node][0])
+        has_failed = trouble is not None or (self._retries_losses and not copies)
+        if has_failed and self._tries[node] < self._options.retries:
+            self._count["repeated"] += 1
+            self._contend(node, now_ns, self._tries[node] + 1)
+            return
+        if not self._delays_s[node]:  # Drawing those of a whole queue takes hardly longer than drawing one.
+            self._delays_s[node] += self._links.delays_s(list(map(ROUTE.unpack_from, self._queues[node])))
+        frame, delay_s = self._queues[node].popleft(), self._delays_s[node].popleft()
+        if not copies:
+            self._count[trouble or "lost"] += 1
+            self.lost.append(frame)
+        elif delay_s:
+            self._delayed.put(now_ns + round(delay_s * 1e9), (sending.to, copies))
+        else:
+            self._arrive(sending.to, copies, now_ns)
+        if self._queues[node]:
+            self._contend(node, now_ns, tries=0)
+        else:
+            self.idle.append(node)
+
+    def _arrive(self, node: int, copies: list[bytes], now_ns: float) -> None:
+        if self._presence.awake(node, now_ns / 1e9):
+            self._count["arrived"] += 1
+            self._arrived.extend((node, copy) for copy in copies)
+        else:
+            self._count["asleep"] += 1
+            self.lost.append(copies[0])
+
+    def _postpone(self, node: int, now_ns: int) -> None:
+        """Let a node that sleeps, or has left, contend when it is back; what it would never send is lost."""
+        wakes_s = self._presence.wakes_s(node, now_ns / 1e9)
+        if wakes_s == float("inf"):
+            self._waits[node] = False
+            self._count["unsent"] += len(self._queues[node])
+            self.lost += self._queues[node]
+            self._queues[node].clear()
+            self.idle.append(node)
+        else:
+            self._contend(node, max(now_ns + 1, round(wakes_s * 1e9)), self._tries[node])
+
+
+class _Backoffs:
+    """Draw a node's backoffs."""
+
+    def __init__(self, seed: int, node: int) -> None:
+        self._seed = seed
+        self._node = node
+        self._taken = 0
+        self._drawn: list[int] = []
+
+    def draw(self, count: int) -> int:
+        """Return a number below `count`."""
+        at = self._taken % _DRAWN
+        if at == 0:
+            index = np.arange(self._taken, self._taken + _DRAWN)
+            self._drawn = rng.draws(self._seed, EnvironmentStream.BACKOFF, 0, self._node, index).tolist()
+        self._taken += 1
+        return self._drawn[at] * count >> 32  # This is `rng.below`, which takes long for one number.
+
+
+def _squares(options: RadioSection) -> tuple[float, float]:
+    """Return the squares of the ranges of reading and of sensing."""
+    if options.range_m is None:
+        return float("inf"), float("inf")
+    sense_m = options.range_m if options.sense_m is None else options.sense_m
+    return options.range_m**2, sense_m**2

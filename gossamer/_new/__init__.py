@@ -1,0 +1,1 @@
+"""Create projects for `gossamer new`: from a starter, from tables, or from recordings."""

@@ -1,0 +1,145 @@
+"""Write what a new project needs for continuous integration (docs/start/ci.md)."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from importlib import metadata
+from pathlib import Path
+from typing import Final
+from urllib.parse import urlsplit
+from urllib.request import url2pathname
+
+from gossamer._util.git import add_lines
+from gossamer._util.pins import CONSTRAINTS, PYTHON, constraints
+
+REQUIREMENTS: Final = "requirements.txt"
+NO_ADDRESS: Final = "ADDRESS-OF-GOSSAMER"
+
+_GIT_WAIT_S: Final = 10
+_SCP_ADDRESS: Final = re.compile(r"[\w.-]+@([\w.-]+):(.+)")  # such as git@example.org:owner/name.git
+_PYTEST_INI: Final = "[pytest]\ntestpaths = tests\n"
+_HEAD: Final = """\
+# Gossamer's docs/start/ci.md explains these jobs, and has the same for GitLab.
+name: CI
+on: [push, pull_request]
+
+permissions:
+  contents: read
+
+jobs:"""
+_JOB: Final = """
+  {name}:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+{setup}
+      - run: pip install -r requirements.txt
+{steps}
+      - uses: actions/upload-artifact@v4
+        if: ${{{{ !cancelled() }}}}
+        with:
+          name: {name}
+          path: "{kept}"
+"""
+_WITH_PYTHON: Final = f"""\
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "{PYTHON}\""""
+_WITH_IDF: Final = """\
+    container: espressif/idf:v5.5.4 # It has ESP-IDF, Espressif's QEMU and Python 3.12.
+    steps:
+      - uses: actions/checkout@v4
+      - run: apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev
+      - run: python3 -m venv /tmp/venv && echo /tmp/venv/bin >> "$GITHUB_PATH\""""
+_CHIP: Final = """\
+      # `pytest --gossamer-fleet-on chip` runs your tests there too, if they are short enough for an emulator.
+      - run: gossamer fleet try {file} --on chip --seconds 120 --junit runs/chip.xml"""
+_PYTEST: Final = "      - run: pytest --junitxml runs/tests.xml"
+_TRY: Final = "      - run: gossamer fleet try {file} {thresholds} --junit runs/scores.xml"
+_NETWORK: Final = "--set experiment.rounds=8 --set experiment.pace=free --set link.loss=0.1 --set link.delay_ms=5"
+_CLUSTER: Final = """\
+      # Nodes run freely over links that lose and delay frames. In virtual time, the firmware must equal the simulation.
+      - run: gossamer run {file} {network} --out runs/sim
+      - run: gossamer emu manifest {file} compose {network} --set emu.clock=modelled --out cluster
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/build-push-action@v6
+        with:
+          context: cluster
+          tags: gossamer:latest
+          load: true
+          cache-from: type=gha
+          cache-to: type=gha,mode=max
+      - id: coordinator
+        run: docker compose -f cluster/compose.yaml run --rm coordinator
+      - run: gossamer run cluster/runs/run --equal-to runs/sim --junit cluster/runs/cluster.xml
+        if: ${{{{ !cancelled() && steps.coordinator.outcome != 'skipped' }}}}"""
+
+
+def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: bool = True) -> None:
+    """Write the workflow and what it installs. Only a fleet has `thresholds`, for `fleet try`. Raises OSError."""
+    jobs = [_job("tests", _PYTEST)]
+    if thresholds is None:
+        jobs.append(_job("cluster", _CLUSTER.format(file=file, network=_NETWORK), kept="cluster/runs"))
+        add_lines(folder / ".gitignore", "Results, and a cluster's files with their key.", ["/runs/", "/cluster/"])
+    else:
+        jobs.append(_job("scores", _TRY.format(file=file, thresholds=thresholds)))
+        if has_chip_job:
+            jobs.append(_job("chip", _CHIP.format(file=file), setup=_WITH_IDF))
+    add_lines(folder / ".gitignore", "Python writes this beside the tests.", ["__pycache__/"])
+    package = "gossamer-twin[emu]" if thresholds is None else "gossamer-twin"
+    files = {
+        ".github/workflows/ci.yml": _HEAD + "".join(jobs),
+        REQUIREMENTS: f"{package} @ {_source() or f'git+{NO_ADDRESS}'}\npytest>=8\n-c {CONSTRAINTS}\n",
+        CONSTRAINTS: constraints([package, "pytest"]),
+        "pytest.ini": _PYTEST_INI,
+    }
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, "utf-8", newline="\n")
+
+
+def _job(name: str, steps: str, *, setup: str = _WITH_PYTHON, kept: str = "runs") -> str:
+    return _JOB.format(name=name, setup=setup, steps=steps, kept=kept)
+
+
+def _source() -> str | None:
+    """Return an address from which another machine can install this Gossamer, if pip has recorded one (PEP 610)."""
+    try:
+        origin = json.loads(metadata.distribution("gossamer-twin").read_text("direct_url.json") or "{}")
+    except (metadata.PackageNotFoundError, ValueError):
+        return None
+    url = origin.get("url", "")
+    if "archive_info" in origin:
+        return _public(url)
+    commit = origin.get("vcs_info", {}).get("commit_id")
+    if url.startswith("file:"):
+        clone = url2pathname(urlsplit(url).path)
+        url = _git(clone, "remote", "get-url", "origin") if Path(clone, ".git").exists() else ""
+        commit = _git(clone, "merge-base", commit or "HEAD", "origin/HEAD")  # Later commits exist only here.
+    if (address := _public(url)) is None:
+        return None
+    return f"git+{address}@{commit}" if commit else f"git+{address}"
+
+
+def _public(url: str) -> str | None:
+    """Return a remote address without a login, since it will be committed. A job has no key for SSH."""
+    if found := _SCP_ADDRESS.fullmatch(url):
+        return f"https://{found[1]}/{found[2].lstrip('/')}"
+    parts = urlsplit(url)
+    if parts.scheme == "ssh":
+        return f"https://{parts.hostname}{parts.path}"
+    if parts.scheme in ("http", "https", "git"):
+        return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{parts.path}"
+    return None
+
+
+def _git(clone: str, *words: str) -> str:
+    """Return what git prints; nothing if it fails or is missing."""
+    try:
+        done = subprocess.run(["git", "-C", clone, *words], capture_output=True, text=True, timeout=_GIT_WAIT_S)
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
+    return done.stdout.strip() if done.returncode == 0 else ""

@@ -1,0 +1,22 @@
+"""Turn recordings of a signal into a project of the starter `arduino` (docs/fleets/traces.md)."""
+
+from gossamer._new.signals.planning import Plan, make_plan
+from gossamer._new.signals.preview import Preview, preview
+from gossamer._new.signals.reading import read_signals
+from gossamer._new.signals.recordings import Request
+from gossamer._new.signals.training import flat_weights, inputs_of, train
+from gossamer._new.signals.writing import write_checks, write_project
+
+__all__ = [
+    "Plan",
+    "Preview",
+    "Request",
+    "flat_weights",
+    "inputs_of",
+    "make_plan",
+    "preview",
+    "read_signals",
+    "train",
+    "write_checks",
+    "write_project",
+]

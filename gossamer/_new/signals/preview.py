@@ -1,0 +1,88 @@
+"""Score starting weights on the held-out trace as `fleet try` does, and a random forest on the same recordings."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from gossamer._new.signals.planning import Plan
+from gossamer._new.signals.recordings import F64, Recording
+from gossamer._new.signals.traces import UNTAUGHT
+from gossamer._new.signals.training import inputs_of
+from gossamer.experiment import Fleet
+from gossamer.fleet import Answers, Given, Line, Windows, judge_boards, read_recordings
+from gossamer.fleet.boards import Event
+from gossamer.fleet.score import Score
+from gossamer.spec import UNKNOWN
+from gossamer.spec.nn import F32
+
+_TREES: Final = 100
+_TREE_SAMPLES_MAX: Final = 5000
+
+
+@dataclass(frozen=True)
+class Preview:
+    """The shares of `count` held-out events or windows that a board, a forest and a constant answer get right."""
+
+    count: int
+    board: float
+    forest: float
+    constant: float
+    score: Score
+
+
+def preview(fleet: Fleet, plan: Plan, given: Given) -> Preview:
+    """Compute the scores without a C compiler. Raises GossamerError."""
+    from sklearn.ensemble import RandomForestClassifier  # This import takes a second.
+
+    score = _board_score(fleet, given)
+    right, count = (score.found, score.events) if plan.has_events else (score.right, score.windows)
+    x, y = _statistics(plan, plan.split.training)
+    samples = _TREE_SAMPLES_MAX if len(y) > _TREE_SAMPLES_MAX else None
+    forest = RandomForestClassifier(_TREES, max_samples=samples, random_state=0).fit(x, y)
+    tests = [recording for recording in plan.split.tests if not (plan.has_events and recording.label == plan.rest)]
+    x, y = _statistics(plan, tests)
+    return Preview(count, right / max(1, count), float(forest.score(x, y)), max(Counter(y).values()) / len(y), score)
+
+
+def _board_score(fleet: Fleet, given: Given) -> Score:
+    traces = read_recordings(fleet, None, lambda note: None)
+    trace = next(trace for path, trace in traces.items() if path.name == UNTAUGHT)
+    windows = Windows(fleet, trace)
+    inputs = inputs_of(windows.features(np.arange(len(windows)), given.scaling))
+    answers = Answers()
+    for ms, probabilities in zip(windows.last_ms.tolist(), _probabilities(given, inputs), strict=True):
+        likeliest = int(probabilities.argmax())
+        confidence = float(probabilities[likeliest])
+        label = likeliest if confidence >= fleet.own.unknown_below else UNKNOWN
+        answers.append(Event(0, Line.WINDOW, ms, (label, confidence, 1), more=(0.0, likeliest, UNKNOWN)))
+    return judge_boards(fleet, [trace], [answers], int(trace.ms[-1]), sure=0.0)[0]
+
+
+def _probabilities(given: Given, inputs: F32) -> F32:
+    features, hidden, classes = given.model["layers"]
+    sizes = np.cumsum([features * hidden, hidden, hidden * classes])
+    first, first_bias, last, last_bias = np.split(given.weights, sizes)
+    activations = np.maximum(inputs @ first.reshape(hidden, features).T + first_bias, 0)
+    logits = activations @ last.reshape(classes, hidden).T + last_bias
+    odds = np.exp(logits - logits.max(axis=1, keepdims=True))
+    probabilities: F32 = odds / odds.sum(axis=1, keepdims=True)
+    return probabilities
+
+
+def _statistics(plan: Plan, recordings: Sequence[Recording]) -> tuple[F64, list[str]]:
+    """Return each channel's mean, spread, minimum and maximum in each event, or in each window of a state."""
+    rows = []
+    labels = []
+    for recording in recordings:
+        length = len(recording.readings)
+        size = length if plan.has_events and recording.label != plan.rest else min(length, plan.window)
+        for first in range(0, length - size + 1, plan.step):
+            window = recording.readings[first : first + size]
+            rows.append(np.concatenate([window.mean(0), window.std(0), window.min(0), window.max(0)]))
+            labels.append(recording.label)
+    return np.array(rows), labels

@@ -1,0 +1,141 @@
+"""Teach the tables of a new project to its boards' firmware, and to two learners of scikit-learn for comparison."""
+
+from __future__ import annotations
+
+import warnings
+from dataclasses import dataclass, replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._new.signals import flat_weights, inputs_of
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.fleet import BYTES_PER_UNIT, Given, row_checksum, row_scaling
+from gossamer.fleet.folder import JOURNAL
+from gossamer.fleet.journal import read_journal
+from gossamer.runs.trying import SURE, TryRequest, try_boards
+from gossamer.spec.constants import Note
+from gossamer.spec.front import to_bytes
+from gossamer.spec.nn import F32
+
+_TREES: Final = 30
+_POOLED_RATE: Final = 0.01
+_POOLED_DECAY: Final = 0.1
+_COVERED: Final = 0.995
+_REACH_MARGIN: Final = 1.25
+_REACH_MIN: Final = 4  # A byte holds so many standard deviations to either side.
+_SPREADS_MAX: Final = 16
+
+
+class Rows(NamedTuple):
+    """Features [n, F] in their own units, and positions in `fleet.classes` [n]."""
+
+    x: F32
+    y: NDArray[np.uint8]
+
+
+@dataclass(frozen=True, eq=False)
+class References:
+    """The accuracies `pooled`, `forest` and `constant`, the pooled network's weights, and the forest."""
+
+    scores: dict[str, float]
+    pooled: F32
+    forest: Any
+
+
+class Preview:
+    """Train and score on the tables of a blank project. All methods raise GossamerError."""
+
+    def __init__(self, fleet: Fleet, taught: Rows, tests: Rows) -> None:
+        self._fleet = fleet
+        self._taught = taught
+        self._tests = tests
+        self._classes = np.array(fleet.own.classes)
+        self._scaling = np.array(row_scaling(fleet, lambda note: None))
+
+    def reach(self) -> float:
+        """Return a `fleet.unknown_beyond` that covers the farthest class, such as a rare fault, but no glitches."""
+        distances = self._distances(np.concatenate([self._taught.x, self._tests.x]))
+        y = np.concatenate([self._taught.y, self._tests.y])
+        farthest = max(np.quantile(distances[y == label], _COVERED, method="higher") for label in np.unique(y))
+        return float(np.clip(np.ceil(_REACH_MARGIN * farthest), _REACH_MIN, _SPREADS_MAX))
+
+    def references(self) -> References:
+        """Train a forest on all rows, and the fleet's network on them as boards store them."""
+        from sklearn.ensemble import RandomForestClassifier  # These imports take a second.
+        from sklearn.exceptions import ConvergenceWarning
+        from sklearn.neural_network import MLPClassifier
+
+        taught, tests = self._taught, self._tests
+        if len(np.unique(taught.y)) < 2:
+            raise RunError("has training rows of only one class", str(self._fleet.path), "add rows of another")
+        forest = RandomForestClassifier(_TREES, random_state=0).fit(taught.x, self._classes[taught.y])
+        network = MLPClassifier(
+            self._layers[1:-1], alpha=_POOLED_DECAY, learning_rate_init=_POOLED_RATE, random_state=0
+        )
+        with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):
+            network.fit(inputs_of(self._stored(taught)), taught.y)
+        is_right = network.predict(inputs_of(self._stored(tests))) == tests.y
+        scores = {
+            "pooled": float(np.mean(is_right & (self._distances(tests.x) <= self.reach()))),
+            "forest": float(forest.score(tests.x, self._classes[tests.y])),
+            "constant": float(np.bincount(tests.y).max() / len(tests.y)),
+        }
+        return References(scores, flat_weights(network.coefs_, network.intercepts_), forest)
+
+    def together(self) -> tuple[float, F32]:
+        """Return the untaught board's accuracy in `fleet try`, and its weights for the classes that were taught."""
+        accuracies, adopted = self._try()
+        if adopted is None:
+            raise RunError("its boards finished no burst", str(self._fleet.path), "`gossamer fleet try` shows why")
+        hidden, classes = self._layers[-2:]
+        front, matrix, bias = np.split(adopted, [-(hidden + 1) * classes, -classes])
+        taught = np.unique(self._taught.y)
+        return accuracies[-1], np.concatenate([front, matrix.reshape(classes, hidden)[taught].ravel(), bias[taught]])
+
+    def alone(self) -> float:
+        """Return the mean accuracy of teachers that do not hear each other."""
+        return float(np.mean(self._try("fleet.trial.reach=[]", "fleet.traces.untaught=0")[0]))
+
+    def as_uploaded(self) -> float:
+        """Return the untaught board's accuracy once the project has starting weights."""
+        return self._try()[0][-1]
+
+    def starting_weights(self, weights: F32) -> Given:
+        """Describe weights that have an output for each taught class, and add what boards need to rehearse those."""
+        names = self._classes[self._taught.y]
+        classes = tuple(self._classes[np.unique(self._taught.y)].tolist())
+        given = Given.of_fleet(self._fleet, self._scaling, weights).with_outlines(self._stored(self._taught), names)
+        model = given.model | {"layers": [*self._layers[:-1], len(classes)]}
+        rows = frozenset(map(row_checksum, self._taught.x, names))
+        return replace(given, model=model, classes=classes, rows=rows, is_from_tables=True)
+
+    @property
+    def _layers(self) -> list[int]:
+        return list(self._fleet.rules.values()["model"]["layers"])
+
+    def _stored(self, rows: Rows) -> NDArray[np.uint8]:
+        return to_bytes(rows.x, *self._scaling)
+
+    def _distances(self, x: F32) -> F32:
+        """Return each row's distance from the mean, which boards compare with `unknown_beyond` (SPEC.md 15.25)."""
+        mean, gain = self._scaling
+        spreads = np.minimum(np.abs((x - mean) * gain / BYTES_PER_UNIT), _SPREADS_MAX)
+        distances: F32 = np.sqrt(np.square(spreads).mean(axis=1))
+        return distances
+
+    def _try(self, *overrides: str) -> tuple[list[float], F32 | None]:
+        """Run the fleet file as it is now. Return each board's accuracy, and the last result that the last one took."""
+        with TemporaryDirectory(prefix="gossamer-") as folder:
+            out = Path(folder, "try")
+            request = TryRequest(
+                self._fleet.path, overrides, app=None, traces=None, speed=None, seconds=None, out=out, sure=SURE
+            )
+            scores = try_boards(request, lambda line: None, lambda event, fleet: None).scores
+            journal = read_journal(out / str(len(scores) - 1) / JOURNAL)
+        results = [np.frombuffer(entry.data, "<f4") for entry in journal.entries if entry.kind is Note.ADOPT]
+        return [score.right / max(1, score.windows) for score in scores], results[-1] if results else None

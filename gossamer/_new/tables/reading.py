@@ -1,0 +1,202 @@
+"""Read tables about which their owner has said nothing, and note each guess."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from gossamer._new.tables.clocks import is_sensor_name
+from gossamer._new.tables.columns import OWNER_NAME, without_unmeasurable
+from gossamer._new.tables.finding import find_tables, labels_beside
+from gossamer._new.tables.labels import label_guesses, remark_columns
+from gossamer._new.tables.samples import Samples, listed
+from gossamer._new.tables.sources import with_file_sources
+from gossamer.errors import ExperimentError, Problem, RunError
+from gossamer.experiment import DataSection, complete_data
+from gossamer.models import Dataset
+from gossamer.models.files import (
+    FILENAME,
+    MISSING,
+    Findings,
+    Remedies,
+    bare,
+    first_cells,
+    folded,
+    is_number,
+    meant,
+    read_noting,
+)
+from gossamer.spec import ROW_FEATURES_MAX
+
+_CLASSES_MAX: Final = 255
+_OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
+_OPTIONS: Final = {"label": "--label", "features": "--column", "test_file": "the test files"}
+# This command has --label and --column, but none of the options of an experiment.
+_REMEDIES: Final = replace(
+    Remedies.for_classes(lambda key: _OPTIONS.get(key, "the tables")),
+    label_place="with --label",
+    named_by="",
+    or_class_columns="",
+    or_name_features=", or leave the column out with --column -NAME",
+    or_file_names="",
+    to_keep_column="; --column +NAME keeps it",
+    for_rare_labels="name the column of the classes with --label",
+    for_decimal_mark="save the table with a point as its decimal mark, and without marks between thousands",
+)
+
+
+@dataclass(frozen=True)
+class _Tables:
+    """The files, and whether each column is wanted, where that is not left to the reader."""
+
+    files: Sequence[Path]
+    tests: Sequence[Path]
+    choices: Mapping[str, bool]
+
+    def findings(self) -> Findings:
+        return Findings(str(self.files[0].absolute()), remedies=_REMEDIES, choices=self.choices, is_new_project=True)
+
+    def read(self, label: str | None, owner: str | None, findings: Findings) -> tuple[DataSection, Dataset]:
+        """Raises GossamerError."""
+        options: dict[str, Any] = {}
+        for key, labels_key, paths in (
+            ("file", "labels_file", self.files),
+            ("test_file", "test_labels_file", self.tests),
+        ):
+            if paths:
+                options[key] = tuple(str(path.absolute()) for path in paths)
+            if paths and all(partners := [labels_beside(path.absolute()) for path in paths]):
+                options[labels_key] = tuple(map(str, partners))
+        options["partition"] = "groups" if owner or len(self.files) > 1 else "iid"
+        data = DataSection(**options, label=label, group=owner, scaling="none")
+        data = data if data.kind else data.model_copy(update={"format": "csv"})
+        if data.table_format is None:
+            raise RunError("is not a table", str(self.files[0]), "save it as CSV, with one row per sample")
+        data, problems = complete_data(data, Path(), _REMEDIES.option)
+        dataset, problems = (None, problems) if problems else read_noting(findings, data)
+        if problems or dataset is None:
+            raise ExperimentError(replace(one, where=one.where or str(self.files[0])) for one in problems)
+        return data, dataset
+
+
+def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str] = ()) -> Samples:
+    """Read files, patterns or folders of tables. Raises GossamerError.
+
+    `label` is the column of the classes. Each of `columns` is +NAME to keep a column, or -NAME to leave it out.
+    """
+    files, tests = find_tables(given)
+    head = first_cells(files[0]) if DataSection(file=(files[0].name,)).kind in ("csv", None) else {}
+    choices = _choices(columns, list(head))
+    tables = _Tables(files, tests, _choices_by_name(head) | choices)
+    notes = [f"set aside for testing, because of the name: {listed([file.name for file in tests])}"] if tests else []
+    owners = [name for name in head if OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
+    owner = next((name for name in owners if name not in choices and _is_filled(head[name])), None)
+    open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *choices)}
+    guesses = [label] if label or labels_beside(files[0]) else label_guesses(open_cells, bool(owners))
+    guess, data, dataset, findings = _read_with_guess(tables, guesses, owner)
+    if guess != label:
+        notes.append(f"the classes are taken from column {guess!r}; --label names another")
+    if owner and not _has_few_owners(dataset):
+        findings = tables.findings()
+        findings.choices = {**tables.choices, owner: False}
+        data, dataset = tables.read(guess, None, findings)
+    elif owner:
+        notes.append(f"column {owner!r} names a person or a device, so it chooses the boards and is no feature")
+    if unknown := choices.keys() - {bare(column.name) for column in dataset.columns}:
+        raise RunError(f"the tables have no column {min(unknown)!r}", "--column")
+    samples = _as_samples(data, dataset, files, notes)
+    samples = without_unmeasurable(samples, set(map(_feature_name, choices)), findings.doubts)
+    if data.group is None:
+        samples = with_file_sources(samples, files, data.groups_of_files)
+    return _checked(samples, str(files[0]))
+
+
+def _choices(columns: Sequence[str], names: Sequence[str]) -> dict[str, bool]:
+    """Return whether each column that --column names is wanted. `names` are empty if unknown. Raises RunError."""
+    known = {folded(shown): name for name in names for shown in (name, _feature_name(name))}
+    choices = {}
+    for text in columns:
+        name = text[1:] if text.startswith(("+", "-")) else text
+        if names and folded(name) not in known:
+            raise RunError(f"the tables have no column {name!r}", "--column", meant(name, names))
+        choices[known.get(folded(name), name)] = not text.startswith("-")
+    return choices
+
+
+def _choices_by_name(head: Mapping[str, Sequence[str]]) -> dict[str, bool]:
+    """Keep the reader from taking remarks for the classes, or a sensor's sweep for a row counter."""
+    sensors = [name for name, cells in head.items() if is_sensor_name(name) and all(map(is_number, cells))]
+    return dict.fromkeys(sensors, True) | dict.fromkeys(remark_columns(head), False)
+
+
+def _feature_name(column: str) -> str:
+    return f"column_{column}" if column.isdecimal() else column
+
+
+def _is_filled(cells: Sequence[str]) -> bool:
+    return not any(cell.strip().lower() in MISSING for cell in cells)
+
+
+def _has_few_owners(dataset: Dataset) -> bool:
+    assert dataset.groups is not None
+    owners = dataset.groups if dataset.test is None else dataset.groups[~dataset.test]
+    return 1 < len(np.unique(owners)) <= len(owners) / _OWNER_ROWS_MIN
+
+
+def _read_with_guess(
+    tables: _Tables, guesses: Sequence[str | None], owner: str | None
+) -> tuple[str | None, DataSection, Dataset, Findings]:
+    """Read with the first guess at the column of the classes that works. Raises the error of the likeliest."""
+    errors: dict[str, ExperimentError] = {}
+    for guess in guesses:
+        findings = tables.findings()
+        try:
+            return guess, *tables.read(guess, owner, findings), findings
+        except ExperimentError as error:
+            if len(guesses) == 1 or (guess is None and "label" not in findings.missing_columns):
+                raise
+            if guess is not None:
+                errors[guess] = error
+    likeliest = next(iter(errors))
+    what = f"has no column 'label', so the last column that may hold classes, {likeliest!r}, was tried"
+    fix = f"if each file holds one class, add --label {FILENAME}" if len(tables.files) > 1 else None
+    raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *errors[likeliest].problems])
+
+
+def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], notes: Sequence[str]) -> Samples:
+    count = len(dataset.y)
+    # The readers word some notes to follow a file's name.
+    read = [f"the table {note}" if note.startswith(("has ", "is ")) else note for note in dataset.notes]
+    return Samples(
+        dataset.x.astype(np.float32),
+        dataset.y,
+        np.zeros(count, np.int64) if dataset.groups is None else dataset.groups,
+        np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
+        tuple(_feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
+        dataset.class_names,
+        f"each {data.group}" if data.group else listed([file.name for file in files]),
+        dataset.is_log,
+        (*notes, *read),
+    )
+
+
+def _checked(samples: Samples, where: str) -> Samples:
+    if len(samples.features) > ROW_FEATURES_MAX:
+        raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {ROW_FEATURES_MAX:,}")
+    if len(samples.classes) > _CLASSES_MAX:
+        raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
+    notes = list(samples.notes)
+    numbers = [name for name in samples.classes if name.removeprefix("-").isdecimal()]
+    if 0 < len(numbers) < len(samples.classes):
+        notes.append(
+            f'only some classes are numbers, so a sketch must pass them as names, such as "{numbers[0]}" in quotes'
+        )
+    if samples.is_test.any():
+        taught = {row.tobytes() for row in samples.x[~samples.is_test]}
+        if all(row.tobytes() in taught for row in samples.x[samples.is_test]):
+            notes.append("every test row is also among the others, so the accuracy may look better than it is")
+    return replace(samples, notes=tuple(notes))

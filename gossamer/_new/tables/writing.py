@@ -1,0 +1,74 @@
+"""Write the boards' tables into a new project, and fit its files to them."""
+
+from __future__ import annotations
+
+import csv
+import re
+from pathlib import Path
+from typing import Final
+
+from gossamer._new.tables.dealing import BoardTables
+from gossamer._util.text import as_cell
+from gossamer.experiment import WEIGHTS_FILE, as_toml
+
+DATA: Final = "data"
+TEST_FILE: Final = "test.csv"
+
+_IN_README: Final = "<!-- data -->"
+_WITH_MIN_ACCURACY: Final = {
+    "tests/test_untaught.py": r"(?<=^MIN_ACCURACY = )[\d.]+",
+    ".github/workflows/ci.yml": r"(?<=--min-accuracy )[\d.]+",
+}
+
+
+def board_file(board: int) -> str:
+    """Return the name of a board's table."""
+    return f"board_{board}.csv"
+
+
+def write_tables(fleet_file: Path, tables: BoardTables) -> None:
+    """Write one plain CSV file per board and one to test on, and describe them in the project. Raises OSError."""
+    samples, folder = tables.samples, fleet_file.parent / DATA
+    folder.mkdir()
+    files = {board_file(board): rows for board, rows in enumerate(tables.boards)} | {TEST_FILE: tables.tests}
+    for name, rows in files.items():
+        with (folder / name).open("w", encoding="utf-8", newline="") as file:
+            writer = csv.writer(file, lineterminator="\n")
+            writer.writerow([*map(as_cell, samples.features), "label"])
+            # The text of a float32 is the shortest one that gives the same bits again.
+            writer.writerows([*map(str, samples.x[row]), as_cell(samples.classes[samples.y[row]])] for row in rows)
+    for key, names in ("classes", samples.classes), ("features", samples.features):
+        _replace(fleet_file, rf"(?<=^{key} = )\[.*?\]", f"[{', '.join(map(as_toml, names))}]")
+    _replace(fleet_file, r"(?<=^keep = )\d+", str(tables.keep))
+    if layers := tables.narrow_layers:
+        line = f"layers = {layers} # features, hidden units and classes; more units need more RAM and airtime"
+        _replace(fleet_file, r"^# The network has .*", line)
+    _replace(fleet_file.with_name("README.md"), _IN_README, tables.origin)
+
+
+def write_weights(fleet_file: Path, content: bytes) -> None:
+    """Make a project's boards start from these weights. Raises OSError."""
+    fleet_file.with_name(WEIGHTS_FILE).write_bytes(content)
+    line = f'weights = "{WEIGHTS_FILE}" # what was learned from the tables; without this line, boards start blank\n'
+    _replace(fleet_file, r"(?<=^\[model\]\n)", line)
+    _replace(
+        fleet_file, r"(?<=^scaling = \"data\" # ).*", "the tables on which each feature's mean and spread were measured"
+    )
+    _replace(fleet_file, r"(?<=hidden layer of 32 units\. For another, )", "remove `weights`, and ")
+
+
+def write_reach(fleet_file: Path, reach: float) -> None:
+    """Make a project's boards answer unknown to rows that are far from its tables. Raises OSError."""
+    line = f"unknown_beyond = {reach:g} # standard deviations from the tables' mean; rows beyond it need lessons\n"
+    _replace(fleet_file, r"^(?=keep = )", line)
+
+
+def write_min_accuracy(folder: Path, accuracy: float) -> None:
+    """Set the accuracy below which a project's test and its workflow fail. Raises OSError."""
+    for name, pattern in _WITH_MIN_ACCURACY.items():
+        _replace(folder / name, pattern, f"{accuracy:.2f}")
+
+
+def _replace(file: Path, pattern: str, text: str) -> None:
+    replaced = re.sub(pattern, lambda _: text, file.read_text("utf-8"), count=1, flags=re.MULTILINE)
+    file.write_text(replaced, "utf-8", newline="\n")

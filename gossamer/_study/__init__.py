@@ -1,0 +1,64 @@
+"""Ask which of several experiments does best: read a study, keep what its runs find, and sum it up."""
+
+from gossamer._study._best import best_of_experiments, write_winners
+from gossamer._study._costs import Usage
+from gossamer._study._file import Study, StudyFile, Trial, is_fleet_study, load_study
+from gossamer._study._fleet_report import FleetEnding
+from gossamer._study._fleets import FleetOutcome, FleetStudy, FleetTrial, load_fleet_study
+from gossamer._study._latex import latex_table
+from gossamer._study._paper import study_figure, write_study_figures
+from gossamer._study._privacy import has_privacy, weakest_guarantee
+from gossamer._study._references import (
+    ReferenceCache,
+    References,
+    reference_intervals,
+    reference_key,
+    reference_means,
+    references_table,
+)
+from gossamer._study._report import (
+    body,
+    grouped,
+    modelled_costs,
+    network_note,
+    page,
+    ranking,
+    setting_lines,
+    warnings_of,
+    write_interval,
+    write_p,
+    write_score,
+)
+from gossamer._study._results import Cache, Outcome, TimedOutcome, curves, table, table_rows
+from gossamer._study._summary import figure, summary
+from gossamer._study._text import in_line
+from gossamer._study._tuning import chosen_settings, with_best_settings
+from gossamer._util.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank
+
+__all__ = [
+    "Cache",
+    "Interval",
+    "Outcome",
+    "Rank",
+    "Study",
+    "TimedOutcome",
+    "Trial",
+    "body",
+    "curves",
+    "figure",
+    "grouped",
+    "in_line",
+    "holm",
+    "interval",
+    "load_study",
+    "one_interval",
+    "page",
+    "paired_p",
+    "rank",
+    "ranking",
+    "summary",
+    "table",
+    "table_rows",
+    "write_interval",
+    "write_p",
+]

@@ -1,0 +1,58 @@
+"""Draw the cases of a study for a paper, with their intervals over seeds."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from gossamer._results.references import as_shown
+from gossamer._study._file import Study
+from gossamer._study._privacy import has_privacy
+from gossamer._study._references import References, reference_means
+from gossamer._study._report import Found, grouped
+from gossamer._study._text import in_line
+from gossamer._util.statistics import interval
+from gossamer.errors import GossamerError
+from gossamer.report import Axis, Curve, draw_curves, positions, write_figures
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+_NAME_LETTERS = 80
+
+
+def study_figure(study: Study, found: Found, references: References, where: str | None, axis: Axis) -> Figure:
+    """Draw one situation, which need not be named if it is the only one. Raises GossamerError."""
+    groups = grouped(found)
+    if where is None and len(groups) == 1:
+        (where,) = groups
+    if where is None or where not in groups:
+        fix = f"name one of {', '.join(map(repr, groups))}" if groups else "correct the trials that failed"
+        raise GossamerError("a figure shows one situation that has results", study.name, fix)
+    curves = [_curve(name, own, axis) for name, own in groups[where].items()]
+    return draw_curves(curves, axis, study.metric, as_shown(reference_means(references, where), has_privacy(found)))
+
+
+def write_study_figures(study: Study, found: Found, references: References, folder: Path) -> None:
+    """Write the figures of each situation. With several, each has a subfolder. Raises GossamerError."""
+    groups = grouped(found)
+    for number, (where, cases) in enumerate(groups.items(), 1):
+        # LaTeX would take a dot in a path for the beginning of its extension.
+        name = f"{number}-{re.sub(r'[^A-Za-z0-9]+', '-', where)[:_NAME_LETTERS].strip('-')}" if len(groups) > 1 else ""
+        has_cost = all(outcome.cost for own in cases.values() for _, outcome in own)
+        write_figures(
+            partial(study_figure, study, found, references, where), folder / name, study.metric.name, has_cost
+        )
+
+
+def _curve(name: str, own: Found, axis: Axis) -> Curve:
+    """Average over seeds, in the rounds that had an evaluation."""
+    outcomes = [outcome for _, outcome in own]
+    is_tested = np.any([outcome.tested.any(axis=1) for outcome in outcomes], axis=0)
+    x = np.mean([positions(axis, outcome.node_bytes, outcome.cost) for outcome in outcomes], axis=0)
+    mean, half = interval(np.array([outcome.mean_score[is_tested] for outcome in outcomes]))
+    return Curve(in_line(name), x[is_tested], mean, mean - half, mean + half)

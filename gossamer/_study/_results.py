@@ -1,0 +1,405 @@
+"""Keep what trials found, and put it into one tidy table."""
+
+from __future__ import annotations
+
+import csv
+import io
+import math
+import zlib
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from operator import itemgetter
+from pathlib import Path
+from typing import Any, Final, Self
+from zipfile import BadZipFile
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._results.extra_columns import ExtraColumns, Values, extra_of, node_means
+from gossamer._results.guarantee import Guarantee
+from gossamer._results.last_scores import untested_nodes, with_last_scores
+from gossamer._results.learning import learning_warnings
+from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
+from gossamer._study._costs import Usage
+from gossamer._study._file import Trial, options_line
+from gossamer._study._text import in_csv
+from gossamer._util.files import whole_file
+from gossamer._util.formats import check_format
+from gossamer._util.outcome import row_scores, scores_of
+from gossamer.errors import RunError
+from gossamer.experiment import (
+    HEALS_NAMED,
+    PRIVACY_CORRECTED,
+    READING,
+    STATISTICS_APART,
+    Experiment,
+    has_partial_heal,
+    statistics_fault,
+)
+from gossamer.place import Row
+from gossamer.spec import ACCURACY, Metric
+from gossamer.timing import Cost, cost_of
+
+_FORMAT: Final = 1  # of a trial's file
+_ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
+_OPTIONAL: Final = ("traffic", "scores", "diverged", "last_scores")
+_COUNTS: Final = (6, 8, len(COUNTED))  # how many columns of `COUNTED` a file can have
+_EXTRA: Final = "extra."  # begins the names of extra columns in a file
+_TYPES = (np.int32, np.int32, np.float32, np.int64, np.int32, np.uint32)  # of an outcome's arrays
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """Hold what a trial found, [R, N]: R rounds, N nodes. NaN is what was not measured."""
+
+    correct: NDArray[np.int32]  # test samples predicted right
+    tested: NDArray[np.int32]  # of so many; 0: not evaluated
+    train_loss: NDArray[np.float32]
+    bytes_sent: NDArray[np.int64]
+    frames_lost: NDArray[np.int32]
+    weights_crc: NDArray[np.uint32]
+    # The columns of `COUNTED` summed over the rounds, [len(COUNTED), N]; older files have fewer, or none.
+    traffic: NDArray[np.int64] | None = field(default=None, kw_only=True)
+    extra: Mapping[str, Values] = field(default_factory=dict, kw_only=True)  # columns that only some trials have
+    scores: NDArray[np.float32] | None = field(default=None, kw_only=True)  # of other tasks than classification
+    metric: Metric = field(default=ACCURACY, kw_only=True)
+    diverged: NDArray[np.int64] | None = field(default=None, kw_only=True)  # rounds of each node, [N]
+    local: Values | None = field(default=None, kw_only=True)  # scores that count in place of the common test's
+    noted: tuple[str, ...] = field(default=(), kw_only=True)  # the warnings about the trial's data and boards
+    reading: int = field(default=READING, kw_only=True)  # how its data was read; 1 if its file does not say
+    usage: Usage | None = field(default=None, kw_only=True)  # what its cost is computed from
+    cost: Cost | None = field(default=None, kw_only=True)  # by the options of the trial that it is scored for
+    constant: float | None = field(default=None, kw_only=True)  # The score of the best constant answer.
+    # The common and the local scores that the PC measured for nodes that missed the last round, [2, N].
+    last_scores: Values | None = field(default=None, kw_only=True)
+    guarantee: Guarantee | None = field(default=None, kw_only=True)  # Only a private trial has one.
+
+    @classmethod
+    def of(
+        cls, rounds: Iterable[Sequence[Row]], liars: NDArray[np.bool_] | None = None, metric: Metric = ACCURACY
+    ) -> Outcome:
+        """Gather the rows of all rounds; what `liars` [N] know does not count."""
+        rows = list(rounds)
+        names = ("test_correct", "test_count", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
+        columns = [np.array([[row[name] for row in own] for own in rows]) for name in names]  # type: ignore[literal-required]
+        if liars is not None:
+            columns[0][:, liars] = columns[1][:, liars] = 0
+        counted = itemgetter(*COUNTED)
+        traffic = sum(np.array([counted(row) for row in own], np.int64).T for own in rows)
+        arrays = (column.astype(kind) for column, kind in zip(columns, _TYPES, strict=True))
+        scores = np.array([row_scores(own) for own in rows], np.float32) if "test_score" in rows[0][0] else None
+        diverged = np.array([[row["diverged"] for row in own] for own in rows], np.int64).sum(axis=0)
+        extra = _extra(rows, liars)
+        return cls(*arrays, traffic=np.asarray(traffic), extra=extra, scores=scores, metric=metric, diverged=diverged)
+
+    def scored_for(self, trial: Trial) -> Outcome:
+        """Add the trial's cost, and use the local scores if it asks for them; the common ones become a column."""
+        priced = self.priced(trial.experiment)
+        if not trial.is_local:
+            return priced
+        extra, overflowed = dict(self.extra), np.isinf(self.score)
+        local = np.where(overflowed, np.inf, extra.pop(trial.metric.name, np.nan))  # extra columns have no infinity
+        extra = {self.metric.name: np.where(overflowed, np.nan, self.score), **extra}
+        return replace(priced, metric=trial.metric, extra=extra, local=local)
+
+    def priced(self, experiment: Experiment) -> Self:
+        """Add the modelled cost under an experiment's options, if the outcome has what that takes."""
+        if self.usage is None:
+            return self
+        return replace(self, cost=cost_of(experiment, self.usage.workload, self.usage.counts, self.reading))
+
+    def extra_means(self, name: str) -> Values:
+        """Return an extra column's mean over the nodes, [R]; NaN if the trial has no such column."""
+        return node_means(self.extra[name]) if name in self.extra else np.full(len(self.tested), np.nan)
+
+    def warnings(self, experiment: Experiment) -> list[str]:
+        """Say what went wrong with the trial's data, training and messages."""
+        found = [*self.noted, *(self.cost.warnings if self.cost else ())]
+        if self.traffic is None or self.traffic.shape not in {(n, experiment.experiment.nodes) for n in _COUNTS}:
+            return found
+        sums = dict(zip(COUNTED, self.traffic, strict=False))
+        found += [] if self.diverged is None else divergence_warnings(self.diverged, sums["present"])
+        found += experiment_warnings(experiment, sums, len(self.tested))
+        found += learning_warnings(experiment, self._measured(is_local=False), self.constant, int(self.tested.max()))
+        return found + traffic_warnings(experiment, sums)
+
+    def is_outdated(self, experiment: Experiment) -> bool:
+        """Tell whether an earlier version was wrong about privacy, healing or statistics, or left weights untested."""
+        if self.reading < PRIVACY_CORRECTED and experiment.train.is_private:
+            return True
+        if self.reading < HEALS_NAMED and has_partial_heal(experiment.faults, experiment.experiment.rounds):
+            return True
+        if self.reading < STATISTICS_APART and experiment.network.statistics.size:
+            rejected = self.traffic is not None and self.traffic[COUNTED.index("messages_rejected")].any()
+            if rejected or statistics_fault(experiment):
+                return True
+        if self.last_scores is not None or self.traffic is None or experiment.experiment.eval_every == 1:
+            return False
+        took_part = self.traffic[COUNTED.index("present")] > 0
+        if took_part.shape != self.tested.shape[1:]:
+            return False
+        # The tests of liars are not kept, and a file does not say which nodes lie.
+        liars = min(experiment.faults.liars, int((took_part & ~self.tested.any(axis=0)).sum()))
+        return len(untested_nodes(self.weights_crc, self.tested, took_part)) > liars
+
+    def fits(self, experiment: Experiment) -> bool:
+        """Return whether this may be what the experiment's run finds: by the arrays' shapes and types."""
+        shape = (experiment.experiment.rounds, experiment.experiment.nodes)
+        if not experiment.network.objective.has_classes and (self.scores is None or self.scores.shape != shape):
+            return False
+        if self.last_scores is not None and self.last_scores.shape != (2, shape[1]):
+            return False
+        own: list[NDArray[Any]] = [getattr(self, name) for name in _ARRAYS]
+        return all(array.shape == shape and array.dtype == kind for array, kind in zip(own, _TYPES, strict=True))
+
+    @cached_property
+    def score(self) -> NDArray[np.float64]:
+        """Return the task's metric; of a node that was not evaluated, what it had before."""
+        values = self._measured(is_local=self.local is not None)
+        for number in range(1, len(values)):
+            values[number] = np.where(np.isnan(values[number]), values[number - 1], values[number])
+        return values
+
+    def _measured(self, is_local: bool) -> NDArray[np.float64]:
+        """Return a new array of the common or the local scores; NaN where a node was not evaluated."""
+        own = {} if self.scores is None else {"test_score": self.scores.astype(np.float64)}
+        values = scores_of({"test_correct": self.correct, "test_count": self.tested, **own})
+        if is_local and self.local is not None:
+            values = self.local.copy()
+        last = [] if self.last_scores is None else self.last_scores[int(is_local)].tolist()
+        return with_last_scores(values, {node: score for node, score in enumerate(last) if not math.isnan(score)})
+
+    @cached_property
+    def mean_score(self) -> NDArray[np.float64]:
+        """Return the mean over the nodes that were ever evaluated, [R]."""
+        return _mean(self.score)
+
+    @property
+    def accuracy(self) -> NDArray[np.float64]:
+        """Return `score`, by its name in classification."""
+        return self.score
+
+    @property
+    def mean_accuracy(self) -> NDArray[np.float64]:
+        """Return `mean_score`, by its name in classification."""
+        return self.mean_score
+
+    def reaches(self, scores: NDArray[np.float64], target: float) -> NDArray[np.bool_]:
+        """Tell which scores are the target or better."""
+        return np.asarray(self.metric.merit(scores) >= self.metric.merit(target))
+
+    @cached_property
+    def node_bytes(self) -> NDArray[np.float64]:
+        """Return the bytes that a node has sent since the start, mean over the nodes, [R]."""
+        mean: NDArray[np.float64] = self.bytes_sent.cumsum(axis=0).mean(axis=1)
+        return mean
+
+    def figures(self, target: float | None) -> dict[str, float | int]:
+        """Return the figures of the table; NaN where the target was not met, or nothing was measured.
+
+        Those of scores are named after the metric. fairness is Jain's index of the nodes' scores: 1 if all are equal,
+        1 / N if one has everything.
+        """
+        name, final = self.metric.name, self.score[-1][~np.isnan(self.score[-1])]
+        worst, best = self.metric.worst_and_best(final)
+        is_finite = len(final) > 0 and bool(np.isfinite(final).all())
+        fairness = final.sum() ** 2 / (len(final) * (final**2).sum()) if is_finite and final.any() else math.nan
+        found: dict[str, float | int] = {
+            name: float(final.mean()) if len(final) else math.nan,
+            f"{name}_worst": float(worst),
+            f"{name}_best": float(best),
+            f"{name}_std": float(final.std()) if is_finite else math.nan,
+            "fairness": float(fairness),
+            "bytes_node": float(self.node_bytes[-1]),
+            "bytes_all": int(self.bytes_sent.sum()),
+            "frames_lost": int(self.frames_lost.sum()),
+        }
+        rounds = {"": len(self.tested)}
+        if target is not None:
+            met = np.nonzero(self.reaches(self.mean_score, target))[0]
+            rounds |= {"_to_target": int(met[0]) + 1} if len(met) else {}
+            found["rounds_to_target"] = int(met[0]) + 1 if len(met) else float("nan")
+            found["bytes_to_target"] = float(self.node_bytes[met[0]]) if len(met) else float("nan")
+        for until in ("", "_to_target") if target is not None else ("",):
+            seconds, joules = self.cost.after(rounds.get(until)) if self.cost else (math.nan, math.nan)
+            found |= {f"modelled_seconds{until}": seconds, f"joules{until}": joules}
+        return found
+
+    def cost_curves(self) -> dict[str, Values]:
+        """Return the modelled seconds and all nodes' joules since the start, each [R]; NaN if they are not known."""
+        if self.cost is None:
+            return dict.fromkeys(("modelled_seconds", "joules"), np.full(len(self.tested), np.nan))
+        return {"modelled_seconds": self.cost.elapsed_s, "joules": self.cost.spent_j.sum(axis=1)}
+
+
+@dataclass(frozen=True)
+class TimedOutcome(Outcome):
+    """Hold also when free nodes reported their rounds, which no file keeps."""
+
+    at_s: NDArray[np.float64]
+
+    @classmethod
+    def of(
+        cls, rounds: Iterable[Sequence[Row]], liars: NDArray[np.bool_] | None = None, metric: Metric = ACCURACY
+    ) -> TimedOutcome:
+        """Gather the rows as `Outcome` does."""
+        rows = list(rounds)
+        at_s = np.array([[row.get("at_s", 0.0) for row in own] for own in rows])
+        return cls(**vars(Outcome.of(rows, liars, metric)), at_s=at_s)
+
+    @cached_property
+    def in_time(self) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
+        """Return the moments of reports, ascending, and after each the mean score that nodes last reported.
+
+        Until its first test, a node counts as 0, or with the run's greatest error; one without any does not count.
+        """
+        tested = ~np.isnan(self.score[-1])
+        scores = self.score[:, tested]
+        start = 0.0 if self.metric.is_fraction else scores[np.isfinite(scores)].max(initial=0)
+        gains = np.diff(np.where(np.isfinite(scores), scores, start), axis=0, prepend=start).ravel() / tested.sum()
+        moments_s, which = np.unique(self.at_s[:, tested].ravel(), return_inverse=True)
+        return moments_s, start + np.bincount(which, gains).cumsum(dtype=np.float64)
+
+    def seconds_until(self, target: float) -> float:
+        """Return when that mean reaches a target; else the end of the run."""
+        moments_s, means = self.in_time
+        reached = self.reaches(means, target)
+        return float(moments_s[reached.argmax() if reached.any() else -1])
+
+
+class Cache:
+    """Keep outcomes in a folder, one file a trial, named by what it ran."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    def make(self) -> None:
+        """Make the folder, if it is missing. Raises RunError."""
+        try:
+            self._folder.mkdir(parents=True, exist_ok=True)
+        except OSError as error:
+            what = f"cannot be written: {error.strerror or error}"
+            raise RunError(what, str(self._folder), "choose another --out") from error
+
+    def digests(self) -> set[str]:
+        """Return the digests of the trials that have a file."""
+        return {path.stem for path in self._folder.glob("*.npz")}
+
+    def load(self, trial: Trial) -> Outcome | None:
+        """Return what was found before; None if nothing was, or it cannot be it. Raises RunError: a newer format."""
+        try:
+            with self._path(trial).open("rb") as file, np.load(file, allow_pickle=False) as arrays:
+                check_format(arrays.get("format"), _FORMAT, self._path(trial))
+                extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
+                later = {name: arrays.get(name) for name in _OPTIONAL}
+                later |= {"noted": tuple(map(str, arrays.get("noted", ()))), "reading": int(arrays.get("reading", 1))}
+                later["constant"] = float(arrays["constant"].item()) if "constant" in arrays else None
+                later["guarantee"] = Guarantee(*map(float, arrays["guarantee"])) if "guarantee" in arrays else None
+                later["usage"] = Usage.read(arrays, arrays["tested"].shape)
+                metric = trial.experiment.network.objective.metric
+                outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
+        except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
+            return None
+        return outcome.scored_for(trial) if outcome.fits(trial.experiment) else None
+
+    def save(self, trial: Trial, outcome: Outcome) -> None:
+        """Keep an outcome: the whole file, or none. Raises RunError."""
+        path = self._path(trial)
+        try:
+            with whole_file(path) as partial, partial.open("wb") as file:
+                arrays = {name: getattr(outcome, name) for name in _ARRAYS}
+                arrays |= {_EXTRA + name: values for name, values in outcome.extra.items()}
+                arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
+                arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
+                arrays |= {} if outcome.constant is None else {"constant": np.array(outcome.constant)}
+                arrays |= {} if outcome.guarantee is None else {"guarantee": np.array(outcome.guarantee)}
+                arrays |= outcome.usage.arrays() if outcome.usage else {}
+                np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(outcome.reading), **arrays)
+        except OSError as error:
+            mend = "free some disk space and repeat the command; finished runs are kept"
+            raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
+
+    def forget(self, trial: Trial) -> None:
+        """Delete an outcome that is wrong, if the folder allows it."""
+        with suppress(OSError):
+            self._path(trial).unlink()
+
+    def _path(self, trial: Trial) -> Path:
+        return self._folder / f"{trial.digest}.npz"
+
+
+def table(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> str:
+    """Return the tidy table as CSV, one row a trial: the same bytes whenever the study is run again."""
+    return as_csv(table_rows(found, target))
+
+
+def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> list[dict[str, Any]]:
+    """Return the rows of that table."""
+    names, is_tuned = extra_names(found), any(trial.setting for trial, _ in found)
+    is_private = any(outcome.guarantee for _, outcome in found)
+    return [
+        {"case": trial.case, **trial.situation, "seed": trial.seed, **outcome.figures(target)}
+        | ((outcome.guarantee or Guarantee(math.nan, math.nan))._asdict() if is_private else {})
+        | {name: float(outcome.extra_means(name)[-1]) for name in names}
+        | ({"setting": options_line(trial.setting)} if is_tuned else {})
+        | {"digest": trial.digest}
+        for trial, outcome in found
+    ]
+
+
+def curves(found: Sequence[tuple[Trial, Outcome]]) -> str:
+    """Return the learning curves as CSV, one row a trial and round."""
+    rows: list[Mapping[str, Any]] = []
+    names = extra_names(found)
+    for trial, outcome in found:
+        keys = {"case": trial.case, **trial.situation, "seed": trial.seed}
+        worst, loss = outcome.metric.worst_and_best(outcome.score)[0], _mean(outcome.train_loss.astype(np.float64))
+        columns = {
+            outcome.metric.name: outcome.mean_score,
+            f"{outcome.metric.name}_worst": worst,
+            "train_loss": loss,
+            "bytes_node": outcome.node_bytes,
+            **outcome.cost_curves(),
+            **{name: outcome.extra_means(name) for name in names},
+        }
+        for number in range(len(loss)):
+            rows.append({**keys, "round": number, **{name: float(values[number]) for name, values in columns.items()}})
+    return as_csv(rows)
+
+
+def _extra(rounds: Sequence[Sequence[Row]], liars: NDArray[np.bool_] | None) -> dict[str, Values]:
+    columns = ExtraColumns(len(rounds[0]))
+    for rows in rounds:
+        columns.add(extra_of(rows, len(rows)))
+    return {name: own if liars is None else np.where(liars, np.nan, own) for name, own in columns.arrays().items()}
+
+
+def extra_names(found: Iterable[tuple[Trial, Outcome]]) -> list[str]:
+    """Name the extra columns that any of the trials has."""
+    return list(dict.fromkeys(name for _, outcome in found for name in outcome.extra))
+
+
+def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    writer.writerow(rows[0])
+    writer.writerows([_cell(value) for value in row.values()] for row in rows)
+    return text.getvalue()
+
+
+def _cell(value: Any) -> str:
+    """Write a number with nine digits, which tell all bits of what a node measured; NaN as nothing."""
+    if isinstance(value, float):
+        return "" if value != value else f"{value:.9g}"
+    if isinstance(value, str):
+        return in_csv(value)
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _mean(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    count = (~np.isnan(values)).sum(axis=1)
+    with np.errstate(invalid="ignore"):
+        return np.where(count > 0, np.where(np.isnan(values), 0.0, values).sum(axis=1) / count, np.nan)
