@@ -23,7 +23,6 @@ class Subsystem:
     tests: Sequence[str] = ()
     always: Sequence[str] = ()
     steps: Sequence[str] = ()
-    passed_at: str | None = None
 
 
 def git(*arguments: str) -> set[str]:
@@ -61,10 +60,7 @@ def rotated_out() -> list[str]:
     for subsystem in (Subsystem(**table) for table in rules.values()):
         members = matching(test_files, subsystem.tests) | set(subsystem.steps)
         rotating |= members
-        untested = matching(changed, subsystem.sources)
-        if untested and subsystem.passed_at:
-            untested = matching(changed_since(subsystem.passed_at), subsystem.sources)
-        needed |= members if untested else matching(members, subsystem.always)
+        needed |= members if matching(changed, subsystem.sources) else matching(members, subsystem.always)
     return sorted(name for name in rotating - needed if zlib.crc32(name.encode()) % turns != len(releases) % turns)
 
 

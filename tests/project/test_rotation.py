@@ -24,6 +24,8 @@ steps = ["tf"]
 """
 FRAMES = "tests/radio/test_frames.py"
 PICTURES = "tests/radio/test_pictures.py"
+WEIGHTS = "tests/tflite/test_weights_file.py"
+PRECISION = "tests/onnx/test_precision.py"
 
 pytestmark = pytest.mark.skipif(not shutil.which("git") or not (ROOT / ".git").exists(), reason="this is no clone")
 
@@ -86,22 +88,33 @@ def test_a_source_that_an_earlier_commit_moved_away_is_a_change(clone: Path) -> 
     assert left_out_in_three_turns(clone) == ["tf", "tf"]
 
 
-def test_changed_sources_that_have_passed_rotate_until_they_change_again(clone: Path) -> None:
-    write(clone / "radio/deep/send.c", "changed")
-    git(clone, "commit", "-am", "change")
-    passed_at = git(clone, "rev-parse", "HEAD")
-    write(clone / ".ci/rotation.toml", RULES.replace("[radio]", f'[radio]\npassed_at = "{passed_at}"'))
-    assert left_out_in_three_turns(clone) == sorted(2 * [FRAMES, PICTURES, "tf"])
-    write(clone / "radio/deep/send.c", "changed again")
-    assert left_out_in_three_turns(clone) == ["tf", "tf"]
+@pytest.mark.parametrize(
+    ("changed", "rotating"),
+    [
+        ("README.md", {WEIGHTS, PRECISION, "tf"}),
+        ("codegen/emit.py", set()),
+        ("gossamer/_exporting/new/module.py", set()),
+        ("models/files/new.py", {WEIGHTS}),
+        ("firmware/q8/new.h", {"tf"}),
+    ],
+)
+def test_the_projects_rules_run_the_tests_of_a_changed_folder(clone: Path, changed: str, rotating: set[str]) -> None:
+    shutil.copy(ROOT / ".ci/rotation.toml", clone / ".ci")
+    for name in WEIGHTS, PRECISION:
+        write(clone / name, name)
+    for command in "add .", "commit --amend -m release":
+        git(clone, *command.split())
+    write(clone / changed, "changed")
+    assert set(left_out_in_three_turns(clone)) == rotating
 
 
-def test_every_pattern_of_the_rules_matches_a_file() -> None:
+def test_every_pattern_of_the_rules_matches_a_file_and_sources_are_whole_folders() -> None:
     """After a rename, a stale pattern would hide all changes to a subsystem."""
     rules = tomllib.loads((ROOT / ".ci/rotation.toml").read_text("utf-8"))
     del rules["turns"]
     patterns = rules.pop("shared_sources")
     for table in rules.values():
+        assert all(source.endswith("/*") and (ROOT / source[:-2]).is_dir() for source in table["sources"])
         patterns += [*table["sources"], *table.get("tests", ()), *table.get("always", ())]
     files = git(ROOT, "ls-files").splitlines()
     assert not [pattern for pattern in patterns if not matching(files, pattern)]
