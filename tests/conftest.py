@@ -127,9 +127,13 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Save the time of importing files that have no quick test."""
-    if config.option.quick and collection_path.match("test_*.py"):
+    """Save the time of importing files that have no test for `make test` or `make test-realtime`."""
+    if not collection_path.match("test_*.py"):
+        return None
+    if config.option.quick:
         return bool(_ALL_LONG.search(collection_path.read_text("utf-8"))) or None
+    if config.option.markexpr == "(long or slow) and realtime" and not any(map(collection_path.match, REALTIME_FILES)):
+        return "realtime" not in collection_path.read_text("utf-8") or None
     return None
 
 

@@ -227,6 +227,15 @@ def test_the_listed_files_exist_and_get_the_marker_realtime(tmp_path: Path) -> N
     assert re.findall(r"PASSED .*/(\w+)", pytest_in(tmp_path, files, "-rp", "-mrealtime").stdout) == ["test_mqtt"]
 
 
+@pytest.mark.long
+def test_a_run_in_real_time_imports_only_files_with_such_tests(tmp_path: Path) -> None:
+    (tmp_path / "tests/link").mkdir(parents=True)
+    test = "@pytest.mark.long\ndef test(): pass"
+    files = {"link/test_mqtt.py": test, "test_a.py": f"@pytest.mark.realtime\n{test}", "test_b.py": "raise OSError"}
+    done = pytest_in(tmp_path, files, "-m", "(long or slow) and realtime")
+    assert done.returncode == 0 and "2 passed" in done.stdout
+
+
 def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: Path) -> None:
     def case(file: str, name: str, more: str = "") -> str:
         cpu = '<properties><property name="cpu_s" value="2"/></properties>'
@@ -257,13 +266,12 @@ def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: 
 
 # These take the place of all that .ci/run and the Makefile start, and note how they were called.
 STAND_INS = {
-    ".venv/bin": "actionlint apt-get check-jsonschema clang-format docker-registry gossamer hf micromamba mypy python "
-    "ruff shellcheck",
+    ".venv/bin": "actionlint apt-get check-jsonschema chrt clang-format docker-registry gossamer hf micromamba mypy "
+    "python ruff shellcheck",
     ".venv-tf/bin": "python",
     ".ci": "bare-debian",
     "scripts": "check_core check_javascript check_parts setup",
 }
-GIT = 'case $2 in HEAD) echo "$COMMIT" ;; --is-shallow-repository) echo false ;; esac'
 needs_linux = pytest.mark.skipif(sys.platform != "linux" or not shutil.which("make"), reason="CI needs Linux and make")
 
 
@@ -276,7 +284,7 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "firmware/port/esphome").mkdir(parents=True)
     note = 'echo "${0##*/} $*" >>"$CALLS"'
     scripts = {f"{place}/{name}": note for place, names in STAND_INS.items() for name in names.split()}
-    scripts[".venv/bin/git"] = GIT
+    scripts[".venv/bin/git"] = "echo false"  # The clone is not shallow.
     scripts[".venv/bin/id"] = "echo 0"
     (folder / ".ci/rotation.py").write_text("")
     for name, text in scripts.items():
@@ -286,10 +294,12 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def calls_of(arguments: str, stand_ins: Path, folder: Path, commit: str = "0000000") -> list[str]:
+def calls_of(arguments: str, stand_ins: Path, folder: Path, released: int = 20) -> list[str]:
     """Run .ci/run in a copy of the stand-ins, and return the commands that it started."""
     shutil.copytree(stand_ins, folder)
-    environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "CALLS": str(folder / "calls"), "COMMIT": commit}
+    (folder / "tests/compatibility").mkdir(parents=True)
+    (folder / "tests/compatibility/releases.py").write_text("RELEASED = (\n" + '    "0123abc",\n' * released + ")\n")
+    environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "CALLS": str(folder / "calls")}
     done = subprocess.run([folder / ".ci/run", *arguments.split()], env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return (folder / "calls").read_text().replace(str(folder), "").splitlines()
@@ -298,19 +308,19 @@ def calls_of(arguments: str, stand_ins: Path, folder: Path, commit: str = "00000
 @needs_linux
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("arguments", "commit", "systems"),
+    ("arguments", "released", "systems"),
     [
-        ("", "00000a0", "windows"),
-        ("", "00000a1", "arm"),
-        ("--system windows", "00000a1", "windows"),
-        ("--all", "00000a1", "windows arm"),
-        ("--system arm --all", "00000a0", "arm"),
+        ("", 20, "windows"),
+        ("", 21, "arm"),
+        ("--system windows", 21, "windows"),
+        ("--all", 21, "windows arm"),
+        ("--system arm --all", 20, "arm"),
     ],
 )
 def test_the_systems_take_turns_and_only_their_packages_are_installed(
-    arguments: str, commit: str, systems: str, stand_ins: Path, tmp_path: Path
+    arguments: str, released: int, systems: str, stand_ins: Path, tmp_path: Path
 ) -> None:
-    calls = calls_of(f"{arguments} systems", stand_ins, tmp_path / "clone", commit)
+    calls = calls_of(f"{arguments} systems", stand_ins, tmp_path / "clone", released)
     assert f"python scripts/check_systems.py {systems} macos" in calls
     packages = " ".join(call for call in calls if call.startswith("apt-get install")).split()
     assert ("wine" in packages, "qemu-user" in packages) == ("windows" in systems, "arm" in systems)
@@ -319,18 +329,26 @@ def test_the_systems_take_turns_and_only_their_packages_are_installed(
 @needs_linux
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("arguments", "commit", "releases"),
+    ("arguments", "released", "releases"),
     [
-        ("", "0000009", ["12"]),
-        ("", "000000a", ["13"]),
-        ("--debian 12", "000000a", ["12"]),
-        ("--all", "0", ["12", "13"]),
+        ("", 21, ["12"]),
+        ("", 22, ["13"]),
+        ("--debian 12", 22, ["12"]),
+        ("--all", 20, ["12", "13"]),
     ],
 )
-def test_the_releases_of_debian_take_turns(arguments, commit, releases, stand_ins, tmp_path) -> None:
-    calls = calls_of(f"{arguments} bare", stand_ins, tmp_path / "clone", commit)
+def test_the_releases_of_debian_take_turns(arguments, released, releases, stand_ins, tmp_path) -> None:
+    calls = calls_of(f"{arguments} bare", stand_ins, tmp_path / "clone", released)
     assert re.findall(r"bare-debian --debian (\d+)", " ".join(calls)) == releases
     assert not any(call.startswith(("setup", "micromamba")) for call in calls)
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(("released", "share"), [(19, "10/10"), (20, "1/10")])
+def test_each_release_takes_the_next_share(released: int, share: str, stand_ins: Path, tmp_path: Path) -> None:
+    calls = calls_of("long realtime", stand_ins, tmp_path / "clone", released)
+    assert re.findall(r"--share=(\S+)", " ".join(calls)) == [share, share]
 
 
 @needs_linux
@@ -354,11 +372,27 @@ def test_a_step_that_fails_after_the_tests_have_ended_fails_the_run(stand_ins, t
 
 @needs_linux
 @pytest.mark.long
-def test_tests_in_real_time_start_after_all_other_steps_have_ended(stand_ins, tmp_path) -> None:
+def test_tests_in_real_time_start_after_the_steps_that_would_compete(stand_ins, tmp_path) -> None:
     slow = shutil.copytree(stand_ins, tmp_path / "slow")
     script = '#!/bin/sh\ncase $1 in *check_systems.py) sleep 3 ;; esac\necho "$*" >>"$CALLS"\n'
     (slow / ".venv/bin/python").write_text(script)
-    assert "realtime.xml" in calls_of("systems types core long realtime", slow, tmp_path / "clone")[-1]
+    assert "realtime.xml" in calls_of("systems long realtime", slow, tmp_path / "clone")[-1]
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("step", "program"), [("types", ".venv/bin/mypy"), ("core", "scripts/check_core"), ("tf", ".venv-tf/bin/python")]
+)
+def test_a_step_beside_them_takes_only_idle_time_and_can_fail_the_run(
+    step: str, program: str, stand_ins: Path, tmp_path: Path
+) -> None:
+    broken = shutil.copytree(stand_ins, tmp_path / "broken")
+    wait = 'until grep -q realtime.xml "$CALLS"; do sleep 0.2; done'
+    (broken / program).write_text(f"#!/bin/sh\ntimeout 300 sh -c '{wait}' && sleep 1\necho late; exit 1\n")
+    (broken / ".venv/bin/chrt").write_text('#!/bin/sh\necho "policy $1"\n')
+    with pytest.raises(AssertionError, match=f"(?s)=== step {step}\\s+policy --idle.*late.*=== failed"):
+        calls_of(f"{step} realtime", broken, tmp_path / "clone")
 
 
 @needs_linux
@@ -395,7 +429,7 @@ def work_in(calls: list[str]) -> set[str]:
     for call in calls:
         if "check_systems.py" in call:
             work |= {f"check_systems.py {system}" for system in call.split()[2:]}
-        elif not call.startswith(("apt-get", "micromamba")):
+        elif not call.startswith(("apt-get", "chrt", "micromamba")):
             work.add(re.sub(r" --part=\S+", "", call))
     return work
 
