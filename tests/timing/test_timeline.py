@@ -60,6 +60,19 @@ def test_each_unit_of_work_is_charged_at_its_price(tmp_path: Path) -> None:
     assert timeline.spent_s(1, 2) == pytest.approx((3 * (5857e-6 + 1890e-6), FLASH_S))
 
 
+def test_the_expected_time_includes_each_checkpoint(tmp_path: Path) -> None:
+    job = free_job(tmp_path, time={"checkpoint_every": 3})
+    timeline = Timeline(job, replace(Workload.rehearsed(job), checkpoint_bytes=np.full(4, 5400)))
+    assert timeline.expected_s(1, 7) - 7 * timeline.expected_s(1, 1) == pytest.approx(2 * FLASH_S)
+
+
+def test_the_largest_of_overlapping_slowdowns_counts(tmp_path: Path) -> None:
+    events = [{"at": f"round {at}", "do": "slow", "nodes": [1], "factor": n} for at, n in ((1, 2), (2, 5), (2, 3))]
+    timeline = Timeline(free_job(tmp_path, faults={"event": events}))
+    usual_s, *slowed_s = (timeline.task_s(1, ROUND, number, ()) for number in range(3))
+    assert slowed_s == pytest.approx([2 * usual_s, 5 * usual_s])
+
+
 def test_counts_become_a_boards_cycles_without_the_test(tmp_path: Path) -> None:
     job = free_job(tmp_path, time={"clock_mhz": 1}, policy={"name": "local"})
     timeline, counts = Timeline(job), predict(job)[1].round().astype(int).tolist()
