@@ -12,6 +12,7 @@ from typing import Final
 from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen._output import write_generated
 from gossamer.job import Job
+from gossamer.native import FIRMWARE as FIRMWARE  # noqa: PLC0414  # It was released in this module.
 from gossamer.native import memory_plan, rules_text
 from gossamer.spec import roles_of
 from gossamer.spec.constants import (
