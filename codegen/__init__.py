@@ -15,6 +15,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._conversions import conversions
     from gossamer.codegen._esp32s3.cores import Split
     from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
+    from gossamer.codegen._formats._downloads import refuse_download
     from gossamer.codegen._formats.fixed import Fixed
     from gossamer.codegen._formats.model_file import plain_bytes
     from gossamer.codegen._formats.read import parse_model, read_model
@@ -34,6 +35,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._labels import Classes, detected_classes, find_classes, last_operator
     from gossamer.codegen._literals import c_string, real
     from gossamer.codegen._output import WEIGHTS_SUFFIX, refuse_foreign, write_all
+    from gossamer.codegen._package._room import CLASSIC_BLOCK_BYTES, classic_notes, room_warnings
     from gossamer.codegen._package.folder import namesakes, write_package, written_before
     from gossamer.codegen._package.kinds import (
         LIBRARY_HEADERS,

@@ -13,7 +13,7 @@ from gossamer.codegen.ir import ModelError
 _NO_DATA: Final = re.compile(rb"(?://|#)[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)  # comments, and the preprocessor's lines
 _ARRAYS: Final = re.compile(rb"\{([\s0-9a-fA-FxX,]+)\}")
 _IDENTIFIER: Final = re.compile(rb"\{(\s*0x\w\w?,){4}\s*0x54,\s*0x46,\s*0x4c,\s*0x33", re.IGNORECASE)  # It spells TFL3.
-_WITHOUT_EON: Final = (
+WITHOUT_EON: Final = (
     "deploy the project as a C++ library without the EON Compiler (choose TensorFlow Lite), "
     "and give the file in its folder tflite-model that holds the model's bytes"
 )
@@ -38,12 +38,12 @@ def _explain_absence(text: bytes, path: Path) -> None:
         raise ModelError("it only includes the model's file", str(path), f"give {included[1].decode()}")
     if b"edge-impulse-sdk/" in text and re.search(rb"TfLiteStatus\s+\w+_invoke\s*\(", text):
         what = "this is code from Edge Impulse's EON Compiler, which holds no .tflite model"
-        raise ModelError(what, str(path), _WITHOUT_EON)
+        raise ModelError(what, str(path), WITHOUT_EON)
     if re.search(rb"extern\s+const\s+(unsigned char|uint8_t)\s+\w+\s*\[", text):
         what = "no array in it is a .tflite model, but it declares one that is defined elsewhere"
         raise ModelError(what, str(path), "give the .c, .cc or .cpp file with the bytes")
     if b"edge-impulse-sdk/" in text or b"EI_CLASSIFIER_" in text:
-        raise ModelError("this file of an Edge Impulse library holds no model", str(path), _WITHOUT_EON)
+        raise ModelError("this file of an Edge Impulse library holds no model", str(path), WITHOUT_EON)
 
 
 def _values(array: bytes) -> bytes:

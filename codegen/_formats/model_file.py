@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.codegen._formats import _c_array, _keras, _onnx, _pytorch, _schema
+from gossamer.codegen._formats._downloads import refuse_download
 from gossamer.codegen._formats._reader import Reader
 from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._formats.write import write
@@ -32,6 +33,7 @@ def load(path: Path, fixed: Fixed | None = None, *, is_for_cut: bool = False) ->
     A graph has the `fixed` inputs built in, and bytes do not. A file that no reader claims counts as a .tflite file.
     Raises ModelError; GossamerError if the format needs a package that is not installed.
     """
+    refuse_download(path)
     data = plain_bytes(path, "the path of a model's file")
     reader = find_reader(path, data) or _TFLITE
     model: Graph | bytes

@@ -38,7 +38,7 @@ _COMPONENTS: Final = (
     "main bootloader console cxx driver efuse esp_common esp_rom esp_system esp_timer freertos hal heap json log lwip "
     "mbedtls newlib pthread riscv soc vfs xtensa"
 ).split()
-_FREE_RAM_BYTES: Final = 280_000  # An ESP32-S3 has about this much in one piece, without Wi-Fi.
+FREE_RAM_BYTES: Final = 280_000  # An ESP32-S3 has about this much in one piece, without Wi-Fi.
 _PROGRAM_BYTES: Final = 400_000  # This is a generous estimate of the code, with ESP-IDF's own.
 _APP_OFFSET: Final = 0x10000
 _MIB: Final = 1 << 20
@@ -57,6 +57,12 @@ class Contents:
     def largest(self) -> Program:
         """The program with the largest arena, for which the example is written."""
         return max(self.programs.values(), key=lambda program: program.ends.size_bytes if program.ends else 0)
+
+    @property
+    def app_bytes(self) -> int:
+        """An estimate of the flash that the example takes."""
+        constant_bytes = max(program.flash_bytes for program in self.programs.values())
+        return _PROGRAM_BYTES + constant_bytes + sum(values.nbytes for values in self.sample.inputs)
 
 
 def title_of(package: Package, name: str) -> str:
@@ -89,7 +95,7 @@ def package_files(package: Package, contents: Contents) -> dict[str, bytes]:
 def _component(contents: Contents, symbol: str) -> dict[str, str]:
     program = contents.largest
     name = program.settings.name
-    needs_psram = program.settings.psram or (program.ends is not None and program.ends.size_bytes > _FREE_RAM_BYTES)
+    needs_psram = program.settings.psram or (program.ends is not None and program.ends.size_bytes > FREE_RAM_BYTES)
     include = "-iquote" if name in LIBRARY_HEADERS else "-I"
     libraries = " -lm" if b"<math.h>" in contents.headers.get(f"{name}_scaling.h", b"") else ""
     usage = """\
@@ -145,8 +151,7 @@ def _configuration(contents: Contents, *, needs_psram: bool) -> dict[str, str]:
         common += ["CONFIG_SPIRAM=y", "CONFIG_SPIRAM_IGNORE_NOTFOUND=y"]
         chip += ["# Remove the next line for a module with quad PSRAM, such as N8R2.", "CONFIG_SPIRAM_MODE_OCT=y"]
         chip += ["CONFIG_SPIRAM_SPEED_80M=y"]
-    constant_bytes = max(program.flash_bytes for program in contents.programs.values())
-    app_bytes = _PROGRAM_BYTES + constant_bytes + sum(values.nbytes for values in contents.sample.inputs)
+    app_bytes = contents.app_bytes
     if app_bytes > _MIB:
         flash_mib = 1 << ((app_bytes + _APP_OFFSET) // _MIB).bit_length()
         common += [f"CONFIG_ESPTOOLPY_FLASHSIZE_{flash_mib}MB=y", "CONFIG_PARTITION_TABLE_CUSTOM=y"]

@@ -23,7 +23,7 @@ from typing import Any, Final
 from gossamer._exporting.picture_scaling import picture_scaling
 from gossamer._typed import SUFFIX, EncoderError, beside
 from gossamer._util.files import whole_file
-from gossamer.codegen import last_operator, parse_model
+from gossamer.codegen import last_operator, parse_model, refuse_download
 from gossamer.codegen.ir import DType, Graph, Tensor
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet, read_backbone
@@ -62,6 +62,7 @@ def _is_export(path: Path) -> bool:
 def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
     """Export a .tflite file with one input and one output; return a summary. Raises GossamerError, OSError."""
     refuse_output(out)
+    refuse_download(model)
     files, targets = {"model.tflite": model.read_bytes()}, {}
     graph = _read(files["model.tflite"], str(model))
     first, last = graph.inputs[0], graph.outputs[0]

@@ -151,10 +151,11 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     for part in parts:
         others |= conversions(part.program, classes if part is parts[-1] else None)
     last_lines: list[str] = []
+    warnings: list[str] = []
     if packaging is None:
         files = _write(parts, request, others)
     else:
-        files, last_lines = packaging.write(parts[0].program, parts[0].graph, classes, others, listener.note)
+        files, last_lines, warnings = packaging.write(parts[0].program, parts[0].graph, classes, others, listener.note)
     equal, reports = True, []
     for part in parts:
         _report(part, request, files, listener)
@@ -182,7 +183,7 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
                     listener.say(line)
     for line in last_lines:
         listener.say(line)
-    warnings = list(verdict.warnings) if verdict else []
+    warnings += verdict.warnings if verdict else ()
     for part in parts:
         warnings += usage_warnings(part.program, request.camera, was_quantized=request.quantize is not None)
     warnings += _scaling_warnings(request) if request.trained is None else request.trained.warnings

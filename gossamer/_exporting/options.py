@@ -12,8 +12,8 @@ from typing import Any, Final, Literal
 
 from gossamer._exporting._names import name_warnings
 from gossamer._exporting.common import Listener, Written
-from gossamer.codegen import Fixed, Package, Precision
-from gossamer.codegen.forests.files import holds_trees
+from gossamer.codegen import Fixed, Package, Precision, refuse_download
+from gossamer.codegen.forests.files import holds_trees, is_pickle
 from gossamer.codegen.forests.program import Layout
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.program import Target
@@ -55,9 +55,14 @@ _SAMPLES_MOST: Final = 100_000
 
 
 def kind_of(path: Path) -> Kind:
-    """Tell what a file or a folder holds."""
+    """Tell what a file or a folder holds. Raises ModelError for a download that must be unpacked or converted."""
     if path.is_dir():
-        return Kind.RUN
+        from gossamer.record import is_run
+
+        if is_run(path):
+            return Kind.RUN
+    if not is_pickle(path):  # joblib compresses its files.
+        refuse_download(path)
     return Kind.EXPERIMENT if path.suffix == ".toml" else Kind.TREES if holds_trees(path) else Kind.NETWORK
 
 

@@ -12,7 +12,9 @@ from gossamer.codegen import (
     Package,
     check_package_names,
     choose_sample,
+    classic_notes,
     package_files,
+    room_warnings,
     title_of,
     write_package,
     written_before,
@@ -43,8 +45,8 @@ class Packaging:
         classes: Classes | None,
         others: Mapping[str, bytes],
         note: Callable[[str], None],
-    ) -> tuple[list[Path], list[str]]:
-        """Write the package of a program, which was compiled from `graph`; return its files and a report.
+    ) -> tuple[list[Path], list[str], list[str]]:
+        """Write the package of a program, which was compiled from `graph`; return its files, a report and warnings.
 
         Of the `others`, headers become public ones, and the rest lies at the top. Raises GossamerError.
         """
@@ -55,7 +57,7 @@ class Packaging:
         contents = Contents(programs, headers, classes, choose_sample(program, graph, self.data, self.readings))
         files = package_files(self.package, contents) | {name: others[name] for name in others.keys() - headers.keys()}
         written = write_package(self.out, title_of(self.package, self.name), files, note)
-        return written, list(self._report(other))
+        return written, [*classic_notes(contents), *self._report(other)], room_warnings(self.package, contents)
 
     def _report(self, other: Program | None) -> Iterator[str]:
         if other is not None:

@@ -37,7 +37,7 @@ class ModelTeacher:
     """
 
     def __init__(self, path: Path, fleet: Fleet, image: bytes) -> None:
-        path = path / _FITTED if path.is_dir() else path
+        path = path / _FITTED if (path / _FITTED).exists() else path
         program = compile_graph(read_model(path), Settings("teacher"), str(path))
         graph = program.graph
         _check_shapes(graph, fleet, path)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
 
+from gossamer.codegen import CLASSIC_BLOCK_BYTES
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import board_sizes, image_of
@@ -21,8 +22,6 @@ _ADC1_PINS: Final = {
     "ESP32-C5": range(1, 7),
     "ESP32-C6": range(7),
 }
-# The heap's largest region has 113,840 bytes, of which the allocator hands out at most 110,580 at once.
-_CLASSIC_BLOCK_BYTES: Final = 110_000
 
 
 def pins_macro() -> str:
@@ -47,10 +46,10 @@ def check_classic_memory(fleet: Fleet, image: bytes) -> Iterator[str]:
     except BuildError:
         yield "note: without a C compiler, it is unknown whether the fleet fits the RAM of a classic ESP32"
         return
-    if needed_bytes > _CLASSIC_BLOCK_BYTES:
+    if needed_bytes > CLASSIC_BLOCK_BYTES:
         yield (
             f"note: a board needs {needed_bytes:,} bytes of RAM in one block, and a classic ESP32 has about "
-            f"{_CLASSIC_BLOCK_BYTES:,}; for that chip, use a board with PSRAM, or {_remedy(fleet, image)}"
+            f"{CLASSIC_BLOCK_BYTES:,}; for that chip, use a board with PSRAM, or {_remedy(fleet, image)}"
         )
 
 
@@ -59,7 +58,7 @@ def _remedy(fleet: Fleet, image: bytes) -> str:
     for keep in fleet.own.keep * 3 // 4, fleet.own.keep // 2:
         with suppress(GossamerError):  # The fleet's other options may need more samples.
             smaller = load_fleet(fleet.path, [*fleet.overrides, f"fleet.keep={keep}"])
-            if 0 < board_sizes(image_of(smaller, {}, scaling_of(image), lambda _: None))[0] <= _CLASSIC_BLOCK_BYTES:
+            if 0 < board_sizes(image_of(smaller, {}, scaling_of(image), lambda _: None))[0] <= CLASSIC_BLOCK_BYTES:
                 return f"set keep = {keep} under [fleet]"
     if fleet.rules.model.weights is None:
         return "choose a smaller model and a lower fleet.keep"
