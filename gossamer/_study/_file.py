@@ -32,6 +32,7 @@ from gossamer.experiment import (
     load_experiment,
     locate,
     names_rules,
+    replaces_radio,
 )
 from gossamer.spec import ACCURACY, Metric
 from gossamer.timing import CYCLE_TABLES, STANDARD, cycle_table_of
@@ -200,6 +201,8 @@ def load_study(path: Path) -> Study:
     load = partial(load_experiment, inherit=not file.study.published_defaults)
     loaded = load_trials(path, file, "experiment.seed", load)
     trials = [replace(drawn, experiment=experiment) for drawn, experiment in loaded]
+    sources = {trial.source for trial in trials if replaces_radio(trial.experiment)}
+    trials = [_without_radio_kind(trial, load) if trial.source in sources else trial for trial in trials]
     lacking = [trial for trial in trials if "local_test" not in (trial.experiment.metrics.built_in or ())]
     if lacking and file.study.rank_by == "local_test":
         where, what = f"{path}:{line_of(lines, ('study', 'rank_by'))}", f"{lacking[0].label} has no such metric"
@@ -216,6 +219,15 @@ def load_study(path: Path) -> Study:
     study = Study(head.name, head.target, tuple(trials), trials[0].metric, head.references, validation)
     _check_metric(study, path, lines)
     return study
+
+
+def _without_radio_kind(trial: Trial, load: Callable[[Path, Sequence[str]], Experiment]) -> Trial:
+    """Remove the file's `radio.kind` as other trials did, so that they can be compared, unless this one asks for it."""
+    asks_for_kind = any(text.startswith(("radio.kind=", "radio.throughput_kbps=")) for text in trial.overrides)
+    if asks_for_kind or trial.experiment.radio.kind is None:
+        return trial
+    overrides = (*trial.overrides, 'radio.kind="none"')
+    return replace(trial, overrides=overrides, experiment=load(trial.source, overrides))
 
 
 def read_study_file(path: Path) -> tuple[StudyFile, dict[tuple[str | int, ...], int]]:

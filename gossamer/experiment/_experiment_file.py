@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from copy import deepcopy
+from dataclasses import replace
 from pathlib import Path
 
 from gossamer.errors import ExperimentError, Problem
@@ -18,6 +19,7 @@ from gossamer.experiment._load import OtherLoader, Tables
 from gossamer.experiment._lost_nodes import forget_written_default
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._own_rules import TAGS as _RULES_TAGS
+from gossamer.experiment._radio_overrides import settle_radio
 from gossamer.experiment._rules_plan import misplanned
 from gossamer.experiment._section import Section
 
@@ -44,6 +46,11 @@ def load_experiment(
 def inherited_warnings(experiment: Experiment) -> tuple[str, ...]:
     """Return those of an experiment's warnings that follow from its overrides, and not from its values."""
     return experiment._inheritance.warnings
+
+
+def replaces_radio(experiment: Experiment) -> bool:
+    """Tell whether an override, such as a bandwidth, has selected another network than the file's `radio.kind`."""
+    return experiment._inheritance.replaces_radio
 
 
 def load_data(path: Path | str, overrides: Sequence[str] = ()) -> DataSection | None:
@@ -76,6 +83,7 @@ class _Loader(OtherLoader):
         tables = self._read()
         self._add_fleet_defaults(tables, overrides)
         self._override(tables, overrides)
+        settle_radio(tables, self._set)
         return tables
 
     def load(self, overrides: Sequence[str], inherit: bool = True) -> Experiment:
@@ -89,6 +97,7 @@ class _Loader(OtherLoader):
         policy = tables["policy"] if isinstance(tables.get("policy"), dict) else {}
         name = policy.get("name")
         self._override(tables, overrides)
+        radio = settle_radio(tables, self._set)
         inherited = self._inherited(policy)
         while inherited and not inherit:
             del policy[inherited.pop()]
@@ -96,7 +105,8 @@ class _Loader(OtherLoader):
         if self._run_files:
             sections = self._read_rules(sections)
         experiment = Experiment.model_validate(self._check_all(sections))
-        experiment._inheritance = inheritance(name, policy, inherited)
+        warnings = (*inheritance(name, policy, inherited).warnings, *radio.warnings)
+        experiment._inheritance = replace(radio, warnings=warnings)
         if self._run_files:
             too_large = list(check_links(experiment.topology, experiment.experiment.nodes, experiment.plan().policy))
             for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):

@@ -19,6 +19,7 @@ class Inheritance:
     """The warnings about how an experiment was loaded. They make it no other experiment, so all compare as equal."""
 
     warnings: tuple[str, ...] = field(default=(), compare=False)
+    replaces_radio: bool = field(default=False, compare=False)  # An override has removed the file's `radio.kind`.
 
 
 def inherited_options(policy: Mapping[str, Any], overridden: Collection[str], kind: type[Section] | None) -> list[str]:

@@ -1,0 +1,91 @@
+"""Overrides that worked on a starter without a radio give the same experiment on one with Wi-Fi."""
+
+import tomllib
+from pathlib import Path
+
+import pytest
+
+import gossamer as gs
+from gossamer._study import load_study
+from gossamer.errors import ExperimentError
+from gossamer.experiment import load_experiment
+from tests.messages import mentions
+
+STARTER = Path(gs.__file__).parent / "examples/start/digits/experiment.toml"
+SLOW = "link.bandwidth_kbps=[100,400]"
+RANGE = "radio.range_m=200.0"
+
+
+def changed(folder: Path, old: str, new: str) -> Path:
+    text = STARTER.read_text("utf-8")
+    assert old in text
+    (folder / "changed.toml").write_text(text.replace(old, new), "utf-8")
+    return folder / "changed.toml"
+
+
+@pytest.mark.parametrize(
+    ("overrides", "network"),
+    [
+        ([SLOW], "separate links"),
+        (["link.between=[{nodes=[0,2],loss=0.5},{nodes=[0,1],bandwidth_kbps=5}]", "topology.kind=full"], "separate"),
+        (["radio.rate_kbps=250", RANGE], "your own"),
+        (["radio.retries=3", "radio.rate_kbps=1000", RANGE, "experiment.pace=free"], "your own"),
+    ],
+)
+def test_an_override_selects_its_network(overrides: list[str], network: str, tmp_path: Path) -> None:
+    experiment = load_experiment(STARTER, overrides)
+    assert experiment == load_experiment(changed(tmp_path, 'kind = "wifi"', ""), overrides)
+    assert mentions(experiment.warnings(), overrides[0].partition("=")[0], "selects", network, "wifi")
+
+
+@pytest.mark.parametrize(
+    ("overrides", "warns"),
+    [
+        (["link.delay_ms=5.0"], False),
+        (["link.between=[{nodes=[0,1],delay_ms=5.0}]", "topology.kind=full"], False),
+        ([RANGE], False),
+        ([RANGE, "radio.rate_kbps=6000", "radio.throughput_kbps=900.0"], False),
+        (["link.bandwidth_kbps=[1000,1000]"], True),
+        ([RANGE, "radio.retries=0"], True),
+    ],
+)
+def test_what_ran_over_wifi_still_does(overrides: list[str], warns: bool) -> None:
+    experiment = load_experiment(STARTER, overrides)
+    assert experiment.radio.kind == "wifi"
+    assert mentions(experiment.warnings(), "no effect", 'radio.kind = "none"') == warns
+
+
+@pytest.mark.parametrize("other", ["radio.kind=wifi", "radio.throughput_kbps=900.0", RANGE, "link.between=3"])
+def test_overrides_that_contradict_each_other_are_refused(other: str) -> None:
+    with pytest.raises(ExperimentError, match=r"link\.b"):
+        load_experiment(STARTER, [SLOW, other])
+
+
+def test_a_file_that_contradicts_itself_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(ExperimentError, match="bandwidth_kbps: has no effect"):
+        load_experiment(changed(tmp_path, "[link]", "[link]\nbandwidth_kbps = [5, 9]"), ["link.loss=0.1"])
+
+
+def test_the_cases_of_a_study_share_a_network_unless_they_name_one(tmp_path: Path) -> None:
+    changed(tmp_path, "rounds = 200", "rounds = 100")
+    (tmp_path / "study.toml").write_text(f"""
+        study = {{ name = "links", experiment = '{STARTER}', seeds = 1 }}
+        case = [
+            {{ name = "plain" }},
+            {{ name = "tuned", grid = {{ "link.bandwidth_kbps" = [[100, 400], [1000, 1000]] }} }},
+            {{ name = "named", set = {{ "radio.kind" = "esp_now" }} }},
+            {{ name = "measured", set = {{ "radio.throughput_kbps" = 900.0 }} }},
+            {{ name = "other file", experiment = "changed.toml" }},
+        ]
+    """)
+    study = load_study(tmp_path / "study.toml")
+    assert [trial.experiment.radio.kind for trial in study.trials] == [None, None, None, "esp_now", "wifi", "wifi"]
+    assert [trial.experiment.radio.kind for trial in study.validation] == [None, None]
+    assert mentions(study.trials[1].experiment.warnings(), "selects separate links")
+
+
+def test_sections_from_python_take_a_bandwidth(tmp_path: Path) -> None:
+    options = {"link.bandwidth_kbps": (100, 400), "experiment.rounds": 1, "experiment.nodes": 6}
+    run = gs.run(tomllib.loads(STARTER.read_text("utf-8")), set=options, out=tmp_path / "run", engine="numpy")
+    assert mentions(run.warnings, "selects separate links")
+    assert load_experiment(tmp_path / "run/given/experiment.toml").radio.kind is None
