@@ -89,15 +89,15 @@ def test_a_run_is_quantized(run: gs.Run) -> None:
         (TREES, "--ram-limit 4k", "--ram-limit"),
         (TREES, "--cut list", "--cut"),
         (EXPERIMENT, "--check", "--check"),
-        (SAMPLES, "--votes", "--votes"),
-        (SAMPLES, "--node best", "--node"),
-        (SAMPLES, "--set train.lr=1", "--set"),
+        (None, "--votes", "--votes"),
+        (None, "--node best", "--node"),
+        (None, "--set train.lr=1", "--set"),
     ],
 )
 def test_the_command_names_the_option_that_it_refuses(
-    source: Path, words: str, named: str, capsys: pytest.CaptureFixture[str]
+    source: Path | None, words: str, named: str, run: gs.Run, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["codegen", str(source), *words.split()]) == 2
+    assert main(["codegen", str(source or run.folder), *words.split()]) == 2
     assert capsys.readouterr().err.startswith(f"error: {named}: ") and not contents()
 
 

@@ -557,7 +557,7 @@ def test_files(tmp_path: Path) -> None:
     assert read_model(path).name == "m"
     with pytest.raises(ModelError, match="gone.tflite: no such file"):
         read_model(tmp_path / "gone.tflite")
-    with pytest.raises(ModelError, match="this is not a file"):
+    with pytest.raises(ModelError, match="folder holds a model.*m.tflite"):
         read_model(tmp_path)
     with path.open("r+b") as file:
         file.truncate((1 << 26) + 1)
