@@ -1,5 +1,6 @@
 """A package that exceeds the RAM or the flash of a usual board says so."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -56,3 +57,5 @@ def test_an_export_warns_only_if_the_chip_is_too_small(tmp_path: Path, monkeypat
     tight = export()
     assert mentions(tight.report, "classic ESP32", "PSRAM", "--ram-limit")
     assert mentions(tight.warnings, "--ram-limit") and mentions(tight.warnings, "Huge APP")
+    padded = re.findall(r"([\d,]+) of constants", tight.report)  # The vector code has the larger constants.
+    assert mentions(tight.warnings, f"with {padded[0]} bytes of constants")
