@@ -16,13 +16,13 @@ import numpy as np
 from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.problem import Problem
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet import INDEX, PICTURES, TEST_FOLDERS, Entry, Shape, in_order, read_picture
+from gossamer.fleet import INDEX, PICTURES, Entry, Shape, in_order, read_picture
 from gossamer.fleet.folder import is_fleet_folder
+from gossamer.models.files import layouts
 from gossamer.runs.watching import Watcher
 
 _SHAPE: Final = (32, 32, 3)
 _SIDE_MAX: Final = 256
-_TRAINING: Final = frozenset({"train", "training"})
 
 
 def is_picture_folder(path: Path) -> bool:
@@ -65,9 +65,9 @@ def picture_problem(folder: Path, overrides: Sequence[str], seed: int, watcher: 
 def _list(folder: Path) -> list[tuple[Path, str, str]]:
     """Return each picture with its part, "train" or "test", and its class."""
     inner = _folders(folder)
-    parts = inner if {one.name.lower() for one in inner} <= _TRAINING | TEST_FOLDERS else [folder]
+    parts = inner if all(layouts.split_of(one.name) for one in inner) else [folder]
     return [
-        (path, "test" if part != folder and part.name.lower() in TEST_FOLDERS else "train", own.name)
+        (path, "test" if part != folder and layouts.split_of(part.name) == "test" else "train", own.name)
         for part in parts
         for own in _folders(part)
         for path in in_order(own.iterdir())

@@ -193,6 +193,8 @@ def main(arguments: list[str] | None = None) -> int:
         return ERROR_EXIT
     except OSError as error:
         return _fail(describe_os_error(error))
+    except MemoryError:
+        return _fail("this computer ran out of memory; use smaller files, or fewer samples or nodes")
 
 
 def _fail(text: str) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from gossamer._new.boards import board_notes
@@ -12,9 +13,9 @@ from gossamer._new.signals import Plan, Request, make_plan, read_signals
 from gossamer._new.starts import STARTS, begin
 from gossamer._new.tables import BoardTables, deal, example_tables, read_tables
 from gossamer._util.files import bundled
-from gossamer.cli._new_signals import learn_signals
+from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
-from gossamer.errors import RunError
+from gossamer.errors import GossamerError, RunError
 from gossamer.fleet import link_project
 
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
@@ -34,6 +35,13 @@ def new(
     """Write the folder and print what to do next."""
     plan = _plan_for(kind, files, Request(taken_as, label, columns, rate_hz))
     tables = None if plan else _tables_for(kind, files, label, columns)
+    if plan and not (taken_as or rate_hz or is_blank) and fails_on_postures(plan):
+        with suppress(GossamerError):  # Not all recordings can be read as tables.
+            tables = _tables_for(kind, files, label, columns)
+            plan = None
+            print(
+                "note: each row is taken for a sample, as no class moves and windows did badly; --as states uses them"
+            )
     if is_blank and tables is None and plan is None:
         raise RunError("applies only to the starter arduino", "--blank", "leave it out")
     commands = begin(folder, kind, boards, tables, with_data=plan is None)

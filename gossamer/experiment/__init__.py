@@ -8,6 +8,7 @@ from gossamer.experiment._assumptions import assumed_by, broken_assumptions
 from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection, Profile
 from gossamer.experiment._data import (
     CLASS_PARTITIONS,
+    CLASSES_CHECKED,
     COSTS_CORRECTED,
     FOLDERS_CORRECTED,
     FREE_CORRECTED,
@@ -44,7 +45,7 @@ from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._idle import idle_in_fleet, idle_options, shared_idle_options
 from gossamer.experiment._layers import LayerSection
 from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained, why_not_frugal
-from gossamer.experiment._limits import FILE_BYTES_MAX
+from gossamer.experiment._limits import FILE_BYTES_MAX, read_text
 from gossamer.experiment._load import OtherLoader, Tables, frozen_tables
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._metrics import MetricsSection

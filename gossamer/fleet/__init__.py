@@ -60,7 +60,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._hil.air import BenchAir
     from gossamer.fleet._hil.installing import BenchOptions, install_for_test
     from gossamer.fleet._importing.command import ImportRequest, import_recordings
-    from gossamer.fleet._importing.finding import TEST_FOLDERS
     from gossamer.fleet._importing.target import Sense
     from gossamer.fleet._messages import PIN_CAUSES, Line, Way
     from gossamer.fleet._numbers import by_position, derived_ids, needs_numbers

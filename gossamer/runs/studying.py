@@ -42,8 +42,8 @@ from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
 from gossamer.experiment import (
     BOX_FORMATS,
+    CLASSES_CHECKED,
     COSTS_CORRECTED,
-    FOLDERS_CORRECTED,
     HEADERS_CORRECTED,
     LOGS_CORRECTED,
     READING,
@@ -218,10 +218,10 @@ def _misreading(experiment: Experiment, reading: int) -> str | None:
             then, now = (len(models.deal(experiment, reading=one).dataset.x) for one in (reading, READING))
             if then != now:
                 return "took a table's first sample for its header"
-        if reading < FOLDERS_CORRECTED and data.table_format and len({Path(file).parent for file in data.files}) > 1:
+        if reading < CLASSES_CHECKED and data.table_format and len(data.files) > 1:
             classes = {models.deal(experiment, reading=one).dataset.class_names for one in (reading, READING)}
             if len(classes) > 1:
-                return "took folders of places or persons for the classes"
+                return "took names of places or persons for the classes"
         if 1 < reading < LOGS_CORRECTED and data.kind == "csv":
             then, now = (models.deal(experiment, reading=one).dataset.x.shape[1] for one in (reading, READING))
             return "lost a log's first feature to its timestamps" if then != now else None

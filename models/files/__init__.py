@@ -19,10 +19,9 @@ from gossamer.models.files._blocks import (
     in_blocks,
     sheet_table,
 )
-from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
+from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._class_files import FILENAME, FOLDERNAME, class_names, folder_classes
 from gossamer.models.files._csv import first_cells
 from gossamer.models.files._dates import (
     day_order,
@@ -33,10 +32,14 @@ from gossamer.models.files._dates import (
     seconds_of_day,
     unix_time,
 )
+from gossamer.models.files._edge_impulse import read_export
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._layout import with_file_groups, with_newest_held_out
 from gossamer.models.files._leaf import read_leaf
+from gossamer.models.files._meaning import clocks, evidence, headers, layouts, roles
+from gossamer.models.files._meaning.evidence import F64, READINGS_MIN, Recording, activity_by_class, by_class, spread_of
+from gossamer.models.files._meaning.headers import MS_PER
 from gossamer.models.files._monitor import as_capture
 from gossamer.models.files._npz import read_npz
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers

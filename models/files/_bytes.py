@@ -8,9 +8,11 @@ import io
 import os
 import zlib
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, Final, cast
 
+from gossamer.errors import RunError
 from gossamer.experiment import FILE_BYTES_MAX, has_digest
 from gossamer.models.files._findings import Findings, UnreadableError
 
@@ -51,6 +53,13 @@ def open_unpacked(path: Path) -> IO[bytes]:
     with path.open("rb") as stream:
         is_packed = stream.read(len(_GZIP)) == _GZIP
     return cast("IO[bytes]", gzip.open(path)) if is_packed else path.open("rb")
+
+
+def check_size(path: Path) -> None:
+    """Refuse a file that exceeds the limit, packed or unpacked, without holding it in memory. Raises: RunError."""
+    with suppress(OSError, EOFError, zlib.error), open_unpacked(path) as stream:  # Its reader reports any damage.
+        if path.stat().st_size > BYTES_MAX or (stream.seek(BYTES_MAX) == BYTES_MAX and stream.read(1)):
+            raise RunError(f"exceeds the limit of {BYTES_MAX:,} bytes", str(path), "use fewer samples")
 
 
 def _bounded(file: str, findings: Findings) -> bytes:

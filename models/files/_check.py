@@ -16,7 +16,13 @@ from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
 from gossamer.models.files._logs import has_alike_neighbours
 from gossamer.models.files._raw import Raw
-from gossamer.models.files._suspects import is_clock, refuse_guessed_columns, warn_of_answers, without_counts
+from gossamer.models.files._suspects import (
+    is_named_clock,
+    refuse_guessed_columns,
+    series_of,
+    warn_of_answers,
+    without_counts,
+)
 from gossamer.models.files._targets import read_targets
 from gossamer.spec import TaskDefinition
 
@@ -116,7 +122,7 @@ def _refuse_dropped_rows(raw: Raw, findings: Findings) -> None:
 
 
 def _is_log(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], groups: NDArray[np.int64] | None) -> bool:
-    if any(raw.directions) or any(is_clock(raw, place) for place in range(x.shape[1])):
+    if any(raw.directions) or any(map(is_named_clock, series_of(raw))):
         return True
     owners = raw.file_numbers if groups is None else groups
     return has_alike_neighbours(x, owners * CLASSES_MAX + y)

@@ -134,9 +134,8 @@ class Columns:
             is_guess = len(texts) == 1 and not isinstance(data.label, tuple)
             is_guess = is_guess and (asked == _LABEL or "".join(names).isdecimal())
             if (option, labels) == ("label", Labels.CLASSES) and is_guess:
-                findings.note(
-                    f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
-                )
+                what = f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
+                findings.note(f"{what}; {findings.remedies.option('label')} names another")
                 return texts[0]
             is_several = (option, asked, labels) == ("label", _LABEL, Labels.CLASSES) and len(data.file or ()) > 1
             hint = findings.remedies.or_file_names if is_several else ""

@@ -10,14 +10,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.models.files._findings import Findings
+from gossamer.models.files._meaning.clocks import ROWS_MIN, Series, counts_rows
+from gossamer.models.files._meaning.roles import CLOCK
 from gossamer.models.files._raw import Raw, bare
 
-_ROWS_MIN: Final = 10  # fewer may count by chance
 _COUNTER: Final = "is a row counter"
 _ID: Final = "looks like an ID or a time"
-_TIME: Final = re.compile(
-    r"(?:unix|epoch|up)?[ _]?time(?:stamp)?(?:[ _(\[].*)?|date|ms|millis|seconds|epoch|ts", re.IGNORECASE
-)
+# Stored runs and fleets chose their features and test rows by exactly these names of clocks, so they are tried first.
+_STORED_NAMES: Final = re.compile(r"(?i)(unix|epoch|up)?[ _]?time(stamp)?([ _(\[].*)?|date|ms|millis|seconds|epoch|ts")
 
 
 def without_counts(raw: Raw, findings: Findings) -> Raw:
@@ -25,7 +25,7 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
 
     Those that the user named stay, with a warning.
     """
-    counts = [place for place in range(raw.x.shape[1]) if len(raw.x) >= _ROWS_MIN and _counts(raw.x[:, place])]
+    counts = [place for place in range(raw.x.shape[1]) if counts_rows(raw.x[:, place])]
     counts = [place for place in counts if not findings.choices.get(bare(raw.columns[place]))]
     if not counts or len(counts) == raw.x.shape[1]:
         return raw
@@ -41,19 +41,17 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
 
 def without_ids(raw: Raw, inputs: int, findings: Findings) -> Raw:
     """Leave out the columns that look like an ID or a time, if the model has inputs for exactly the others."""
-    if len(raw.x) < _ROWS_MIN or raw.x.shape[1] <= inputs:
+    if len(raw.x) < ROWS_MIN or raw.x.shape[1] <= inputs:
         return raw
-    counts = [place for place in range(raw.x.shape[1]) if _counts(raw.x[:, place])]  # `without_counts` takes these.
-    ids = [
-        place
-        for place in range(raw.x.shape[1])
-        if place not in counts and (_is_id(raw.x[:, place], raw.file_numbers) or is_clock(raw, place))
-    ]
-    if raw.x.shape[1] - len(counts) - len(ids) != inputs:
-        return raw
-    for place in ids:
-        findings.note(f"{raw.columns[place]} looks like an ID or a time, and the model has no input for it: left out")
-    return _without(raw, ids, _ID)
+    columns = {place: one for place, one in enumerate(series_of(raw)) if not counts_rows(one.values)}
+    for is_clock in is_named_clock, Series.is_clock:
+        ids = [place for place, one in columns.items() if _is_id(one.values, one.groups) or is_clock(one)]
+        if len(columns) - len(ids) == inputs:
+            for place in ids:
+                what = f"{raw.columns[place]} {_ID}, and the model has no input for it: left out"
+                findings.note(f"{what}{findings.remedies.to_keep_column}")
+            return _without(raw, ids, _ID)
+    return raw
 
 
 def refuse_guessed_columns(raw: Raw, findings: Findings) -> None:
@@ -64,11 +62,17 @@ def refuse_guessed_columns(raw: Raw, findings: Findings) -> None:
             findings.say(what, "name the features in data.features, or remove the column")
 
 
-def is_clock(raw: Raw, place: int) -> bool:
-    """Tell whether a feature is named like a time, and never falls within a file."""
-    if not _TIME.fullmatch(bare(raw.columns[place])):
+def series_of(raw: Raw) -> list[Series]:
+    """Return the features by column."""
+    files = raw.file_numbers
+    return [Series(bare(name), values, files) for name, values in zip(raw.columns, raw.x.T, strict=False)]
+
+
+def is_named_clock(column: Series) -> bool:
+    """Tell whether a feature has one of `_STORED_NAMES`, and never falls within a file."""
+    if not _STORED_NAMES.fullmatch(column.name):
         return False
-    steps = np.diff(raw.x[:, place].astype(np.float64))[np.diff(raw.file_numbers) == 0]
+    steps = np.diff(column.values.astype(np.float64))[np.diff(column.groups) == 0]
     return bool((steps >= 0).all() and steps.any())
 
 
@@ -77,7 +81,7 @@ def _is_id(values: NDArray[Any], files: NDArray[np.int64]) -> bool:
     if (
         values[0] != np.floor(values[0])
         or (values != np.floor(values)).any()
-        or len(values) < _ROWS_MIN * (files[-1] + 1)
+        or len(values) < ROWS_MIN * (files[-1] + 1)
     ):
         return False
     return all(len(np.unique(own)) == len(own) for own in np.split(values, np.flatnonzero(np.diff(files)) + 1))
@@ -91,14 +95,16 @@ def _without(raw: Raw, places: list[int], why: str) -> Raw:
 
 def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8] | None, findings: Findings) -> None:
     """Note the columns that look like an id, and those that hold the class `y`, if the task has classes."""
-    if len(x) < _ROWS_MIN:
+    if len(x) < ROWS_MIN:
         return
-    for place, name in enumerate(raw.columns):
-        values = x[:, place]
-        if _is_id(values, raw.file_numbers) and not _counts(values):
+    for name, column, values in zip(raw.columns, series_of(raw), x.T, strict=False):
+        if _is_id(values, raw.file_numbers) and not counts_rows(values):
             note = f"{name} has a different integer in every row; if it is an ID, leave it out"
             findings.note(note)
             findings.doubts[bare(name)] = note
+        if raw.guessed and not findings.is_new_project and column.is_clock():
+            hint = f"to leave it out, name the others in {findings.remedies.option('features')}"
+            findings.note(f"{name} {CLOCK}, but is a feature; {hint}")
         if y is None or (values[0] != np.floor(values[0]) and values[-1] != np.floor(values[-1])):
             continue  # most columns of fractions, at no cost
         held, numbers = np.unique(values, return_inverse=True)
@@ -107,7 +113,3 @@ def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8] | None, find
             note = f"{name} determines the label of every row; if it is derived from the label, leave it out"
             findings.note(note)
             findings.doubts[bare(name)] = note
-
-
-def _counts(values: NDArray[Any]) -> bool:
-    return bool(values[0] == np.floor(values[0]) and (np.diff(values.astype(np.float64)) == 1).all())

@@ -13,27 +13,21 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.text import counted
-from gossamer.experiment import FOLDERS_CORRECTED, DataSection
+from gossamer.experiment import CLASSES_CHECKED, FOLDERS_CORRECTED, DataSection
 from gossamer.models.files._check import is_test_part
-from gossamer.models.files._class_files import (
-    FILENAME,
-    FOLDERNAME,
-    class_names,
-    folder_classes,
-    may_have_labels,
-    naming_note,
-)
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
 from gossamer.models.files._labels import stray_rows
+from gossamer.models.files._meaning.evidence import Summary
+from gossamer.models.files._meaning.layouts import FILENAME, PATH_LABEL, checked_classes, named_classes
+from gossamer.models.files._meaning.roles import may_have_labels
 from gossamer.models.files._one_hot import with_named_classes, with_trailing_classes
 from gossamer.models.files._raw import Labels, Raw, Request, label_names
 from gossamer.models.files._several import read_several
-from gossamer.models.files._suspects import without_counts, without_ids
+from gossamer.models.files._suspects import series_of, without_counts, without_ids
 
 _INCOMPLETE_MAX: Final = 0.2  # A file with a larger share of incomplete rows is refused.
 _NAMED: Final = 3
-_NAMING_LABELS: Final = frozenset({"label", FILENAME, FOLDERNAME})  # Without such a column, names give the classes.
 
 
 @dataclass(frozen=True, eq=False)
@@ -48,16 +42,18 @@ def read_tables(
     contents: Sequence[bytes], data: DataSection, findings: Findings, reading: int, labels: Labels, inputs: int | None
 ) -> Raw:
     """Read and join the tables of [data], for a model with so many `inputs` if known. Raises: UnreadableError."""
-    is_asked = label_names(data) in ((FILENAME,), (FOLDERNAME,))
+    label = ",".join(label_names(data))
+    is_asked = PATH_LABEL.fullmatch(label) is not None
     try:
         return _read(contents, data, findings, reading, labels, inputs)
     except UnreadableError:
-        if labels is not Labels.CLASSES or data.label_files or not findings.missing_columns & _NAMING_LABELS:
+        is_missing = (label if is_asked else "label") in findings.missing_columns
+        if labels is not Labels.CLASSES or data.label_files or not is_missing:
             raise
-        is_by_folder = label_names(data) == (FOLDERNAME,)
+        is_new = findings.is_new_project
         # tea/ann.csv looks like hall/tea.csv, so an experiment keeps its folders as classes unless it asks.
-        finds_places = findings.is_new_project or (is_asked and reading >= FOLDERS_CORRECTED)
-        names = folder_classes(data.files) if is_by_folder else class_names(data.files, is_asked, finds_places)
+        finds_places = is_new or (is_asked and reading >= FOLDERS_CORRECTED)
+        names = named_classes(data.files, label if is_asked else None, is_new=is_new, finds_places=finds_places)
         again = findings.anew()
         if names is None and is_asked:
             again.say("the files' names give only one class", "name each file, or its folder, after its class")
@@ -73,9 +69,22 @@ def read_tables(
         raise
     if not is_asked and may_have_labels(raw):
         raise UnreadableError
-    again.note(naming_note(names, data.files, findings.remedies.option("label")))
+    # A private run, which may drop no line, must not choose its classes by its values either.
+    is_open = reading >= CLASSES_CHECKED and again.may_drop_garbled and not set(names) <= set(data.classes or ())
+    summary = _summary(raw, len(names)) if is_open and label in ("label", FILENAME) and not again else None
+    checked, note = checked_classes(data.files, names, summary, findings.remedies.option("label"))
+    again.note(f"the tables have no labels, so {note}")
     findings.adopt(again)
-    return raw
+    return replace(raw, y=[checked[file] for file in raw.file_numbers])
+
+
+def _summary(raw: Raw, files: int) -> Summary | None:
+    """Summarize the sensors of each file, unless one has too few rows or unusable values."""
+    counts = np.bincount(raw.file_numbers, minlength=files)
+    if raw.nested or counts.min() < 2 or not (np.abs(raw.x) <= np.finfo(np.float32).max).all():
+        return None
+    x = raw.x[:, [not column.is_clock() for column in series_of(raw)]].astype(np.float64)
+    return Summary([[rows] for rows in np.split(x, counts.cumsum()[:-1])], is_recording=False)
 
 
 def _read(

@@ -52,7 +52,7 @@ def write_log(folder: Path, clock: str, step: float, start: float = 0) -> None:
 def test_blocks_are_events(tmp_path: Path, length: int, form: str, separator: tuple[str, ...], window: int) -> None:
     plan = plan_of(write_blocks(tmp_path, length, form, separator))
     assert (plan.has_events, plan.window, plan.classes) == (True, window, ("poke", "wave", "rest"))
-    assert plan.rate_hz == (119 if length == 119 else 100) and "--rate" in plan.notes[0]
+    assert plan.rate_hz == (119 if length == 119 else 100) and "--rate" in plan.notes[1]
     assert Counter(recording.label for recording in plan.split.training) == {"poke": 6, "wave": 3}
     last = [gesture("poke", 6, length), gesture("poke", 7, length), gesture("wave", 3, length)]
     assert np.array_equal([recording.readings for recording in plan.split.tests], last)

@@ -1,24 +1,19 @@
-"""Find the files of recordings, and what their paths say about classes, persons and testing."""
+"""Find the files of recordings."""
 
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer._new.tables import OWNER_NAME
 from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.experiment import matching
-from gossamer.fleet import AUDIO, in_order, is_edge_impulse, split_name, stated_labels
-from gossamer.models.files import class_names
+from gossamer.fleet import AUDIO, in_order, is_edge_impulse, split_name
+from gossamer.models.files import layouts
 
 _DEPTH_MAX: Final = 4
-_PROSE_NAME: Final = re.compile(r"read_?me|licen[cs]e|notes|requirements|cmakelists", re.I)
-_TEST_WORD: Final = re.compile(r"(?<![a-z])test(s|ing|set|data)?(?![a-z])", re.I)
-_NUMBERED_PERSON: Final = re.compile(rf"(?<![a-z])({OWNER_NAME.pattern})[-_ ]?\d+", re.I)
 
 
 def find_files(given: Sequence[Path]) -> list[Path]:
@@ -53,27 +48,4 @@ def _is_data(file: Path) -> bool:
 
 
 def _is_capture(file: Path) -> bool:
-    return split_name(file)[1] in (".txt", ".log", ".dat") and not _PROSE_NAME.search(file.name)
-
-
-def classes_of(files: Sequence[Path], is_asked: bool) -> list[str]:
-    """Return each file's class from Edge Impulse's info.labels or from its path, or an empty name. Raises RunError."""
-    stated = {folder: stated_labels(folder) for folder in {file.parent for file in files}}
-    named = class_names(list(map(str, files)), is_asked) or [""] * len(files)
-    return [stated[file.parent].get(file.name) or name for file, name in zip(files, named, strict=True)]
-
-
-def is_test(relative: Path) -> bool:
-    """Tell whether a path within the data sets its file aside for testing."""
-    return _TEST_WORD.search(relative.as_posix()) is not None
-
-
-def person_of(relative: Path, label: str) -> str:
-    """Return what a path says apart from the class and the number of the recording, which may name a person."""
-    name = relative.name.partition(".")[0]
-    if folders := [part for part in relative.parent.parts if label.casefold() != part.casefold()]:
-        return "/".join(folders)
-    if numbered := _NUMBERED_PERSON.search(name):
-        return numbered[0]
-    words = re.compile(r"[^\W\d_]+")
-    return "_".join(word for word in words.findall(name) if word.casefold() not in words.findall(label.casefold()))
+    return split_name(file)[1] in (".txt", ".log", ".dat") and not layouts.PROSE_NAME.search(file.name)

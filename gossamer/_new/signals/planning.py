@@ -11,12 +11,13 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._new.signals.recordings import REST, Recording, Request, Signals, activity_by_class, by_class
+from gossamer._new.signals.recordings import REST, Request, Signals
 from gossamer._new.signals.sensor import Sensor
 from gossamer._new.signals.splitting import Split, hold_out
 from gossamer._new.tables import listed
 from gossamer._util.text import counted
 from gossamer.errors import RunError
+from gossamer.models.files import Recording, activity_by_class, by_class
 
 _REST_NAME: Final = re.compile(
     r"rest(ing)?|idle|still|static|stationary|none|nothing|neutral|background|noise|negative|unknown|other"
@@ -48,7 +49,9 @@ class Plan:
     window: int
     sensor: Sensor
     origin: str
-    notes: tuple[str, ...]
+    notes: Sequence[str]
+    warnings: Sequence[str]
+    is_still: bool  # No class moves.
 
     @property
     def step(self) -> int:
@@ -85,6 +88,8 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     if not has_events:
         recordings = _at_least(window, recordings, notes)
     split = hold_out(recordings, window, [label for label in classes if label == rest or not has_events])
+    if any(recording.is_test for recording in split.training):
+        notes.append("some test files are taught, because the others lack their classes; record those too")
     tested = by_class(split.tests).keys()
     if not tested - {rest}:
         raise RunError("there are too few recordings to test on", None, "record each class twice, or use --as rows")
@@ -93,7 +98,8 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     meaning = "events, such as gestures" if has_events else "lasting states"
     origin = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning} ({signals.layout})."
     sensor = Sensor.of(split.training)
-    return Plan(split, signals.channels, classes, rest, has_events, rate_hz, window, sensor, origin, tuple(notes))
+    report = origin, notes, signals.warnings, len(still) == len(activity)
+    return Plan(split, signals.channels, classes, rest, has_events, rate_hz, window, sensor, *report)
 
 
 def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[int, list[Recording]]:

@@ -10,13 +10,13 @@ from typing import Final
 import numpy as np
 
 from gossamer._new.signals.planning import Plan
-from gossamer._new.signals.recordings import F64, Recording
 from gossamer._new.signals.traces import UNTAUGHT
 from gossamer._new.signals.training import inputs_of
 from gossamer.experiment import Fleet
 from gossamer.fleet import Answers, Given, Line, Windows, judge_boards, read_recordings
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
+from gossamer.models.files import F64, Recording
 from gossamer.spec import UNKNOWN
 from gossamer.spec.nn import F32
 

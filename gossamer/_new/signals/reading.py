@@ -4,44 +4,42 @@ from __future__ import annotations
 
 import csv
 import os
-import re
 import zlib
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 import numpy as np
 
-from gossamer._new.signals.edge_impulse import FORMATS, read_export
-from gossamer._new.signals.files import classes_of, find_files, is_test, person_of
-from gossamer._new.signals.recordings import (
-    CHANNELS_MAX,
-    READINGS_MIN,
-    Recording,
-    Request,
-    Signals,
-    activity_by_class,
-    spread_of,
-)
-from gossamer._new.signals.tables import read_table
+from gossamer._new.signals.files import find_files
+from gossamer._new.signals.recordings import CHANNELS_MAX, Request, Signals
+from gossamer._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
 from gossamer._new.tables import listed
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.fleet import split_name
-from gossamer.models.files import FOLDERNAME, Findings, Remedies, UnreadableError, first_cells, folded, folder_classes
-
-_MOTION_NAME: Final = re.compile(
-    r"(a|g|.*acc[a-z]*|.*gyr[a-z]*)?[ _.-]?[xyz]( ?[(\[].*)?|[xyz][ _-]?(acc|gyr|axis).*", re.I
+from gossamer.fleet import split_name, stated_labels
+from gossamer.models.files import (
+    READINGS_MIN,
+    Findings,
+    Recording,
+    Remedies,
+    UnreadableError,
+    check_size,
+    evidence,
+    first_cells,
+    folded,
+    headers,
+    layouts,
+    read_export,
+    roles,
 )
+
+_T = TypeVar("_T")
+_EXPORTS: Final = (".json", ".cbor")
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
-_SLOW_HZ: Final = 8
-_FAST_HZ: Final = 15  # Between the two rates, the readings decide.
-_REPEATS_MIN: Final = 3  # recordings per class
-_LOG_READINGS_MIN: Final = 128  # per class
-_ACTIVE: Final = 0.5
-_SMOOTH: Final = 0.5  # The correlation of consecutive readings is about 0 in a table of samples.
 _TUTORIAL_READINGS: Final = 119  # Arduino's gesture tutorial records one second at this rate.
 
 
@@ -50,7 +48,10 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
     if request.kind == "rows":
         return None
     files = find_files(given)
-    if request.kind or request.rate_hz or any(split_name(file)[1] in FORMATS for file in files):
+    tables = [file for file in files if split_name(file)[1] not in _EXPORTS]
+    for file in tables:
+        check_size(file)
+    if request.kind or request.rate_hz or tables != files:
         if not files:
             raise RunError("has no recordings", str(given[0]), "name CSV, JSON or CBOR files, or their folder")
         return _read_all(files, request)
@@ -59,73 +60,71 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
     try:
         signals = _read_all(files, request)
     except RunError as error:
-        if _names_motion(list(first_cells(files[0]))):
+        if headers.names_motion(first_cells(files[0])):
             say(f"note: each row is taken for a sample, because the files do not read as recordings: {error}")
-        return None
-    if _are_signals(signals):
-        return signals
-    if _names_motion(signals.channels) or _is_smooth(signals.recordings):
-        say("note: each row is taken for a sample; for recordings of a fast signal, add --as events or --as states")
+            return None
+    else:
+        if evidence.are_signals(signals.recordings, signals.is_rate_stated, headers.names_motion(signals.channels)):
+            return signals
+    say("note: each row is taken for a sample; for recordings of a fast signal, add --as events or --as states")
     return None
 
 
-def _names_motion(names: Sequence[str]) -> bool:
-    return sum(_MOTION_NAME.fullmatch(name) is not None for name in names) >= 3
-
-
-def _is_smooth(recordings: Sequence[Recording]) -> bool:
-    """Tell whether readings resemble their predecessors. The variance of a step is 2 (1 - correlation) times theirs."""
-    steps = np.sum([np.diff(recording.readings, axis=0).var(axis=0) for recording in recordings], axis=0)
-    variance = np.sum([recording.readings.var(axis=0) for recording in recordings], axis=0)
-    return bool(np.mean(steps < 2 * (1 - _SMOOTH) * variance) > 0.5)
-
-
-def _are_signals(signals: Signals) -> bool:
-    """Decide by the clock if it is clear. Otherwise the readings must move, and look like a signal in two more ways."""
-    recordings = signals.recordings
-    activity = activity_by_class(recordings)
-    rates = [recording.rate_hz for recording in recordings if recording.rate_hz]
-    if sum(len(recording.readings) for recording in recordings) < _LOG_READINGS_MIN * len(activity):
-        return False
-    if rates and np.median(rates) < _SLOW_HZ:
-        return False
-    is_motion = _names_motion(signals.channels)
-    if rates and np.median(rates) >= _FAST_HZ and (signals.is_rate_stated or is_motion):
-        return True
-    is_repeated = len(recordings) >= _REPEATS_MIN * len(activity)
-    return max(activity.values()) > _ACTIVE and sum([is_motion, is_repeated, _is_smooth(recordings)]) >= 2
-
-
-def _read_file(path: Path, request: Request) -> Signals:
+def _open(path: Path) -> Signals | Columns:
     findings = Findings(str(path), remedies=_REMEDIES)
     try:
-        return read_export(path) if split_name(path)[1] in FORMATS else read_table(path, request, findings)
+        if (suffix := split_name(path)[1]) not in _EXPORTS:
+            return read_columns(path, findings)
+        channels, _, readings, interval_ms = read_export(path, suffix == ".json")
     except UnreadableError as error:
         problem = findings.problems()[0]
         raise RunError(problem.what, str(path), problem.mend) from error
     except (OSError, EOFError, zlib.error, csv.Error) as error:
         raise RunError(f"cannot be read: {error}", str(path), "correct or remove it") from error
+    if not (1e-6 < interval_ms < READING_MAX and readings.size and (np.abs(readings) < READING_MAX).all()):
+        raise RunError("lacks usable readings or a positive interval_ms", str(path), "export it again, or remove it")
+    return Signals([Recording(readings, rate_hz=1000 / interval_ms)], channels, "an export of Edge Impulse", True)
+
+
+def _each(files: Sequence[Path], read: Callable[[Path], _T], notes: list[str]) -> dict[Path, _T]:
+    """Read all files. A few unusable ones among many are left out, with a note. Raises RunError."""
+    found = {}
+    for count, file in enumerate(files, 1):
+        try:
+            found[file] = read(file)
+        except RunError as error:
+            notes.append(f"left out {error}")
+            if 10 * (count - len(found)) > len(files):
+                raise
+    return found
 
 
 def _read_all(files: Sequence[Path], request: Request) -> Signals:
-    """Read all files. A few unusable ones among many are left out, with a note. Raises RunError."""
-    read: dict[Path, Signals] = {}
-    errors = []
-    for file in files:
-        try:
-            read[file] = _read_file(file, request)
-        except RunError as error:
-            errors.append(error)
-            if 10 * len(errors) > len(files):
-                raise
-    dropped = {folded(text[1:]) for text in request.columns if text.startswith("-")}
+    notes: list[str] = []
+    opened = _each(files, _open, notes)
+    columns = [name for one in opened.values() for name in (one.cells if isinstance(one, Columns) else one.channels)]
+    choices = roles.chosen_columns(request.columns, list(dict.fromkeys(columns)))
+
+    @cache
+    def roles_of(header: tuple[str, ...]) -> Roles:
+        alike = [one for one in opened.values() if isinstance(one, Columns) and (*one.cells, *one.values) == header]
+        found = find_roles(alike, request.label, choices)
+        notes.extend(note for note in found.notes if note not in notes)
+        return found
+
+    def split(file: Path) -> Signals:
+        one = opened[file]
+        return split_table(file, one, roles_of((*one.cells, *one.values))) if isinstance(one, Columns) else one
+
+    read = _each(list(opened), split, notes)
     usual = Counter(signals.channels for signals in read.values()).most_common(1)[0][0]
-    channels = [name for name in usual if folded(name) not in dropped]
+    channels = [name for name in usual if choices.get(name, True)]
     if not 0 < len(channels) <= CHANNELS_MAX:
         fix = f"keep 1 to {CHANNELS_MAX}; --column -NAME leaves one out"
         raise RunError(f"has {len(channels)} channels", str(files[0]), fix)
-    notes = [f"left out {error}" for error in errors]
-    notes += dict.fromkeys(note for signals in read.values() for note in signals.notes)
+    if lost := [note for signals in read.values() for note in signals.notes]:
+        notes.append(f"left out what is no whole reading: {listed(lost)}")
+    warnings = _align(read, channels, choices)
     recordings = _labelled(read, channels, request, notes)
     whole = [recording for recording in recordings if len(recording.readings) >= READINGS_MIN]
     if 2 * len(whole) <= len(recordings):
@@ -139,53 +138,52 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
         fix = "name each file or folder after its class, or name the column of the classes with --label"
         raise RunError("the recordings do not name two classes", str(files[0]), fix)
     layout = Counter(signals.layout for signals in read.values()).most_common(1)[0][0]
-    names = tuple(f"column_{name}" if name.isdecimal() else name for name in channels)
     is_stated = all(signals.is_rate_stated for signals in read.values())
-    return _as_in_tutorial(_without_constants(Signals(whole, names, layout, is_stated, notes), request))
+    joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings)
+    return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
+
+
+def _align(read: Mapping[Path, Signals], channels: Sequence[str], chosen: Container[str]) -> list[str]:
+    """Give all recordings the same channels, and return warnings about files that disagree. Raises RunError."""
+    spare: set[str] = set()
+    for file, signals in read.items():
+        order = _order(signals.channels, channels, file)
+        spare |= {name for place, name in enumerate(signals.channels) if place not in order and name not in chosen}
+        signals.recordings = [replace(one, readings=one.readings[:, order]) for one in signals.recordings]
+    readings = {str(file): np.concatenate([one.readings for one in own.recordings]) for file, own in read.items()}
+    warnings = evidence.unit_warnings(readings, channels, 3 if headers.names_motion(channels) else 1)
+    if spare:
+        lacking = listed([file.name for file, own in read.items() if not spare <= set(own.channels)])
+        warnings.append(f"left out {listed(sorted(spare))}, missing in {lacking}; record it, or add --column -NAME")
+    return warnings
 
 
 def _labelled(
     read: Mapping[Path, Signals], channels: Sequence[str], request: Request, notes: list[str]
 ) -> list[Recording]:
-    """Join the files' recordings, with one order of the channels, and add what their paths say."""
+    """Join the files' recordings, and add what their paths say."""
     root = os.path.commonpath([file.parent for file in read])
     has_labels = len({recording.label for signals in read.values() for recording in signals.recordings} - {""}) > 1
-    may_be_numbers = bool(request.label or request.kind) or _names_motion(channels)
+    stated = {folder: stated_labels(folder) for folder in {file.parent for file in read}}
+    paths = list(map(str, read))
+    asked = request.label if layouts.PATH_LABEL.fullmatch(request.label or "") else None
+    takes_numbers = bool(request.label or request.kind) or headers.names_motion(channels)
+    names = layouts.named_classes(paths, asked, is_new=True, finds_places=True, takes_numbers=takes_numbers)
+    if names and not (has_labels or request.label or any(stated.values())):
+        arrays = ([one.readings for one in own.recordings] for own in read.values())
+        whole = [[x for x in file if len(x) >= READINGS_MIN] for file in arrays]
+        summary = evidence.Summary(whole, is_recording=True) if any(whole) else None
+        names, note = layouts.checked_classes(paths, names, summary, "--label")
+        notes.append(note)
     recordings = []
-    names = classes_of(list(read), may_be_numbers)
-    if request.label == FOLDERNAME:
-        names = folder_classes(list(map(str, read))) or [""] * len(read)
-    elif not has_labels and request.label is None:
-        names = _names_or_folders(read, channels, names, notes)
-    for (file, signals), named in zip(read.items(), names, strict=True):
-        order = _order(signals.channels, channels, file)
-        relative = file.relative_to(root)
-        for recording in signals.recordings:
+    for file, named, is_test in zip(read, names or [""] * len(read), layouts.are_tests(list(read)), strict=True):
+        named = named if asked not in (None, layouts.FILENAME) else stated[file.parent].get(file.name) or named
+        source = str(file) if len({one.label for one in read[file].recordings}) > 1 else ""
+        for recording in read[file].recordings:
             label = recording.label if has_labels and recording.label else named
-            person = recording.person or person_of(relative, label)
-            readings = recording.readings[:, order]
-            recordings.append(Recording(readings, label, person, recording.rate_hz, is_test(relative)))
+            person = recording.person or layouts.person_of(file.relative_to(root), label)
+            recordings.append(replace(recording, label=label, person=person, is_test=is_test, source=source))
     return recordings
-
-
-def _names_or_folders(
-    read: Mapping[Path, Signals], channels: Sequence[str], names: list[str], notes: list[str]
-) -> list[str]:
-    """Tell ann/wave_1.csv from wave/ann_1.csv: the classes are the grouping within which files are more alike."""
-    folders = [file.parent.name for file in read]
-    are_crossed = len(set(zip(folders, names, strict=True))) > max(len(set(folders)), len(set(names)))
-    if not are_crossed or any(is_test(Path(folder)) for folder in folders):
-        return names
-    spreads = np.log([spread_of(one.recordings)[_order(one.channels, channels, file)] for file, one in read.items()])
-
-    def variance_within(groups: list[str]) -> float:
-        parts = [spreads[np.array(groups) == group] for group in sorted(set(groups))]
-        return float(sum(len(part) * part.var(axis=0).sum() for part in parts) / (len(groups) - len(parts)))
-
-    if variance_within(names) <= variance_within(folders):
-        return names
-    notes.append("the folders are taken for the classes, as their files are alike; --label filename takes the names")
-    return folders
 
 
 def _order(names: Sequence[str], channels: Sequence[str], file: Path) -> list[int]:
@@ -199,12 +197,11 @@ def _order(names: Sequence[str], channels: Sequence[str], file: Path) -> list[in
     raise RunError(what, str(file), "rename its columns, or remove it")
 
 
-def _without_constants(signals: Signals, request: Request) -> Signals:
+def _without_constants(signals: Signals, kept: Container[str]) -> Signals:
     """Leave out the columns that never change within a recording. They may give the class away."""
-    kept = {folded(text.removeprefix("+")) for text in request.columns}
     ranges = np.max([np.ptp(recording.readings, axis=0) for recording in signals.recordings], axis=0)
     has_one_value = np.ptp([recording.readings[0] for recording in signals.recordings], axis=0) == 0
-    stays = (ranges > 0) | has_one_value | [folded(name) in kept for name in signals.channels]
+    stays = (ranges > 0) | has_one_value | [name in kept for name in signals.channels]
     if stays.all() or not stays.any():
         return signals
     names = np.array(signals.channels)

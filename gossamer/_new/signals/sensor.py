@@ -9,7 +9,7 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.signals.recordings import F64, Recording, spread_of
+from gossamer.models.files import F64, Recording, spread_of
 
 _PEAK_COUNTS: Final = 16384  # This leaves room for readings of twice the recorded size; gs_sketch_signal.c knows it.
 _STEADY_RATIO: Final = 1.8  # between the large and the small magnitudes of the recordings' means

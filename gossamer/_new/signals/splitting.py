@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from gossamer._new.signals.recordings import Recording, by_class
 from gossamer._new.tables import listed
+from gossamer.models.files import Recording, by_class
 
 _TEST_SHARE: Final = 4  # One in so many is held out.
 

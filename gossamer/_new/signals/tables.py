@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
@@ -12,98 +11,112 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.signals.clocks import Clock, read_clock
-from gossamer._new.signals.recordings import CHANNELS_MAX, F64, READINGS_MIN, REST, Recording, Request, Signals
-from gossamer._new.tables import OWNER_NAME, listed
+from gossamer._new.signals.recordings import CHANNELS_MAX, REST, Signals
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.models.files import (
-    FILENAME,
-    FOLDERNAME,
+    F64,
     MISSING,
     Findings,
     Mark,
+    Recording,
     Sheet,
     as_capture,
+    clocks,
+    evidence,
     find_sheet,
     find_text,
     folded,
     is_moment,
     is_number,
     is_time_of_day,
+    layouts,
     meant,
     number,
     numbers,
     open_unpacked,
+    roles,
     seconds_of_day,
     unix_time,
 )
 
-_NUMBERED: Final = r"([ _.-]?(id|name|no|nr|num|number|index|idx))?"
-_CLASS_NAME: Final = re.compile(
-    rf"(labels?|class(es)?|target|category|truth|gesture|activity|action|movement|exercise|state){_NUMBERED}", re.I
-)
-_TIME_NAME: Final = re.compile(
-    r".*time.*|(t|ts|ms|us|millis|micros|seconds|elapsed|epoch|zeit|tiempo)([ _(\[].*)?", re.I
-)
-_ID_NAME: Final = re.compile(
-    rf"(session|record(ing)?|trial|take|run|rep(etition)?|sample|segment|window|series|seq(uence)?){_NUMBERED}"
-    r"|(.*[ _])?id|unnamed: 0",
-    re.I,
-)
-_RISING_SHARE: Final = 0.97
-_CODES_MAX: Final = 32
+READING_MAX: Final = 1e30  # A board could not scale larger floats.
 _LOST_SHARE_MAX: Final = 0.2
 
 
 @dataclass(frozen=True, eq=False)
-class _Columns:
-    """The whole rows of a table by column. `blanks` counts the separating lines above each row."""
+class Columns:
+    """The whole rows of a table by column. `gaps` [n - 1] marks where lines separate them."""
 
     cells: dict[str, NDArray[np.str_]]
     values: dict[str, F64]  # These are the columns of numbers, with NaN for any other cell.
-    blanks: NDArray[np.int64]
+    gaps: NDArray[np.bool_]
     garbled: int
 
 
-def read_table(path: Path, request: Request, findings: Findings) -> Signals:
-    """Read the recordings of a text file. Raises RunError, UnreadableError, and what reading raises."""
-    sheet = _open(path, findings)
-    columns = _read_columns(sheet, findings)
-    kept = {folded(text.removeprefix("+")) for text in request.columns if not text.startswith("-")}
-    dropped = {folded(text[1:]) for text in request.columns if text.startswith("-")}
-    names = [name for name in columns.cells if folded(name) not in kept | dropped]
-    if unknown := (kept | dropped) - set(map(folded, columns.cells)):
-        raise RunError(f"{path.name} has no column {min(unknown)!r}", "--column", meant(min(unknown), sheet.names))
-    label = _label_column(columns, names, request.label, path)
-    names = [name for name in names if name != label]
-    persons = list(filter(OWNER_NAME.fullmatch, names))
-    ids = [name for name in names if _ID_NAME.fullmatch(name) or _CLASS_NAME.fullmatch(name)]
-    clocks = _clocks(columns, names)
-    others = {label, *persons, *ids, *clocks}
-    channels = tuple(name for name in columns.values if name not in others and folded(name) not in dropped)
-    if not channels:
+@dataclass(frozen=True)
+class Roles:
+    """What the columns of files with the same header are. `others` says why a column is no channel."""
+
+    label: str | None
+    channels: tuple[str, ...]
+    others: Mapping[str, str]
+    notes: list[str]
+
+
+def find_roles(tables: Sequence[Columns], asked: str | None, choices: Mapping[str, bool]) -> Roles:
+    """Judge the columns on all files together, since a sensor may run one way throughout a file. Raises RunError."""
+    first = tables[0]
+    cells = {name: np.concatenate([one.cells[name] for one in tables]) for name in first.cells if name not in choices}
+    files = np.repeat(np.arange(len(tables)), [len(one.gaps) + 1 for one in tables])
+    blocks = np.cumsum(np.concatenate([np.concatenate([[True], one.gaps]) for one in tables]))
+    known = {key: name for index, name in enumerate(first.cells, 1) for key in (str(index), folded(name))}
+    if asked and folded(asked) not in known and not layouts.PATH_LABEL.fullmatch(asked):
+        raise RunError(f"the files have no column {asked!r}", "--label", meant(asked, list(first.cells)))
+    texts = [name for name in cells if name not in first.values]
+    label = known.get(folded(asked)) if asked else roles.label_of_log(cells, texts, files)
+    series = {
+        name: clocks.Series(
+            roles.feature_name(name), np.concatenate([one.values[name] for one in tables]), blocks, True
+        )
+        for name in cells
+        if name not in (label, *texts)
+    }
+    others = {name: why for name, column in series.items() if (why := roles.why_no_channel(column))}
+    dropped = {series[name].name: why for name, why in others.items()}
+    notes = roles.column_notes(dropped, [column for name, column in series.items() if name not in others])
+    for name in (name for name in texts if name != label):
+        is_time = is_moment(cells[name][0]) and ":" in cells[name][0]
+        others[name] = roles.CLOCK if is_time else roles.kind_of_id(name, is_recording=True) or "holds no plain numbers"
+        notes.append(f"{name} {others[name]}, and is left out; if it holds the classes, name it with --label")
+    if label and not asked and label.lower() != "label":
+        notes.append(f"column {label!r} is taken for the classes; --label names another")
+    channels = tuple(name for name in first.values if name != label and choices.get(name, name not in others))
+    return Roles(label, channels, others, notes)
+
+
+def split_table(path: Path, columns: Columns, found: Roles) -> Signals:
+    """Return the recordings of a table. Raises RunError."""
+    if not found.channels:
         raise RunError("has no column of readings", str(path), "write one reading per line, as numbers")
-    readings = np.column_stack([columns.values[name] for name in channels])
+    readings = np.column_stack([columns.values[name] for name in found.channels])
     is_read = np.asarray(np.isfinite(readings).all(axis=1))
     lost = columns.garbled + int((~is_read).sum())
     if lost > _LOST_SHARE_MAX * len(readings):
         raise RunError(f"has {lost} lines without a whole reading", str(path), "write all channels in every line")
-
-    no_clock = Clock(np.zeros(len(readings) - 1, np.bool_))
-    clock = max(clocks.values(), key=lambda one: (one.is_stated, one.rate_hz is not None), default=no_clock)
-    layout, breaks = _breaks(columns, clock, label, [*persons, *ids])
+    timings = [_timing(columns, name) for name, why in found.others.items() if why == roles.CLOCK]
+    no_clock = clocks.Timing(np.zeros_like(columns.gaps))
+    clock = max(timings, key=lambda one: (one.is_stated, one.rate_hz is not None), default=no_clock)
+    layout, breaks = _breaks(columns, clock, found)
+    persons = [name for name, why in found.others.items() if why == roles.OWNER]
     recordings = []
     for first, end in pairwise([0, *(np.flatnonzero(breaks) + 1), len(readings)]):
-        name = _class_of(str(columns.cells[label][first])) if label else ""
+        name = str(columns.cells[found.label][first]) if found.label else ""
+        name = REST if found.label and name.lower() in MISSING else name
         person = str(columns.cells[persons[0]][first]) if persons else ""
         recordings.append(Recording(readings[first:end][is_read[first:end]], name, person, clock.rate_hz))
-    notes = [f"left out {counted(lost, 'line')} of {path.name} without a whole reading"] if lost else []
-    if texts := [name for name in names if name not in others and name not in channels]:
-        notes.append(f"left out the columns that do not hold plain numbers: {listed(texts)}")
-    if label and request.label is None and label.lower() != "label":
-        notes.append(f"the classes are taken from column {label!r}; --label names another")
-    return Signals(recordings, channels, layout, clock.is_stated, notes)
+    notes = [f"{counted(lost, 'line')} of {path.name}"] if lost else []
+    return Signals(recordings, found.channels, layout, clock.is_stated, notes)
 
 
 def _open(path: Path, findings: Findings) -> Sheet:
@@ -119,7 +132,9 @@ def _open(path: Path, findings: Findings) -> Sheet:
     return sheet
 
 
-def _read_columns(sheet: Sheet, findings: Findings) -> _Columns:
+def read_columns(path: Path, findings: Findings) -> Columns:
+    """Read a text file. Raises RunError, UnreadableError, and what reading raises."""
+    sheet = _open(path, findings)
     width = len(sheet.names)
     if width > 4 * CHANNELS_MAX:
         raise RunError(f"has {width} columns", findings.where, "write one reading per line, or use --as rows")
@@ -140,76 +155,35 @@ def _read_columns(sheet: Sheet, findings: Findings) -> _Columns:
     words = sheet.words()
     numeric = [name for name in texts if name not in words]
     mark = sheet.mark(list(map(sheet.names.index, numeric)), "", findings)
-    return _Columns(
+    steps = np.diff(lines)
+    return Columns(
         {name: np.char.strip(np.array(column)) for name, column in texts.items()},
         {name: _numbers(texts[name], mark) for name in numeric},
-        np.diff(lines) - 1,
+        steps > (np.median(steps) if len(steps) else 0),  # Some terminals put a blank line after every row.
         garbled,
     )
 
 
 def _numbers(cells: Sequence[str], mark: Mark) -> F64:
-    if plain := numbers(cells, mark):
-        return np.array(plain, np.float64)
-    return np.array([number(cell, mark) for cell in cells], np.float64)
+    values = np.array(numbers(cells, mark) or [number(cell, mark) for cell in cells], np.float64)
+    return np.where(np.abs(values) < READING_MAX, values, np.nan)
 
 
-def _class_of(cell: str) -> str:
-    return REST if cell.lower() in MISSING else cell
+def _timing(columns: Columns, name: str) -> clocks.Timing:
+    if name in columns.values:
+        return clocks.read_clock(name, columns.values[name])
+    seconds = [seconds_of_day(cell) if is_time_of_day(cell) else unix_time(cell, True) for cell in columns.cells[name]]
+    return clocks.read_clock("seconds", np.array(seconds))
 
 
-def _label_column(columns: _Columns, names: Sequence[str], asked: str | None, path: Path) -> str | None:
-    """Return the column of the classes: the one asked for, one with such a name, one of words, or one of codes."""
-    if asked is not None:
-        known = {str(index): name for index, name in enumerate(columns.cells, 1)}
-        known |= {folded(name): name for name in columns.cells}
-        if folded(asked) not in known and asked not in (FILENAME, FOLDERNAME):
-            raise RunError(f"{path.name} has no column {asked!r}", "--label", meant(asked, list(columns.cells)))
-        return known.get(folded(asked))
-    if named := list(filter(_CLASS_NAME.fullmatch, names)):
-        return min(named, key=lambda name: (name.lower() != "label", name in columns.values, len(name)))
-    names = [name for name in names if not any(kind.fullmatch(name) for kind in (OWNER_NAME, _ID_NAME, _TIME_NAME))]
-    for name in reversed(names):
-        if name not in columns.values and any(columns.cells[name]) and not is_moment(columns.cells[name][0]):
-            return name
-    for name in names[-1:]:
-        cells = columns.cells[name]
-        codes = set(cells.tolist())
-        if 1 < len(codes) <= _CODES_MAX and codes <= set(map(str, range(len(codes) + 1))):
-            return name if _are_rare(cells[1:] != cells[:-1]) else None
-    return None
-
-
-def _clocks(columns: _Columns, names: Sequence[str]) -> dict[str, Clock]:
-    """Return the columns of times and the counters of rows."""
-    clocks = {}
-    for name in names:
-        cells = columns.cells[name]
-        if name in columns.values:
-            steps = np.diff(columns.values[name])
-            is_regular = steps > 0 if name == "1" else steps == 1
-            if _TIME_NAME.fullmatch(name) or is_regular.sum() > _RISING_SHARE * len(steps):
-                clocks[name] = read_clock(name, columns.values[name])
-        elif is_moment(cells[0]) and ":" in cells[0]:
-            seconds = [seconds_of_day(cell) if is_time_of_day(cell) else unix_time(cell, True) for cell in cells]
-            clocks[name] = read_clock("seconds", np.array(seconds))
-    return clocks
-
-
-def _are_rare(breaks: NDArray[np.bool_]) -> bool:
-    return bool(0 < READINGS_MIN * breaks.sum() <= len(breaks))
-
-
-def _breaks(columns: _Columns, clock: Clock, label: str | None, ids: Sequence[str]) -> tuple[str, NDArray[np.bool_]]:
+def _breaks(columns: Columns, clock: clocks.Timing, found: Roles) -> tuple[str, NDArray[np.bool_]]:
     """Return the name of the layout, and between which rows a recording ends."""
-    found = {}
-    if label:
-        found["a log with a column of labels"] = columns.cells[label][1:] != columns.cells[label][:-1]
-    if len(columns.blanks):  # Some terminals put a blank line after every row.
-        found["blocks between blank lines"] = columns.blanks > np.median(columns.blanks)
-    for name in ids:
-        if _are_rare(changes := columns.cells[name][1:] != columns.cells[name][:-1]):
-            found[f"a recording for each {name}"] = changes
-    found["a log with pauses"] = clock.breaks
-    layout = next((name for name, breaks in found.items() if breaks.any()), Signals.layout)
-    return layout, np.logical_or.reduce(list(found.values()))
+    changes = {name: cells[1:] != cells[:-1] for name, cells in columns.cells.items()}
+    breaks = {"a log with a column of labels": changes[found.label]} if found.label else {}
+    breaks["blocks between blank lines"] = columns.gaps
+    for name, why in found.others.items():
+        if why in (roles.OWNER, roles.ID) and evidence.are_rare(changes[name]):
+            breaks[f"a recording for each {name}"] = changes[name]
+    breaks["a log with pauses"] = clock.breaks
+    layout = next((name for name, marks in breaks.items() if marks.any()), Signals.layout)
+    return layout, np.logical_or.reduce(list(breaks.values()))

@@ -13,9 +13,9 @@ from typing import Final
 import numpy as np
 
 from gossamer._new.signals.planning import Plan
-from gossamer._new.signals.recordings import F64, Recording, by_class
 from gossamer._new.signals.windows import between_rests
 from gossamer._util.text import as_cell
+from gossamer.models.files import F64, Recording, by_class
 
 UNTAUGHT: Final = "untaught.csv"
 _TAUGHT: Final = "taught.csv"

@@ -13,8 +13,8 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
 from gossamer._new.signals.planning import Plan
-from gossamer._new.signals.recordings import F64, Recording, by_class
 from gossamer._new.signals.sensor import eased
+from gossamer.models.files import F64, Recording, by_class
 
 _SCENES: Final = 1500  # The recordings are varied until all classes together have at least so many.
 _STATE_WINDOWS: Final = 4000

@@ -9,26 +9,24 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer._new.tables.clocks import is_sensor_name
-from gossamer._new.tables.columns import OWNER_NAME, without_unmeasurable
+from gossamer._new.tables.columns import without_unmeasurable
 from gossamer._new.tables.finding import find_tables, labels_beside
-from gossamer._new.tables.labels import label_guesses, remark_columns
 from gossamer._new.tables.samples import Samples, listed
 from gossamer._new.tables.sources import with_file_sources
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import DataSection, complete_data
 from gossamer.models import Dataset
 from gossamer.models.files import (
-    FILENAME,
     MISSING,
     Findings,
     Remedies,
     bare,
     first_cells,
     folded,
+    headers,
     is_number,
-    meant,
     read_noting,
+    roles,
 )
 from gossamer.spec import ROW_FEATURES_MAX
 
@@ -88,15 +86,16 @@ def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str]
 
     `label` is the column of the classes. Each of `columns` is +NAME to keep a column, or -NAME to leave it out.
     """
-    files, tests = find_tables(given)
+    notes: list[str] = []
+    files, tests = find_tables(given, notes)
     head = first_cells(files[0]) if DataSection(file=(files[0].name,)).kind in ("csv", None) else {}
-    choices = _choices(columns, list(head))
+    choices = roles.chosen_columns(columns, list(head))
     tables = _Tables(files, tests, _choices_by_name(head) | choices)
-    notes = [f"set aside for testing, because of the name: {listed([file.name for file in tests])}"] if tests else []
-    owners = [name for name in head if OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
+    owners = [name for name in head if headers.OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
+    owners = [name for name in owners if not roles.is_measured([cell for cell in head[name] if not cell.isdecimal()])]
     owner = next((name for name in owners if name not in choices and _is_filled(head[name])), None)
     open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *choices)}
-    guesses = [label] if label or labels_beside(files[0]) else label_guesses(open_cells, bool(owners))
+    guesses = [label] if label or labels_beside(files[0]) else roles.label_guesses(open_cells, bool(owners))
     guess, data, dataset, findings = _read_with_guess(tables, guesses, owner)
     if guess != label:
         notes.append(f"the classes are taken from column {guess!r}; --label names another")
@@ -104,37 +103,24 @@ def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str]
         findings = tables.findings()
         findings.choices = {**tables.choices, owner: False}
         data, dataset = tables.read(guess, None, findings)
+        notes += roles.column_notes({owner: roles.OWNER}, ())
     elif owner:
-        notes.append(f"column {owner!r} names a person or a device, so it chooses the boards and is no feature")
+        notes.append(f"column {owner!r} {roles.OWNER}, so it chooses the boards; --column +NAME makes it a feature")
     if unknown := choices.keys() - {bare(column.name) for column in dataset.columns}:
         raise RunError(f"the tables have no column {min(unknown)!r}", "--column")
     samples = _as_samples(data, dataset, files, notes)
-    samples = without_unmeasurable(samples, set(map(_feature_name, choices)), findings.doubts)
+    samples = without_unmeasurable(samples, set(map(roles.feature_name, choices)), findings.doubts)
     if data.group is None:
         samples = with_file_sources(samples, files, data.groups_of_files)
     return _checked(samples, str(files[0]))
 
 
-def _choices(columns: Sequence[str], names: Sequence[str]) -> dict[str, bool]:
-    """Return whether each column that --column names is wanted. `names` are empty if unknown. Raises RunError."""
-    known = {folded(shown): name for name in names for shown in (name, _feature_name(name))}
-    choices = {}
-    for text in columns:
-        name = text[1:] if text.startswith(("+", "-")) else text
-        if names and folded(name) not in known:
-            raise RunError(f"the tables have no column {name!r}", "--column", meant(name, names))
-        choices[known.get(folded(name), name)] = not text.startswith("-")
-    return choices
-
-
 def _choices_by_name(head: Mapping[str, Sequence[str]]) -> dict[str, bool]:
     """Keep the reader from taking remarks for the classes, or a sensor's sweep for a row counter."""
-    sensors = [name for name, cells in head.items() if is_sensor_name(name) and all(map(is_number, cells))]
-    return dict.fromkeys(sensors, True) | dict.fromkeys(remark_columns(head), False)
-
-
-def _feature_name(column: str) -> str:
-    return f"column_{column}" if column.isdecimal() else column
+    sensors = {
+        name: True for name, cells in head.items() if headers.is_sensor_name(name) and all(map(is_number, cells))
+    }
+    return sensors | {name: False for name, cells in head.items() if roles.is_remark(name, cells)}
 
 
 def _is_filled(cells: Sequence[str]) -> bool:
@@ -163,7 +149,7 @@ def _read_with_guess(
                 errors[guess] = error
     likeliest = next(iter(errors))
     what = f"has no column 'label', so the last column that may hold classes, {likeliest!r}, was tried"
-    fix = f"if each file holds one class, add --label {FILENAME}" if len(tables.files) > 1 else None
+    fix = "if each file holds one class, add --label filename" if len(tables.files) > 1 else None
     raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *errors[likeliest].problems])
 
 
@@ -176,7 +162,7 @@ def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], note
         dataset.y,
         np.zeros(count, np.int64) if dataset.groups is None else dataset.groups,
         np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
-        tuple(_feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
+        tuple(roles.feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
         dataset.class_names,
         f"each {data.group}" if data.group else listed([file.name for file in files]),
         dataset.is_log,

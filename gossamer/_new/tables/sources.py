@@ -11,14 +11,19 @@ from typing import Final
 import numpy as np
 
 from gossamer._new.tables.samples import Samples, listed
+from gossamer.models.files import evidence
 
 _PURE_SHARE: Final = 0.9  # The file of a class may have a few rows of others.
 
 
 def with_file_sources(samples: Samples, files: Sequence[Path], file_groups: Sequence[int]) -> Samples:
     """Name the groups after their files or folders, and join them if each has only one class."""
-    groups = np.zeros_like(samples.groups) if _is_split_by_class(samples) else samples.groups
-    return replace(samples, groups=groups, source=listed(_group_names(files, file_groups)))
+    names = _group_names(files, file_groups)
+    if _is_split_by_class(samples):
+        return replace(samples, groups=np.zeros_like(samples.groups), source=listed(names))
+    boards = {names[group]: samples.x[samples.groups == group].astype(float) for group in np.unique(samples.groups)}
+    notes = evidence.unit_warnings(boards, samples.features, axes=1)
+    return replace(samples, source=listed(names), notes=(*samples.notes, *notes))
 
 
 def _group_names(files: Sequence[Path], file_groups: Sequence[int]) -> list[str]:

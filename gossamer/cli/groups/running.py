@@ -75,8 +75,8 @@ def new(
         str | None,
         typer.Option(
             metavar="COLUMN",
-            help="The tables' column of classes, by name or number, or `filename` if each file is named after its"
-            " class. [default: detected]",
+            help="The tables' column of classes, by name or number, or the part of each path that names its class:"
+            " `filename`, `foldername`, or a suggested value such as `filename:2`. [default: detected]",
             show_default=False,
         ),
     ] = None,

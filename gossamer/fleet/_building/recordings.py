@@ -234,7 +234,8 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling
     if absent := [name for place, name in enumerate(fleet.own.truths) if place not in listing.classes.values()]:
         reader.notes.append((folder, f"has no recordings of {', '.join(absent)}"))
     reader.warn(say)
-    clips = [Clip(files[path], label, is_held_out(path)) for path, label in listing.classes.items() if path in files]
+    tests = {path for path in files if is_held_out(path, folder, fleet.own.truths)}
+    clips = [Clip(files[path], label, path in tests) for path, label in listing.classes.items() if path in files]
     traces, told = deal_clips(fleet, clips, str(folder))
     say(told)
     return Recordings({folder / trace.name: trace for trace in traces}, scaling)

@@ -72,6 +72,7 @@ class Cutter:
     def __init__(self, target: Target, namer: Namer) -> None:
         self._target, self._namer = target, namer
         self._reference: Reference | None = None
+        self._held_out: set[Path] = set()
         self.notes: Notes = []
         self.changes: Notes = []
         self.no_decoder: NoDecoderError | None = None  # of the first file that was left out for that
@@ -81,11 +82,17 @@ class Cutter:
         tracks = {one.entry.path.with_suffix(""): one for one in files if one.kind == TRUTH}
         shelves: dict[object, list[tuple[Found, Found | None]]] = defaultdict(list)
         chosen = self._recordings(files)
+        self._held_out = self._namer.held_out(chosen)
+        self.changes += [
+            (str(path), "is set aside for testing; to teach it, rename its path") for path in sorted(self._held_out)
+        ]
         for one in chosen:
             track = tracks.get(one.entry.path.with_name(one.stem)) if self._target.sense is Sense.SOUND else None
             name, group = self._name(one)
             is_whole = track or name is None or one.kind == ARRAYS or self._target.learn_s
-            shelves[one.entry.path if is_whole else (name, group, self._namer.is_held_out(one))].append((one, track))
+            shelves[one.entry.path if is_whole else (name, group, one.entry.path in self._held_out)].append(
+                (one, track)
+            )
         used = {one.entry.path for shelf in shelves.values() for pair in shelf for one in pair if one}
         strays = [one for one in files if one.entry.path not in used and self._is_asked(one)]
         self.notes += [(str(one.entry), self._why_stray(one)) for one in strays]
@@ -132,7 +139,7 @@ class Cutter:
         """Yield the examples of a file; `is_alone` says that its person has no other file of its class."""
         name, group = self._name(one)
         whole = Example(
-            np.zeros(0, np.int16), 0, 0, name, group, str(one.entry.path.parent), self._namer.is_held_out(one)
+            np.zeros(0, np.int16), 0, 0, name, group, str(one.entry.path.parent), one.entry.path in self._held_out
         )
         if self._target.sense is Sense.READINGS:
             yield from self._arrays(one, whole) if one.kind == ARRAYS else self._table(one, whole)

@@ -44,27 +44,39 @@ class Lessons:
 def deal(examples: Sequence[Example], target: Target, shares: Shares, where: str, notes: Notes) -> list[Lessons]:
     """Return the lessons of each board. No reading is in both a taught and a judged example. Raises RunError."""
     examples = _long_enough(_of_classes(examples, target, where, notes), target, where, notes)
+    if only_tested := _names(examples) - _names(one for one in examples if not one.is_held_out) - {*target.typed}:
+        examples = [replace(one, is_held_out=False) if one.name in only_tested else one for one in examples]
+        if not target.learn_s:
+            what = f"has {', '.join(sorted(only_tested))} only in its test files, so some of those are taught"
+            notes.append((where, f"{what}; add others to learn from"))
     groups = _by(lambda example: example.group, (example for example in examples if example.name))
+    testers = [name for name, own in groups.items() if not target.learn_s and all(one.is_held_out for one in own)]
     has_one_class = bool(target.learn_s) or len(target.classes) == 1
     is_apart = len(groups) > 1 and all(has_one_class or len(_names(group)) > 1 for group in groups.values())
     usual = 1 if target.learn_s else target.fleet.own.traces.boards if target.fleet else _BOARDS
     is_stated = target.fleet is not None and "boards" in target.fleet.own.traces.model_fields_set
     count = shares.boards or (len(groups) if is_apart and len(groups) <= _GROUPS_MAX and not is_stated else usual)
-    untaught = 0 if target.learn_s else min(1, count - 1) if shares.untaught is None else shares.untaught
+    resting = max(1, len(testers) * count // len(groups))
+    untaught = 0 if target.learn_s else min(resting, count - 1) if shares.untaught is None else shares.untaught
     if untaught >= count and not target.typed:
         raise RunError(
             f"leaves none of {counted(count, 'board')} to be taught", "--untaught", f"allowed 0 .. {count - 1}"
         )
     untaught = min(untaught, count)
-    pools = [[one for own in list(groups.values())[board::count] for one in own] for board in range(count)]
-    known = _names(one for pool in pools[: count - untaught] for one in pool)
-    if is_apart and len(groups) >= count and _names(examples) <= {*known, *target.typed}:
-        boards = [Lessons(name) for name in _board_names(list(groups), count)]
+    members = _members(list(groups), testers, count, untaught)
+    pools = [[one for name in names for one in groups[name]] for names in members]
+    known = _names(one for pool in pools[: count - untaught] for one in pool if target.learn_s or not one.is_held_out)
+    if is_apart and all(members) and _names(examples) <= {*known, *target.typed}:
+        boards = [Lessons(name) for name in _board_names(members)]
+        for pool in pools[: count - untaught]:  # Teachers are judged on the persons who only test.
+            pool += [one for name in testers for one in groups[name]]
         for place, (board, pool) in enumerate(zip(boards, pools, strict=True)):
             _share(pool, [board], int(place < count - untaught), target, shares, where, notes)
     else:
         boards = [Lessons(str(number)) for number in range(count)]
         _share([one for one in examples if one.name], boards, count - untaught, target, shares, where, notes)
+    if any(one.is_held_out for board in boards for one in board.taught):  # Only a machine's boards do that.
+        notes.append((where, "boards learn what is normal from the start of the test files too; import those apart"))
     others = [one for one in examples if one.name is None]
     own_others = _by(lambda one: one.group, (one for one in others if is_apart and one.group in groups))
     for board in boards:
@@ -85,11 +97,20 @@ def _names(examples: Iterable[Example]) -> set[str]:
     return {example.name for example in examples if example.name}
 
 
-def _board_names(groups: Sequence[str], count: int) -> list[str]:
+def _members(groups: Sequence[str], testers: Sequence[str], count: int, untaught: int) -> list[Sequence[str]]:
+    """Divide the groups among the boards. If some have only test files, the untaught boards get exactly those."""
+    if not testers or untaught == count:
+        return [groups[board::count] for board in range(count)]
+    teachers = [name for name in groups if name not in testers]
+    parts = (teachers, count - untaught), (testers, untaught)
+    return [names[board::boards] for names, boards in parts for board in range(boards)]
+
+
+def _board_names(members: Sequence[Sequence[str]]) -> list[str]:
     """Name boards after their groups. The number keeps them in order, with the untaught ones last."""
-    if len(groups) > count:
-        return [str(number) for number in range(count)]
-    names = [PurePath(group) for group in groups]
+    if any(len(groups) > 1 for groups in members):
+        return [str(number) for number in range(len(members))]
+    names = [PurePath(groups[0]) for groups in members]
     return [f"{number}-{split_name(name)[0]}".replace(".", "-").rstrip("-") for number, name in enumerate(names)]
 
 
@@ -185,7 +206,7 @@ def _split(examples: Sequence[Example], needed: int, target: Target) -> tuple[li
         return [], list(examples)
     free, held = ([one for one in examples if one.is_held_out == is_held] for is_held in (False, True))
     if not free:
-        free, held = held, []
+        return [], held
     if not target.is_state or target.sense is Sense.PICTURES:
         chosen = spread(free, needed if held else min(needed, max(1, len(free) - max(1, len(free) // 4))))
         return chosen, held or [one for one in free if one not in chosen]

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from itertools import compress
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -17,9 +18,8 @@ from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.folders import in_order
 from gossamer.fleet._traces.formats import split_name
+from gossamer.models.files import layouts
 
-_TEACHING: Final = frozenset({"train", "training"})
-TEST_FOLDERS: Final = frozenset({"test", "testing", "val", "valid", "validation"})
 _PAPERS: Final = re.compile(r"(?i)(readme|licen[cs]e|copying|credits|notice|thumbs\.db|desktop\.ini)")
 _SYSTEM: Final = re.compile(r"\..*|__MACOSX|__pycache__")
 
@@ -115,13 +115,20 @@ class Namer:
                     return name
         return None
 
-    def is_held_out(self, file: Found) -> bool:
-        """Tell whether the owner has set a file aside for testing."""
-        return any(file.folders[depth].lower() in TEST_FOLDERS for depth in self._splits(file.folders, file.stem))
+    def held_out(self, files: Sequence[Found]) -> set[Path]:
+        """Return the files that the owner has set aside for testing. The name of a class sets none aside."""
+        splits = [[one.folders[depth] for depth in self._splits(one.folders, one.stem)] for one in files]
+        marks = ["test" in map(layouts.split_of, folders) for folders in splits]
+        if not any(marks):
+            names = [self.of_path(one.folders, one.stem)[0] or "" for one in files]
+            marks = layouts.are_tests([PurePosixPath(*one.folders, one.stem) for one in files])
+            taught = {name for name, is_test in zip(names, marks, strict=True) if not is_test}
+            marks = [is_test and (name in taught or not name) for name, is_test in zip(names, marks, strict=True)]
+        return {one.entry.path for one in compress(files, marks)}
 
     def _splits(self, folders: Sequence[str], stem: str) -> list[int]:
         """Return the depths of folders such as `train` and `test`, unless the last one is the file's only class."""
-        found = [depth for depth, name in enumerate(folders) if depth and name.lower() in _TEACHING | TEST_FOLDERS]
+        found = [depth for depth, name in enumerate(folders) if depth and layouts.split_of(name)]
         others = [*(name for depth, name in enumerate(folders) if depth and depth not in found), *_beginnings(stem)]
         if len(folders) - 1 in found and find_class(folders[-1], self.classes) is not None:
             if all(find_class(name, self.classes) is None for name in others):

@@ -17,10 +17,11 @@ from gossamer.fleet._traces.rows import PINS
 from gossamer.models.files import (
     NAMELESS,
     Block,
-    Cells,
     Findings,
     Table,
+    clocks,
     folded,
+    headers,
     is_date,
     is_moment,
     is_number,
@@ -29,16 +30,6 @@ from gossamer.models.files import (
     numbers,
 )
 
-_UNITS: Final = {
-    "ms": ("ms", "msec", "millis", "milliseconds"),
-    "s": ("s", "sec", "secs", "seconds"),
-    "us": ("us", "\u03bcs", "usec", "micros", "microseconds"),
-    "ns": ("ns", "nsec", "nanos", "nanoseconds"),
-}
-_UNIT_OF: Final = {word: unit for unit, words in _UNITS.items() for word in words}
-_TIME_WORDS: Final = frozenset({"time", "timestamp", "datetime", "elapsed", "epoch", "unix", "uptime", "ts", "t"})
-_BESIDE_TIME: Final = frozenset({"date", "stamp", "utc", "iso", "in", "since", "start"})
-_WITH_UNIT: Final = re.compile(r"(.+?)\s*[(\[](?!\d+[)\]])([^()\[\]]*)[)\]]")  # `acc[0]` has none
 _PIN: Final = re.compile(r"gpio[ _]?(\d{1,2})")
 _AXIS: Final = re.compile(r"(.*?)([xyz])")
 _ACCELEROMETER: Final = re.compile(r"acc|vib|^a?$")
@@ -65,21 +56,17 @@ class Column:
     @property
     def words(self) -> list[str]:
         """Return the words of the name: `time_ms` and `timeMs` have two."""
-        spaced = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", _split_unit(self.name)[0])
-        return re.findall(r"[^\W_]+", folded(spaced))
+        return headers.words_of(headers.split_unit(self.name)[0])
+
+    @property
+    def title(self) -> str:
+        """Return the name with its unit, which may be from a row of units."""
+        return f"{headers.split_unit(self.name)[0]} ({self.unit})" if self.unit else self.name
 
     @property
     def time_unit(self) -> str | None:
         """Return the unit of time that the header states."""
-        return next((_UNIT_OF[word] for word in (self.unit, *self.words) if word in _UNIT_OF), None)
-
-    @property
-    def is_time(self) -> bool:
-        """Tell whether the name is one of a time column."""
-        rest = set(self.words) - _BESIDE_TIME - _UNIT_OF.keys()
-        if self.unit and self.key != "ms":
-            return self.unit in _UNIT_OF or (bool(rest) and rest <= _TIME_WORDS - {"t"})
-        return rest <= _TIME_WORDS and bool(rest or self.time_unit)
+        return unit if (unit := headers.time_unit(self.title)) in headers.MS_PER else None
 
 
 @dataclass(frozen=True)
@@ -104,7 +91,13 @@ class Reference:
 
 
 def find_layout(
-    table: Table, head: Block, count: int, options: TracesSection, reference: Reference | None, findings: Findings
+    table: Table,
+    head: Block,
+    count: int,
+    options: TracesSection,
+    reference: Reference | None,
+    findings: Findings,
+    needs_time: bool = False,
 ) -> Layout:
     """Give each column its role; `head` are the first rows, `count` the number of channels. Raises RunError."""
     where = findings.where
@@ -119,7 +112,8 @@ def find_layout(
     stated = {"label": options.label[0] if options.label else None, "truth": options.truth}
     by_key = {key: named_column(name, rest, key, where) for key, name in stated.items() if name}
     rest = [column for column in rest if column not in by_key.values()]
-    time = named_column(options.time, rest, "time", where) if options.time else _time(rest, count - len(named))
+    time = named_column(options.time, rest, "time", where) if options.time else None
+    time = time or _time(rest, head, count - len(named), needs_time, findings)
     time, date = _with_date(time, rest, head, may_find=not options.rate_hz)
     if time and date:
         findings.note(f"the dates in {date} are joined with the times in {time}")
@@ -145,21 +139,16 @@ def find_layout(
     return Layout(time, tuple(channels), by_pin, by_key.get("label"), by_key.get("truth"), table.is_named, date)
 
 
-def _split_unit(name: str) -> tuple[str, str]:
-    found = _WITH_UNIT.fullmatch(name.strip())
-    return (found[1], found[2]) if found else (name, "")
-
-
 def column_of(place: int, name: str, unit_below: str = "") -> Column:
     """Return the column with this name; `unit_below` is from a row of units."""
-    bare, unit = _split_unit(name)
+    bare, unit = headers.split_unit(name)
     unit = folded(unit or unit_below.strip("()[]")).replace("^", "").replace(" ", "")
     return Column(place, name, folded(bare), unit)
 
 
 def alike(name: str, columns: Sequence[Column]) -> list[Column]:
     """Return the columns with this name; else without regard to case and unit; else those that end in this word."""
-    key = folded(_split_unit(name)[0])
+    key = folded(headers.split_unit(name)[0])
     return (
         [column for column in columns if column.name == name]
         or [column for column in columns if column.key == key]
@@ -179,12 +168,29 @@ def named_column(name: str, columns: Sequence[Column], option: str, where: str) 
     return found[0]
 
 
-def _time(columns: Sequence[Column], channels: int) -> Column | None:
-    """Return the time column: `ms`, else the first that states its unit, else the first."""
-    found = [column for column in columns if column.is_time]
+def _series(column: Column, head: Block) -> clocks.Series | None:
+    """Return the first rows of a column of plain numbers."""
+    cells = head.columns[column.place]
+    values = cells if isinstance(cells, np.ndarray) else numbers(cells, ".") or numbers(cells, ",")
+    if values is None or len(values) <= clocks.ROWS_MIN:
+        return None
+    return clocks.Series(column.title, np.asarray(values), np.zeros(len(values), np.int64), is_recording=True)
+
+
+def _time(columns: Sequence[Column], head: Block, channels: int, may_guess: bool, findings: Findings) -> Column | None:
+    """Return the time column. Of those named so, `ms` comes first, and then the first that states its unit."""
+    named = [column for column in columns if headers.states_time(column.title)]
     if len(columns) <= channels:
-        found = [column for column in found if len(column.key) > 1]  # `t` may be a temperature
-    return min(found, key=lambda column: (column.name != "ms", len(column.key) < 2, not column.time_unit), default=None)
+        named = [column for column in named if len(column.key) > 1]  # `t` may be a temperature
+    named.sort(key=lambda column: (column.name != "ms", len(column.key) < 2, not column.time_unit))
+    if steady := [column for column in named if not _rises_and_falls(column, head)]:
+        return steady[0]
+    has_dates = any(is_moment(str(head.columns[column.place][0])) for column in columns)
+    for column in columns if may_guess and len(columns) > channels and not has_dates else ():
+        if (series := _series(column, head)) and series.is_clock() and not clocks.counts_rows(series.values):
+            findings.note(f"{column} runs like a clock, and is taken for the time; fleet.traces.time names another")
+            return column
+    return named[0] if named and len(columns) > channels else None  # Reading it then says where it falls.
 
 
 def _with_date(
@@ -204,17 +210,16 @@ def _channels(
     rest: Sequence[Column], head: Block, count: int, reference: Reference | None, findings: Findings
 ) -> list[Column]:
     """Return the columns that are channels, in the file's order. Raises RunError."""
-    found = [
-        column
-        for column in rest
-        if not NAMELESS.fullmatch(column.name) and not (column.is_time and _TIME_WORDS - {"t"} & set(column.words))
-    ]
+    found = [column for column in rest if not NAMELESS.fullmatch(column.name)]
+    # Apps write the time in several forms. A sensor with such a name stays if the fleet would lack a channel.
+    times = [one for one in found if headers.states_time(one.title) and headers.TIME_WORDS & set(one.words) - {"t"}]
+    found = [one for one in found if one not in times or (len(found) <= count and _rises_and_falls(one, head))]
     if len(found) > count:
-        reasons = {column: _no_channel(column, head.columns[column.place]) for column in found}
+        reasons = {column: _no_channel(column, head) for column in found}
         found = [column for column in found if not reasons[column]]
         for column, reason in reasons.items():
             if reason and column.key != "absolute acceleration":  # Phyphox always adds it
-                findings.note(f"column {column.name!r} {reason}: left out")
+                findings.note(f"column {column.name!r} {reason}: left out; fleet.traces.channels chooses the columns")
     if len(found) > count and reference:
         matches = [alike(column.name, found) for column in reference.channels]
         if all(len(match) == 1 for match in matches):
@@ -238,7 +243,7 @@ def _likely_channels(columns: Sequence[Column], head: Block, count: int) -> list
         sensor = sensors[column]
         is_axis = sensor is not None and axes[sensor] > 1  # The word "humidity" ends in y, too.
         is_acceleration = is_axis and _ACCELEROMETER.search(sensor or "") is not None
-        return not is_acceleration, not is_axis, not is_axis and not _rises_and_falls(head.columns[column.place])
+        return not is_acceleration, not is_axis, not is_axis and not _rises_and_falls(column, head)
 
     return sorted(sorted(columns, key=doubts)[:count], key=lambda column: column.place)
 
@@ -252,23 +257,20 @@ def _sensor_of(column: Column) -> str | None:
     return axis[1] if axis else None
 
 
-def _rises_and_falls(cells: Cells) -> bool:
+def _rises_and_falls(column: Column, head: Block) -> bool:
     """Tell whether a column often does both, unlike a setting or a time."""
-    values = cells if isinstance(cells, np.ndarray) else numbers(cells, ".")
-    if values is None:
-        return True
-    steps = np.diff(values)
+    steps = np.diff(series.values if (series := _series(column, head)) else [])
     return bool(10 * min((steps > 0).sum(), (steps < 0).sum()) > len(steps))
 
 
-def _no_channel(column: Column, cells: Cells) -> str:
+def _no_channel(column: Column, head: Block) -> str:
     """Return why a spare column is no channel, or nothing if it may be one."""
     if column.key.startswith("absolute "):
         return "is computed from the others"
+    cells = head.columns[column.place]
     if not isinstance(cells, np.ndarray) and not any(map(is_number, cells[:200])):
         return "holds no numbers"
-    values = cells if isinstance(cells, np.ndarray) else numbers(cells, ".")
-    if values is not None and len(values) > 9 and (np.diff(values) == 1).all():
+    if (series := _series(column, head)) and clocks.counts_rows(series.values):
         return "is a row counter"
     return ""
 

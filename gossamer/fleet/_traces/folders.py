@@ -11,11 +11,12 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
+from gossamer.experiment import read_text
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_edge_impulse, is_imported, split_name
 from gossamer.fleet._traces.plain import plain_layout
+from gossamer.models.files import layouts
 
-_PARTS: Final = ("training", "testing")  # the folders of an export from Edge Impulse
 _LABELS: Final = "info.labels"
 _KINDS: Final = "a trace is a .csv, .tsv, .parquet, .json, .txt or .log file per board, or a folder per class"
 
@@ -35,9 +36,13 @@ class Listing:
     notes: list[tuple[Path, str]] = field(default_factory=list)
 
 
-def is_held_out(path: Path) -> bool:
-    """Tell whether the owner has set a recording aside for testing."""
-    return _PARTS[1] in (path.parent.name, path.parent.parent.name)
+def is_held_out(path: Path, folder: Path, classes: Sequence[str]) -> bool:
+    """Tell whether the owner has set a recording in a folder aside for testing."""
+    return any(_split_of(name, classes) == "test" for name in path.relative_to(folder).parts[:-1])
+
+
+def _split_of(name: str, classes: Sequence[str]) -> str | None:
+    return layouts.split_of(name) if name == "testing" or find_class(name, classes) is None else None
 
 
 def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -> Listing:
@@ -50,7 +55,7 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
         if not pattern:
             _review_beside_plain(folder, listing)
         inner = _folders(folder)
-        parts = [part for name in _PARTS for part in inner if part.name == name]
+        parts = [part for split in ("train", "test") for part in inner if _split_of(part.name, classes) == split]
         if listing.files:
             if ignored := [one.name for one in inner if find_class(one.name, classes) is not None]:
                 listing.notes.append((folder, f"has a trace per board, so {', '.join(ignored)} is not read"))
@@ -182,11 +187,11 @@ def stated_labels(folder: Path) -> dict[str, str]:
     if info is None:
         return {}
     try:
-        labels = {info.parent / entry["path"]: entry["label"] for entry in json.loads(info.read_bytes())["files"]}
+        labels = {info.parent / entry["path"]: entry["label"] for entry in json.loads(read_text(info))["files"]}
         labels = {path: label for path, label in labels.items() if path.parent == folder}
         if several := next((path for path, label in labels.items() if label["type"] == "multi-label"), None):
             fix = "split it into samples of one label, or save it as CSV with the columns label and truth"
             raise RunError("has several labels", str(several), fix)
         return {path.name: str(label.get("label", "")) for path, label in labels.items()}
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise RunError(f"cannot be read: {error!r}", str(info), "export it again, or remove it") from error

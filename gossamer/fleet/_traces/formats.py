@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import gzip
-import json
 import zlib
 from collections.abc import Container, Iterator
 from pathlib import Path, PurePath
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 
-from gossamer.errors import RunError
 from gossamer.fleet._traces.history import open_history
 from gossamer.fleet._traces.logs import log_table
 from gossamer.models.files import (
@@ -23,6 +21,7 @@ from gossamer.models.files import (
     find_text,
     open_unpacked,
     parquet_table,
+    read_export,
     sheet_table,
 )
 
@@ -31,8 +30,6 @@ CAPTURES: Final = (".txt", ".log")
 IMPORTED: Final = (
     "# Written by `gossamer fleet traces`: in counts and at the fleet's rate, so [fleet.traces] does not apply.\n"
 )
-_JSON_BYTES_MAX: Final = 64 << 20  # JSON is parsed whole
-_EXPORT: Final = "JSON must be in Edge Impulse's data acquisition format; from other tools export CSV"
 
 
 def split_name(path: PurePath) -> tuple[str, str]:
@@ -81,21 +78,8 @@ def open_table(path: Path, wanted: frozenset[str], findings: Findings, classes: 
 
 def _edge_impulse(path: Path) -> Table:
     """Open a JSON file with `payload.interval_ms`, `payload.sensors` and `payload.values`."""
-    with open_unpacked(path) as stream:
-        content = stream.read(_JSON_BYTES_MAX + 1)
-    if len(content) > _JSON_BYTES_MAX:
-        raise RunError(f"has over {_JSON_BYTES_MAX >> 20} MiB of JSON", str(path), "save it as CSV, which has no limit")
-    try:
-        whole: Any = json.loads(content)
-        payload = whole.get("payload", whole)
-        names = tuple(str(sensor["name"]) for sensor in payload["sensors"])
-        units = tuple(str(sensor.get("units", "")).replace("N/A", "") for sensor in payload["sensors"])
-        values = np.array(payload["values"], np.float64).reshape(len(payload["values"]), len(names))
-        times_us = (np.arange(len(values)) * (1000 * float(payload["interval_ms"]))).astype(np.float64)
-    except KeyError as error:
-        raise RunError(f"has no {error}", str(path), _EXPORT) from error
-    except (ValueError, TypeError, AttributeError, RecursionError) as error:
-        raise RunError(f"cannot be read: {error}", str(path), _EXPORT) from error
+    names, units, values, interval_ms = read_export(path, is_json=True)
+    times_us = np.arange(len(values), dtype=np.float64) * (1000 * interval_ms)
 
     def blocks() -> Iterator[Block]:
         for first in range(0, len(values), BLOCK_ROWS):

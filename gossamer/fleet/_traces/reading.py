@@ -29,8 +29,8 @@ from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
 from gossamer.fleet._traces.sample_files import names_sample_files, wanted_columns
-from gossamer.fleet._traces.times import MS_PER, Clock, Dates
-from gossamer.models.files import Findings, RaggedError, UnreadableError
+from gossamer.fleet._traces.times import Clock, Dates
+from gossamer.models.files import MS_PER, Findings, RaggedError, UnreadableError
 
 _SLOWEST: Final = 0.9  # of the fleet's rate; a slower recording lacks frequencies that boards will see
 _SLOWEST_UPSAMPLED: Final = 0.045
@@ -135,7 +135,8 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
         blocks = table.blocks()
         if (head := next(blocks, None)) is None:
             raise RunError("has no rows", str(path))
-        layout = plain or find_layout(table, head, wanted.channels, options, reference, findings)
+        needs_time = not options.rate_hz and wanted.row_front is None
+        layout = plain or find_layout(table, head, wanted.channels, options, reference, findings, needs_time)
         places = [column.place for column in (layout.time, *layout.channels) if column]
         mark = table.mark(places, "fleet.traces.decimal", findings) if options.decimal == "auto" else options.decimal
         if not is_export:

@@ -13,9 +13,17 @@ from gossamer.errors import RunError
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import MS_MAX
-from gossamer.models.files import Findings, Table, day_order, is_ambiguous, is_number, seconds_of_day, unix_time
+from gossamer.models.files import (
+    MS_PER,
+    Findings,
+    Table,
+    day_order,
+    is_ambiguous,
+    is_number,
+    seconds_of_day,
+    unix_time,
+)
 
-MS_PER: Final = {"s": 1000.0, "ms": 1.0, "us": 1e-3, "ns": 1e-6}
 _DAY_S: Final = 86_400
 _RATIO_MAX: Final = 8  # between the fleet's rate and a file's, for a unit to be inferred; units are 1,000 apart
 _FORMS: Final = "write a number, or a time such as 2026-03-01T10:00:00.010 or 10:00:00.010"
