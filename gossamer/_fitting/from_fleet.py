@@ -92,7 +92,8 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     chosen = _balanced(fleet, _gather([own.classes != NOBODY for own in labels], labels), seed)
     chosen = chosen.at_most(_LABELLED_MAX // share, seed)
     _check_classes(fleet, chosen, folder)
-    is_test = np.array([path in classes and is_held_out(path) for path in traces])[chosen.trace]
+    are_held_out = [path in classes and is_held_out(path, folder, fleet.own.truths) for path in traces]
+    is_test = np.array(are_held_out)[chosen.trace]
     is_test &= not is_test.all()
     validation, train, split = _split(fleet, chosen[~is_test], windows, derived_seed(seed, "validation"))
     if not len(validation.y):

@@ -12,7 +12,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._broker.person import Interview
     from gossamer.fleet._broker.questions import Answerer, Counts, Question, Teacher
     from gossamer.fleet._broker.status import requests_of
+    from gossamer.fleet._browser.module import need_zig
     from gossamer.fleet._browser.server import serve_fleet
+    from gossamer.fleet._browser.site import write_site
     from gossamer.fleet._building.backbone import export_backbone, runnable
     from gossamer.fleet._building.board_notes import describe_boards
     from gossamer.fleet._building.cautions import cautions, settle_bits

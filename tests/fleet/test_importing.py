@@ -353,3 +353,35 @@ def test_any_class_name_survives(kind: str, run: Import) -> None:
     else:  # without a fleet file, train and test are no classes
         trace, names = read_picture_trace(Path("traces/0"), (96, 96, 3), NAMES)[0], NAMES[:-2]
     assert set(trace.said.tolist()) == set(trace.truth.tolist()) | {NOBODY} == {*range(len(names)), NOBODY}
+
+
+@pytest.mark.parametrize(
+    ("layout", "arguments"),
+    [
+        ("in/{split}/{person}/{name}", "in"),
+        ("in/{split}/{person}/{name}", "in --boards 2"),
+        ("in/{split}/{person}/{name}", "in --untaught 0"),
+        ("in/{split}/{person}/{name}", "in/test in/train"),
+        ("in/{person}/{name}/{split}_data", "in"),
+        ("in/{person}_{split}/{name}", "in"),
+    ],
+)
+def test_a_person_who_is_set_aside_only_tests(run: Import, layout: str, arguments: str) -> None:
+    for first, person, split in (0, "ann", "test"), (100, "bob", "train"), (200, "cy", "train"):
+        for name, offset in ("on", 0), ("off", 10):
+            write_clips(layout.format(split=split, person=person, name=name), range(first + offset, first + offset + 2))
+    code, said = run(*arguments.split(), "--labels", "2")
+    boards = sorted(path.stem for path in Path("traces").glob("*.wav"))
+    assert code == 0 and "set aside" in said
+    assert {number // 100 for board in boards for number, _, _ in beeps(board, ".told.txt")} == {1, 2}
+    assert all(
+        sorted(number for number, _, _ in beeps(board, ".txt") if number < 100) == [0, 1, 10, 11] for board in boards
+    )
+    assert "--" in arguments or [board[:4] for board in boards] == ["0-bo", "1-cy", "2-an"]
+
+
+def test_a_class_that_only_test_files_have_is_taught_with_a_warning(run: Import) -> None:
+    write_clips("in/train/on", range(3))
+    write_clips("in/test/off", range(10, 13))
+    assert mentions(run("in", "--boards", "1")[1], "off only in its test files")
+    assert {name for _, name, _ in beeps("0", ".told.txt")} == {"on", "off"}

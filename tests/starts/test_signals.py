@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import tomllib
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import cbor2
@@ -12,6 +14,8 @@ import pytest
 
 import gossamer
 from gossamer._new.signals import Plan, Request, make_plan, read_signals
+from gossamer._new.signals.traces import write_traces
+from gossamer._new.signals.writing import _model_lines
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet import Line
@@ -126,6 +130,21 @@ def test_options_overrule_the_guesses(tmp_path: Path) -> None:
     assert read_signals([write_blocks(tmp_path)], Request("rows"), print) is None
     plan = plan_of(tmp_path, Request("states", columns=["-az"], rate_hz=25))
     assert (plan.has_events, plan.rate_hz, plan.window, plan.channels) == (False, 25, 32, ("ax", "ay"))
+
+
+@pytest.mark.parametrize(("channels", "has_full_width"), [(1, True), (9, False)])
+def test_the_network_narrows_to_fit_a_board(tmp_path: Path, channels: int, has_full_width: bool) -> None:
+    plan = replace(plan_of(write_blocks(tmp_path)), channels=tuple("abcdefghi"[:channels]))
+    features, hidden, classes = tomllib.loads("\n".join(_model_lines(plan, is_blank=False)))["layers"]
+    assert hidden <= 32 and (hidden == 32) == has_full_width and hidden * (features + classes) <= 6500
+
+
+def test_a_lesson_of_a_state_has_a_window_and_three_seconds(tmp_path: Path) -> None:
+    plan = plan_of(write_blocks(tmp_path / "in", 300), Request("states", rate_hz=20))
+    write_traces(tmp_path / "data", plan, is_blank=True)
+    rows = [line.split(",") for line in (tmp_path / "data/taught.csv").read_text().splitlines()[1:]]
+    first = next(place for place, row in enumerate(rows) if row[-1])
+    assert plan.window == 32 and sum(row[-2] == rows[first][-1] for row in rows[:first]) == 32 + 3 * 20
 
 
 def test_sound_gets_its_own_commands(tmp_path: Path) -> None:

@@ -165,7 +165,8 @@ def read_columns(path: Path, findings: Findings) -> Columns:
 
 
 def _numbers(cells: Sequence[str], mark: Mark) -> F64:
-    values = np.array(numbers(cells, mark) or [number(cell, mark) for cell in cells], np.float64)
+    read: Sequence[float | None] | None = numbers(cells, mark)
+    values = np.array(read or [number(cell, mark) for cell in cells], np.float64)
     return np.where(np.abs(values) < READING_MAX, values, np.nan)
 
 

@@ -213,7 +213,8 @@ def _channels(
     found = [column for column in rest if not NAMELESS.fullmatch(column.name)]
     # Apps write the time in several forms. A sensor with such a name stays if the fleet would lack a channel.
     times = [one for one in found if headers.states_time(one.title) and headers.TIME_WORDS & set(one.words) - {"t"}]
-    found = [one for one in found if one not in times or (len(found) <= count and _rises_and_falls(one, head))]
+    is_short = sum(one not in times and not _no_channel(one, head) for one in found) < count
+    found = [one for one in found if one not in times or (is_short and _rises_and_falls(one, head))]
     if len(found) > count:
         reasons = {column: _no_channel(column, head) for column in found}
         found = [column for column in found if not reasons[column]]

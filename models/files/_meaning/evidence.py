@@ -96,15 +96,17 @@ def _group_means(values: F64, names: Sequence[str]) -> F64:
     return np.array([values[groups == group].mean(axis=0) for group in range(groups.max() + 1)])[groups]
 
 
-def _statistics(x: F64, is_recording: bool) -> F64:
-    """Describe readings, given in units of their noise, so that a difference of 1 begins to tell classes apart."""
+def _statistics(readings: F64, noise: F64, is_recording: bool) -> F64:
+    """Describe readings relative to their noise, so that a difference of 1 begins to tell classes apart."""
+    x = readings / noise
     spreads = np.log(np.add([x.std(axis=0), np.diff(x, axis=0, prepend=x[:1]).std(axis=0)], 0.01)).ravel()
     if not (is_recording and x.size):
         return np.concatenate([x.mean(axis=0), spreads / _SPREAD_STEP])
     # Persons differ in their grip and vigour, so those count less than the axes and the course of a movement.
     vigour = spreads.mean()
     course = np.array([part.mean(axis=0) for part in np.array_split(x - x.mean(axis=0), 6)]) / np.exp(spreads.max())
-    return np.concatenate([x.mean(axis=0) / 3, [2 * vigour], (spreads - vigour) / _SPREAD_STEP, *(4 * course)])
+    pose = readings.mean(axis=0) / (3 * noise.max())
+    return np.concatenate([pose, [2 * vigour], (spreads - vigour) / _SPREAD_STEP, *(4 * course)])
 
 
 class Summary:
@@ -115,7 +117,7 @@ class Summary:
         self._has_readings = [bool(file) for file in files]
         noise = np.sqrt(np.mean([x.var(axis=0) for file in files for x in file], axis=0))
         varies = np.max([np.ptp(x, axis=0) for file in files for x in file], axis=0) > 0  # The others may be IDs.
-        found = ([_statistics(x[:, varies] / noise[varies], is_recording) for x in file] for file in files if file)
+        found = ([_statistics(x[:, varies], noise[varies], is_recording) for x in file] for file in files if file)
         self._values = np.array([np.mean(file, axis=0) for file in found])
 
     def overrules(self, rival: Sequence[str], guess: Sequence[str], is_as_likely: bool) -> bool:
@@ -131,7 +133,7 @@ class Summary:
         if len(set(zip(rival, guess, strict=True))) == len(set(guess)):
             return bool(remaining < _MERGED_MAX and effect > _LEARNABLE and not self.is_recording)
         if self.is_recording:
-            return bool(effect > (remaining if is_as_likely else max(1, 2 * remaining)))
+            return bool(effect > (max(0.05, remaining) if is_as_likely else max(1, 2 * remaining)))
         return bool(remaining < _LEARNABLE and effect > max(1, _CLEAR * remaining))
 
 

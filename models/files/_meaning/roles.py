@@ -36,7 +36,7 @@ def feature_name(column: str) -> str:
 
 def chosen_columns(options: Sequence[str], columns: Sequence[str]) -> dict[str, bool]:
     """Return whether each column that --column names is wanted. `columns` are empty if unknown. Raises RunError."""
-    choices = {}
+    choices: dict[str, bool] = {}
     for text in options:
         asked = text[1:] if text.startswith(("+", "-")) else text
         found = [name for name in columns if folded(asked) in (folded(name), feature_name(name))]
