@@ -79,6 +79,7 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer.fleet._flashing": ({"gossamer", "hil"}, {"esp_idf_nvs_partition_gen"}),
     "gossamer.fleet._as_data.dataset": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._hil": ({"gossamer", "hil"}, {"numpy"}),
+    "gossamer.fleet._importing.finding": ({"gossamer", "models"}, set()),
     "gossamer.fleet._building.given": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._building.register": ({"gossamer", "hil"}, set()),
     "gossamer.fleet._releases.signing": ({"gossamer"}, {"cryptography"}),

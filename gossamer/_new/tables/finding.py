@@ -53,8 +53,7 @@ def _files_at(path: Path, given: Sequence[Path], notes: list[str]) -> list[Path]
 
 
 def _is_table(file: Path, may_be_vague: bool) -> bool:
-    if file.name.startswith(".") or (
-        may_be_vague and (layouts.PROSE_NAME.search(file.name) or "info" in file.name.lower())
-    ):
+    is_prose = layouts.PROSE_NAME.search(file.name) or "info" in file.name.lower()
+    if file.name.startswith(".") or (may_be_vague and is_prose):
         return False
     return is_table_name(file.name, may_be_vague=may_be_vague) and file.is_file()

@@ -81,7 +81,7 @@ def are_signals(recordings: Sequence[Recording], is_rate_stated: bool, is_motion
     takes = Counter((one.source, one.person, one.label) for one in recordings)
     means = _group_means(np.array([one.readings.mean(axis=0) for one in recordings]), [one.label for one in recordings])
     has_levels = (means / spread_of(recordings)).var(axis=0).max() > _LEVEL_SHARE
-    are_logs = has_levels and not rates and len(recordings) < 2 * len(takes)
+    are_logs = has_levels and not (rates or is_motion) and len(recordings) < 2 * len(takes)
     is_repeated = len(recordings) >= _REPEATS_MIN * len(activity) and not are_logs
     # The variance of a step is 2 (1 - correlation) times that of the readings.
     steps = np.sum([np.diff(recording.readings, axis=0).var(axis=0) for recording in recordings], axis=0)
