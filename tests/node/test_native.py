@@ -9,6 +9,7 @@ import pytest
 
 from gossamer.native import (
     CHECKED,
+    DIGESTS,
     FAST,
     FIRMWARE,
     NATIVE,
@@ -147,6 +148,13 @@ def test_programs_and_libraries_share_the_objects_of_the_core_and_the_kernels(
     assert len(list((cache / "objects").glob("*.o"))) == 3
     shared_path("library", shared, (*flags, "-DNDEBUG"))
     assert len(list((cache / "objects").glob("*.o"))) == 5
+
+
+@pytest.mark.long
+def test_the_processors_digests_rebuild_only_the_files_that_use_them(cache: Path) -> None:
+    for flags in FAST, (*FAST, *DIGESTS):
+        shared_path("library", [FIRMWARE / "node/base/gs_err.c", FIRMWARE / "node/base/gs_crc.c"], flags)
+    assert len(list((cache / "objects").glob("*.o"))) == 3
 
 
 def test_a_program_is_built(tmp_path: Path) -> None:
