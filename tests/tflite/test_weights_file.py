@@ -117,7 +117,6 @@ def test_states_constants_and_floats_come_from_the_file() -> None:
         np.testing.assert_equal([built.invoke(given) for given in samples], answer.outputs)
 
 
-@pytest.mark.long
 def test_the_program_of_the_page_reads_new_scales(tmp_path: Path) -> None:
     (tmp_path / "main.c").write_text(re.findall(r"```c\n(.*?)```", PAGE, re.DOTALL)[0])
     options = {"out": tmp_path, "name": "kws", "weights_file": True, "with_core": True}
