@@ -2,7 +2,6 @@
 
 import pytest
 
+BUILDS = [pytest.param(False, id="plain"), pytest.param(True, id="sanitized", marks=pytest.mark.long)]
 # It gives the test and its fixtures the argument `sanitize`. Sanitizers take long to compile, and zig has none.
-both_builds = pytest.mark.parametrize(
-    "sanitize", [pytest.param(False, id="plain"), pytest.param(True, id="sanitized", marks=pytest.mark.long)]
-)
+both_builds = pytest.mark.parametrize("sanitize", BUILDS)

@@ -137,6 +137,7 @@ def test_a_release_that_the_folder_lacks_gives_way_only_with_consent(capfd: Capt
     assert board.flash[second_half] == 0xFF and is_complete(board, 0) and has_learned(board)
 
 
+@pytest.mark.long
 def test_a_pulled_cable_loses_nothing_and_leaves_no_board_that_starts_half_updated(capfd: Capture) -> None:
     with plugged(board := chip(1), other := chip(2)) as ports:
         flash(capfd, *ports)
@@ -160,6 +161,7 @@ def test_a_pulled_cable_loses_nothing_and_leaves_no_board_that_starts_half_updat
     assert is_complete(third, 1) and has_learned(third) and board.number == 0
 
 
+@pytest.mark.long
 def test_other_firmware_is_overwritten_only_with_consent_and_its_data_is_cleared(capfd: Capture) -> None:
     board = taught(chip(1))
     board.put(0x8000, table_bytes([("nvs", 0x9000, 0x5000), ("app0", 0x10000, 0x300000)]))

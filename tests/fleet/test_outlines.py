@@ -9,6 +9,7 @@ import pytest
 from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.outlines import outline_of
 from gossamer.spec.constants import Trouble
+from tests.builds import BUILDS
 from tests.fleet.school import School, table_of
 from tests.fleet.sharing import House, random_reach
 from tests.messages import mentions
@@ -18,9 +19,9 @@ HEAD = struct.Struct("<IIHHBBH")
 LOW, HIGH = [0, 1, 2, 3, 4], [5, 6, 7, 8, 9]
 
 
-@pytest.fixture
-def house(tmp_path):
-    made = House(tmp_path, "bursts")
+@pytest.fixture(params=BUILDS)
+def house(tmp_path, request):
+    made = House(tmp_path, "bursts", sanitize=request.param)
     made.say("tick", 100)
     made.say("air", 10, 5, 100, 1)
     yield made
@@ -112,6 +113,7 @@ def test_all_of_eight_boards_get_the_outline_of_a_single_class(layout, seed, tmp
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("house", [True], ids=["sanitized"], indirect=True)
 def test_the_search_for_an_outline_that_nobody_has_slows_down_but_goes_on(house):
     house.build("model.outlines=false")
     house.on(0)

@@ -120,6 +120,7 @@ def assert_one_bounded_change(first: gs.Run, second: gs.Run) -> None:
         assert all(np.array_equal(one[name], other[name]) for name in one)
 
 
+@pytest.mark.long(after=4)
 @pytest.mark.parametrize(
     ("task", "form", "kind", "options"),
     [

@@ -11,6 +11,8 @@ import subprocess
 from collections import Counter
 from pathlib import Path
 
+import pytest
+
 from gossamer.native import FIRMWARE, NODE_FOLDERS, find_compiler
 
 FOLDERS = (
@@ -31,6 +33,7 @@ OUTSIDE_INNER_LOOPS = {
 }
 
 
+@pytest.mark.long
 def test_inner_loops_have_no_short_calls_of_the_library(tmp_path: Path) -> None:
     sources = [path for folder in FOLDERS for path in sorted((FIRMWARE / folder).rglob("*.c"))]
     folders = (*NODE_FOLDERS, *(FIRMWARE / name for name in ("toolchain/include", "fleet/include", "f32", "q8")))

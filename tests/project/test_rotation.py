@@ -62,6 +62,7 @@ def left_out_in_three_turns(clone: Path) -> list[str]:
     return sorted(names)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("changed", "rotating"),
     [

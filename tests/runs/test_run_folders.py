@@ -210,6 +210,7 @@ def test_a_users_own_model_file_is_not_overwritten() -> None:
     assert Path("mine/model.npz").read_text() == "mine"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("has_header", [True, False])
 def test_a_study_repeats_only_the_trials_that_took_a_sample_for_the_header(has_header: bool, capsys) -> None:
     rows = (f"2026-01-03T20:{row // 60:02}:{row % 60:02},{','.join(map(str, X[row]))}\n" for row in range(120))
