@@ -222,7 +222,7 @@ def check_arm(reference: Future[None]) -> None:
 
 def check_macos() -> None:
     """Compile and link all the C that runs on a PC. Nothing here can run it."""
-    firmware, target = ROOT / "firmware", (*ZIG, "-target", "aarch64-macos", "-std=c11", "-O1", "-D_DEFAULT_SOURCE")
+    firmware, target = ROOT / "firmware", (*ZIG, "-target", "aarch64-macos", "-std=c11", "-O0", "-D_DEFAULT_SOURCE")
     identity = "port/esp_idf/components/gossamer_node/portable"
     rooms = (
         "q8",

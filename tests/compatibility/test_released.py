@@ -283,10 +283,20 @@ def sources_of(commit: str, *rooms: str) -> list[Path]:
     return [ROOT / file for file in c_files_of(commit) if file.parent.relative_to("firmware").as_posix() in rooms]
 
 
+link = cache(executable)  # Most releases list the same files as the one before.
+
+
+@pytest.fixture(scope="module")
+def empty_app(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    path = tmp_path_factory.mktemp("app") / "app.c"
+    path.write_text("void app_main(void) {}\n")
+    return path
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("lanes", [1, 4])  # one lane is the chip's code
 @pytest.mark.parametrize("commit", RELEASED)
-def test_a_build_that_lists_the_released_sources_links(commit: str, lanes: int, tmp_path: Path) -> None:
+def test_a_build_that_lists_the_released_sources_links(commit: str, lanes: int, empty_app: Path) -> None:
     """All objects go into one program, so a missing or a duplicate symbol fails: a node, and a fleet's board."""
     flags = ["-O0", "-D_DEFAULT_SOURCE", "-pthread", f"-DGS_LANES={lanes}"]
     flags += [f"-I{FIRMWARE / room / 'include'}" for room in ("fleet", "port/pc")]
@@ -294,8 +304,7 @@ def test_a_build_that_lists_the_released_sources_links(commit: str, lanes: int, 
     core = sources_of(commit, "core")
     if kernels:  # else those of int8 were in the core's folder
         core = [path for path in core if not path.name.startswith("gs_q8")]
-    executable("node", [*core, *kernels, *sources_of(commit, "port/host")], flags)
+    link("node", (*core, *kernels, *sources_of(commit, "port/host")), tuple(flags))
     if fleet := sources_of(commit, "fleet", "port/pc"):
-        (tmp_path / "app.c").write_text("void app_main(void) {}\n")
         identity = FIRMWARE / "port/esp_idf/components/gossamer_node/portable/gs_identity.c"
-        executable("board", [*core, *fleet, FIRMWARE / "port/bare/gs_flash.c", identity, tmp_path / "app.c"], flags)
+        link("board", (*core, *fleet, FIRMWARE / "port/bare/gs_flash.c", identity, empty_app), tuple(flags))
