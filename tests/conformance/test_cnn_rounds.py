@@ -119,6 +119,7 @@ def test_a_diverged_round_starts_adam_anew(tmp_path: Path) -> None:
     assert steps.power1.tolist() == steps.power2.tolist() == [1, 1]
 
 
+@pytest.mark.slow(after=4)
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(8))
 def test_a_continued_run_ends_with_the_same_bits(seed: int, tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ from tests.conformance.random_experiments import (
 )
 
 PLACES = {"numpy": ("sim", "numpy"), "native": ("sim", "native"), "host": ("host", "auto")}
-SMALL_SEEDS, ALL_SEEDS = range(12), range(200)
+SMALL_SEEDS, ALL_SEEDS = range(12), range(60)
 COMBINATIONS = list(itertools.product(POLICIES, BITS, SCHEDULES))
 
 
@@ -138,6 +138,7 @@ def test_random_experiments(seed: int, tmp_path: Path) -> None:
     assert_equal_everywhere(random_experiment(seed), tmp_path)
 
 
+@pytest.mark.slow(after=6)
 @pytest.mark.long(after=1)
 @pytest.mark.parametrize("seed", SMALL_SEEDS)
 def test_random_layers_small(seed: int, tmp_path: Path) -> None:

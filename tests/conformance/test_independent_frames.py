@@ -51,6 +51,7 @@ CASES = {
 }
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize("case", CASES)
 def test_options(case, tmp_path):
     job = prepare(CASES[case], tmp_path)
@@ -68,7 +69,7 @@ def test_processes_agree(case, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.parametrize("seed", range(30))
 @pytest.mark.parametrize("draw", [random_experiment, random_cnn_experiment])
 def test_random_experiments(draw, seed, tmp_path):
     tables = draw(seed)

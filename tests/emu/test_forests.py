@@ -38,6 +38,7 @@ def test_same_as_here(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     assert not check_on_chip(program, x).equal
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("depth", [4, 9])
 def test_code_with_a_table(depth: int) -> None:
     x, y = datasets.load_digits(return_X_y=True)
@@ -86,6 +87,7 @@ def test_assembly(classes: int, input_: Input, layout: Layout, options: dict) ->
     votes_as_the_library(model, program, x)
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("classes", [2, 10])
 def test_assembly_of_one_vote_a_tree(classes: int) -> None:
     model = ensemble.RandomForestClassifier(8, max_depth=5, random_state=0).fit(X, Y % classes)
@@ -151,6 +153,7 @@ predict:
 """
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("layout", [Layout.AUTO, Layout.INDEX])
 def test_register_windows(chain: Toolchain, layout: Layout, tmp_path: Path) -> None:
     model = ensemble.RandomForestClassifier(9, max_depth=5, random_state=0).fit(X, Y % 2)

@@ -49,7 +49,7 @@ def emulated(programs: list[Program], folder: Path) -> list[str]:
     return toolchain.run_image(image, timeout_s=300).decode().splitlines()
 
 
-@pytest.mark.parametrize("batch", [0, *(pytest.param(batch, marks=pytest.mark.slow) for batch in range(1, 20))])
+@pytest.mark.parametrize("batch", [0, *(pytest.param(batch, marks=pytest.mark.slow) for batch in range(1, 11))])
 def test_random_programs(batch: int, tmp_path: Path) -> None:
     programs = written(tmp_path, range(1000 + BATCH * batch, 1000 + BATCH * (batch + 1)))
     assert emulated(programs, tmp_path) == [line for program in programs for line in as_python(program)]

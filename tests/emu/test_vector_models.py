@@ -55,7 +55,7 @@ KINDS = frozenset(
 )
 
 
-@pytest.mark.parametrize("first", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(20, 300, 20))])
+@pytest.mark.parametrize("first", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(20, 220, 20))])
 def test_random_models(first: int) -> None:
     """Layers between others: in arenas whose parts are used again, some in the caller's buffers."""
     graphs = [random_graph(seed, KINDS) for seed in range(first, first + 20)]

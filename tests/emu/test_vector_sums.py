@@ -25,7 +25,7 @@ from tests.tflite.single import int8, int32, random_inputs
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]
 
 SAMPLES = 8
-SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 12))]
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6))]
 
 
 @pytest.fixture

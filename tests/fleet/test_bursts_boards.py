@@ -121,6 +121,7 @@ def test_emulated_boards_have_the_same_bits(options, tmp_path):
     assert notes_of(run / "1", Note.ADOPT) and notes_of(run / "1", Note.FRAME)
 
 
+@pytest.mark.slow
 @pytest.mark.long
 def test_spoken_digits_are_learned_as_well_as_from_shared_examples(tmp_path):
     benchmark = runpy.run_path(str(Path(__file__).parents[2] / "benchmarks/bursts.py"))

@@ -221,6 +221,7 @@ def test_untaught_boards_whose_numbers_equal_a_teachers_modulo_64_do_no_harm(boa
         assert school.percent(boards - 1) >= school.forest_percent() - 5
 
 
+@pytest.mark.slow(after=2)
 @long
 @pytest.mark.parametrize("seed", range(4))
 def test_a_periodic_network_crosses_the_only_link_between_two_rooms(seed, tmp_path):

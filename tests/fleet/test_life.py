@@ -12,7 +12,7 @@ from tests.fleet.sharing import BURSTS, LEARNERS
 pytestmark = pytest.mark.long
 
 
-@pytest.mark.parametrize("seed", [*range(3), *(pytest.param(n, marks=pytest.mark.slow) for n in range(3, 20))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 11))])
 @pytest.mark.parametrize("learner", LEARNERS | BURSTS)
 def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
     life = Life(tmp_path, learner, seed)

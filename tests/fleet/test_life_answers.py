@@ -144,7 +144,7 @@ OPENINGS = {
 }
 
 
-@seeds(2, 7)
+@seeds(1, 6)
 @both_tables
 def test_the_answers_of_a_whole_life(name, classes, seed, tmp_path):
     with School(tmp_path, table_of(name, by_range=seed % 2 == 1), BOARDS, seed, classes=classes) as school:

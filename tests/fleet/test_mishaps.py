@@ -216,7 +216,8 @@ def test_the_first_message_of_a_network_board_with_an_old_flash_is_accepted(
 # --- large fleets ---
 
 
-@pytest.mark.parametrize(("learner", "count"), [("network", 66), *((learner, 200) for learner in LEARNERS)])
+@pytest.mark.parametrize("count", [66, pytest.param(200, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("learner", LEARNERS)
 def test_traffic_at_rest_is_linear_in_the_number_of_boards(
     open_house: Callable[[str], House], learner: str, count: int
 ) -> None:

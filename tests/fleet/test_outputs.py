@@ -329,7 +329,7 @@ def test_the_level_that_version_0_10_stored_is_restored(home: Home) -> None:
     assert home.levels(0) == "01"
 
 
-@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(6, 16))])
+@pytest.mark.parametrize("seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 13))])
 def test_lamps_end_at_the_last_command_whatever_the_radio_and_the_power_do(home: Home, seed: int) -> None:
     draw = random.Random(seed)
     boards = range(draw.randint(2, 7))

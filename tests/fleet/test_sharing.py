@@ -47,7 +47,7 @@ def test_a_fleet_has_the_bits_of_one_board_that_was_taught_everything_in_another
     assert house.run(60_000) - before == 0  # At rest, the greetings show that the ledgers are equal.
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 6))])
 def test_loss_duplicates_reordering_power_cuts_corrections_and_forgetting_change_no_bit(
     house: House, seed: int
 ) -> None:

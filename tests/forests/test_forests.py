@@ -77,7 +77,7 @@ ESTIMATORS = {
 
 
 @pytest.mark.long
-@pytest.mark.slow(after=6)
+@pytest.mark.slow(after=4)
 @pytest.mark.parametrize("name", ESTIMATORS)
 def test_scikit_learn(name: str) -> None:
     model, (x, y) = ESTIMATORS[name]
@@ -85,6 +85,7 @@ def test_scikit_learn(name: str) -> None:
     assert equal, lines
 
 
+@pytest.mark.slow(after=2)
 @pytest.mark.long
 @pytest.mark.parametrize(
     "scaler", [StandardScaler(copy=False), MinMaxScaler((-3, 5)), RobustScaler(), "passthrough", None], ids=str
@@ -107,6 +108,7 @@ def test_missing_values() -> None:
         assert equal, lines
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.long
 @pytest.mark.parametrize("input_", [Input.INT8, Input.UINT8, Input.INT16])
 def test_whole_numbers(input_: Input) -> None:
@@ -136,6 +138,7 @@ def test_every_format_of_nodes_is_met() -> None:
     assert far and far.far
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("input_", "scale", "copies", "format_"),
@@ -156,6 +159,7 @@ def test_rare_paths_are_a_table(input_: Input, scale: int, copies: int, format_:
     assert equal, lines
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.long
 @pytest.mark.parametrize("layout", [Layout.TABLE, Layout.CODE])
 def test_rounded_shares_change_nothing(layout: Layout) -> None:
@@ -274,6 +278,7 @@ def counted_votes(model: Any, x: np.ndarray) -> np.ndarray:
     )
 
 
+@pytest.mark.slow(after=4)
 @pytest.mark.long
 @pytest.mark.parametrize("layout", [Layout.AUTO, Layout.TABLE, Layout.CODE, Layout.INDEX])
 @pytest.mark.parametrize("classes", [2, 10])

@@ -13,7 +13,8 @@ def _chosen() -> list[object]:
     if named := os.environ.get("GOSSAMER_PARTS", ""):
         return [named]
     plain = [name for name, build in BUILDS.items() if not build.checked]
-    return [name if name == "usual" else pytest.param(name, marks=pytest.mark.long) for name in plain]
+    marks = {"usual": (), "clang-O2": pytest.mark.slow(group="clang-O2")}
+    return [pytest.param(name, marks=marks.get(name, pytest.mark.long)) for name in plain]
 
 
 @pytest.fixture(scope="session", params=_chosen())

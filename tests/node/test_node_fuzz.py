@@ -279,8 +279,10 @@ def damage(data: bytes, draw: random.Random) -> bytes:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("mtu", [64, 1024])
-@pytest.mark.parametrize("auth", [0, 1])
+@pytest.mark.parametrize(
+    ("mtu", "auth"),
+    [(64, 1), (1024, 0), *(pytest.param(*case, marks=pytest.mark.slow) for case in ((64, 0), (1024, 1)))],
+)
 @pytest.mark.parametrize(
     "changes",
     [

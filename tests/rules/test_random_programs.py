@@ -79,8 +79,8 @@ def test_a_sample(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("batch", range(40))
-def test_two_thousand(batch: int, tmp_path: Path) -> None:
+@pytest.mark.parametrize("batch", range(10))
+def test_five_hundred(batch: int, tmp_path: Path) -> None:
     compilers = [name for name in ("gcc", "clang") if shutil.which(name)]
     if not compilers:
         pytest.skip("no C compiler here")

@@ -242,9 +242,9 @@ def test_weights_of_four_bits(compared: Compared) -> None:
 
 BUILDS: dict[str, tuple[str, tuple[str, ...]]] = {
     "gcc-O0": ("gcc", ("-O0",)),
-    "gcc-O2": ("gcc", ("-O2",)),
     "gcc-one-lane": ("gcc", ("-O2", "-DGS_Q8_LANES=1")),
     "gcc-fast": ("gcc", FAST),
+    "gcc-O2": ("gcc", ("-O2",)),
     "clang-O2": ("clang", ("-O2",)),
     "clang-one-lane": ("clang", ("-O2", "-DGS_Q8_LANES=1")),
     "clang-fast": ("clang", FAST),
