@@ -15,7 +15,7 @@ from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import READING, DataSection, TracesSection, complete_data, load_fleet
 from gossamer.fleet._traces.reading import Wanted, read_recording
-from gossamer.models.files import read
+from gossamer.models.files import headers, read
 from tests.messages import mentions
 from tests.starts.signals import gesture
 from tests.starts.test_guesses import write
@@ -234,3 +234,21 @@ def test_postures_become_rows_only_where_windows_fail(capsys):
     assert mentions(capsys.readouterr().out, "--as states", "100.0%  together", "100.0%  board")
     assert load_fleet("short/fleet.toml").own.features == ("ax", "ay", "az")
     assert load_fleet("long/fleet.toml").own.front.kind == "motion"
+
+
+@pytest.mark.parametrize(("name", "is_time"), [("Zeit (s)", True), ("t (°C)", False), ("ms (uptime)", True)])
+def test_a_unit_in_brackets_tells_a_time_from_a_temperature(name, is_time):
+    assert headers.states_time(name) == is_time
+
+
+def test_a_note_offers_numbered_folders_but_no_take_numbers():
+    write_rows("room{take}/{kind}_{person}_{take}", per_person=3)
+    offered = re.findall(r"(\S+) \((\w+) \.\.\.", " ".join(read_tables([Path("in")], None).notes))
+    assert sorted(offered) == [("filename:1", "dry"), ("filename:2", "ann"), ("foldername", "room0")]
+
+
+def test_a_persons_slight_habit_does_not_outweigh_classes_of_strength():
+    phase = np.linspace(0, 2 * np.pi, 300)
+    for (kind, size), (habit, person) in product([("soft", 1), ("hard", 2)], enumerate(PERSONS)):
+        write(f"in/{person}/{kind}/1.csv", "force", size * np.sin(phase + habit / 10))
+    assert {one.label for one in signals_in(kind="events").recordings} == {"soft", "hard"}
