@@ -71,20 +71,21 @@ def read_tables(
         raise UnreadableError
     # A private run, which may drop no line, must not choose its classes by its values either.
     is_open = reading >= CLASSES_CHECKED and again.may_drop_garbled and not set(names) <= set(data.classes or ())
-    summary = _summary(raw, len(names)) if is_open and label in ("label", FILENAME) and not again else None
+    is_open = is_open and label in ("label", FILENAME) and not again
+    summary = _summary(raw, len(names), trusts_names=is_asked or not is_new) if is_open else None
     checked, note = checked_classes(data.files, names, summary, findings.remedies.option("label"))
     again.note(f"the tables have no labels, so {note}")
     findings.adopt(again)
     return replace(raw, y=[checked[file] for file in raw.file_numbers])
 
 
-def _summary(raw: Raw, files: int) -> Summary | None:
+def _summary(raw: Raw, files: int, trusts_names: bool) -> Summary | None:
     """Summarize the sensors of each file, unless one has too few rows or unusable values."""
     counts = np.bincount(raw.file_numbers, minlength=files)
     if raw.nested or counts.min() < 2 or not (np.abs(raw.x) <= np.finfo(np.float32).max).all():
         return None
     x = raw.x[:, [not column.is_clock() for column in series_of(raw)]].astype(np.float64)
-    return Summary([[rows] for rows in np.split(x, counts.cumsum()[:-1])], is_recording=False)
+    return Summary([[rows] for rows in np.split(x, counts.cumsum()[:-1])], False, trusts_names)
 
 
 def _read(

@@ -247,8 +247,37 @@ def test_a_note_offers_numbered_folders_but_no_take_numbers():
     assert sorted(offered) == [("filename:1", "dry"), ("filename:2", "ann"), ("foldername", "room0")]
 
 
-def test_a_persons_slight_habit_does_not_outweigh_classes_of_strength():
+def test_a_persons_habit_does_not_outweigh_classes_of_strength():
     phase = np.linspace(0, 2 * np.pi, 300)
     for (kind, size), (habit, person) in product([("soft", 1), ("hard", 2)], enumerate(PERSONS)):
-        write(f"in/{person}/{kind}/1.csv", "force", size * np.sin(phase + habit / 10))
+        swing = size * np.sin(phase + habit / 5)
+        write(f"in/{person}/{kind}/1.csv", "force,contact", swing, size * (np.arange(300) % 2))
     assert {one.label for one in signals_in(kind="events").recordings} == {"soft", "hard"}
+
+
+def test_one_ambient_column_does_not_outweigh_several_weak_sensors():
+    rng = np.random.default_rng(0)
+    for (level, kind), (room, name) in product(enumerate(["air", "tea"]), enumerate(["hall", "shed"])):
+        write(f"in/{name}/{kind}.csv", "a,b,c,temp", rng.normal([2 * level] * 3 + [40 * room], 1, (200, 4)))
+    assert read_tables([Path("in")], None).classes == ("air", "tea")
+    assert experiment_on("in/*/*.csv", label="filename", features=("a", "temp")).class_names == ("air", "tea")
+
+
+@pytest.mark.parametrize(
+    ("names", "label"),
+    [(["bus", "car", "train"], None), (["drop", "hold_out", "pull"], None), (["off", "s1", "s2"], "foldername:all")],
+)
+def test_a_class_may_be_named_like_a_split_or_a_take(names, label):
+    for (name, kind), take in product(zip(names, ["poke", "wave", "lift"], strict=True), range(3)):
+        write(f"in/{name}/{take}.csv", "ax,ay,az", gesture(kind, take))
+    assert make_plan(signals_in(label=label), Request()).classes == (*names, "rest")
+    assert read_tables([Path("in")], label).classes == tuple(names)
+
+
+def test_ids_that_change_often_and_a_disordered_clock_are_no_channels():
+    row = np.arange(200)
+    for name in "poke", "wave":
+        ids = row % 16, row % 2, row // 2, 20 * (row ^ 1)
+        write(f"in/{name}.csv", "seq,node,packet_id,timestamp,ax,ay,az", *ids, gesture(name, 0, 200))
+    signals = signals_in(kind="states")
+    assert signals.channels == ("ax", "ay", "az") and len(signals.recordings) == 2

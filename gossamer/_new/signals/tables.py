@@ -27,6 +27,7 @@ from gossamer.models.files import (
     find_sheet,
     find_text,
     folded,
+    headers,
     is_moment,
     is_number,
     is_time_of_day,
@@ -90,7 +91,7 @@ def find_roles(tables: Sequence[Columns], asked: str | None, choices: Mapping[st
         others[name] = roles.CLOCK if is_time else roles.kind_of_id(name, is_recording=True) or "holds no plain numbers"
         notes.append(f"{name} {others[name]}, and is left out; if it holds the classes, name it with --label")
     if label and not asked and label.lower() != "label":
-        notes.append(f"column {label!r} is taken for the classes; --label names another")
+        notes.append(f"column {label!r} is taken for the classes; --label names another, or filename or foldername")
     channels = tuple(name for name in first.values if name != label and choices.get(name, name not in others))
     return Roles(label, channels, others, notes)
 
@@ -104,7 +105,8 @@ def split_table(path: Path, columns: Columns, found: Roles) -> Signals:
     lost = columns.garbled + int((~is_read).sum())
     if lost > _LOST_SHARE_MAX * len(readings):
         raise RunError(f"has {lost} lines without a whole reading", str(path), "write all channels in every line")
-    timings = [_timing(columns, name) for name, why in found.others.items() if why == roles.CLOCK]
+    times = [name for name, why in found.others.items() if why == roles.CLOCK]
+    timings = [_timing(columns, name) for name in sorted(times, key=headers.is_time_name, reverse=True)]
     no_clock = clocks.Timing(np.zeros_like(columns.gaps))
     clock = max(timings, key=lambda one: (one.is_stated, one.rate_hz is not None), default=no_clock)
     layout, breaks = _breaks(columns, clock, found)

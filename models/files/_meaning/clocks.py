@@ -57,7 +57,7 @@ class Series:
             return False
         if self.values.min() >= _UNIX_S[0] and (changes > 0).all():
             return True  # As a float32, such a time changes only every two minutes.
-        if self.is_recording and (headers.states_time(name) or "time" in name.lower()):
+        if self.is_recording and headers.mentions_time(name):
             return _rises(changes, _MOSTLY)
         if headers.COUNTER_NAME.fullmatch(name):
             return _advances(changes)
@@ -71,9 +71,12 @@ class Series:
         is_moment = bool(headers.MOMENT_NAME.search(self.name) or self.values.min() >= _UNIX_S[0])
         return headers.is_time_name(self.name) and (is_moment or self._is_evenly_spaced())
 
-    def is_interval(self) -> bool:
-        """Tell whether it is the time from one reading to the next."""
-        return "time" in headers.words_of(self.name) and _are_even(self.values, _NEARLY_ALWAYS)
+    def is_other_time(self) -> bool:
+        """Tell whether it is the time from one reading to the next, or a clock whose rows arrived out of order."""
+        if not (headers.is_time_name(self.name) or {"time", "dt"} & set(headers.words_of(self.name))):
+            return False
+        strides = np.diff(self.values[::ROWS_MIN])[np.diff(self.groups[::ROWS_MIN]) == 0]
+        return _are_even(self.values, _NEARLY_ALWAYS) or _rises(strides, _NEARLY_ALWAYS)
 
     def is_row_number(self, is_first: bool) -> bool:
         """Tell whether its integers number the rows of each group, in any order."""

@@ -22,8 +22,9 @@ _SMOOTH: Final = 0.5  # The correlation of consecutive readings is about 0 in a 
 _LEVEL_SHARE: Final = 0.1  # Classes have levels of their own if their means explain this share of the variance.
 _SPREAD_STEP: Final = 0.17  # Spreads whose logarithms differ by less do not tell classes apart.
 _CLEAR: Final = 10  # Among rows, one grouping overrules another only if its effect is so many times as large.
-_LEARNABLE: Final = 2  # With this effect, one column tells two classes apart in 92 % of the rows, so they stay.
-_MERGED_MAX: Final = 0.2  # Classes are merged only if their effect is below this.
+_LEARNABLE: Final = 1.5  # With this effect, two classes can be told apart in 89 % of the rows, so they stay.
+_NEGLIGIBLE: Final = 0.2  # Only below this effect are classes merged, or trusted names overruled.
+_AGAINST_SPREADS: Final = 4
 _UNIT_RATIO: Final = 5  # The closest usual units are g and m/s^2.
 
 
@@ -112,29 +113,42 @@ def _statistics(readings: F64, noise: F64, is_recording: bool) -> F64:
 class Summary:
     """Statistics of each file's readings. Some files may have none."""
 
-    def __init__(self, files: Sequence[Sequence[F64]], is_recording: bool) -> None:
+    def __init__(self, files: Sequence[Sequence[F64]], is_recording: bool, trusts_names: bool = False) -> None:
+        self._learnable = _NEGLIGIBLE if trusts_names else _LEARNABLE
         self.is_recording = is_recording
         self._has_readings = [bool(file) for file in files]
         noise = np.sqrt(np.mean([x.var(axis=0) for file in files for x in file], axis=0))
         varies = np.max([np.ptp(x, axis=0) for file in files for x in file], axis=0) > 0  # The others may be IDs.
         found = ([_statistics(x[:, varies], noise[varies], is_recording) for x in file] for file in files if file)
+        self._spreads = np.log([spread_of(list(map(Recording, file))) for file in files if file])
         self._values = np.array([np.mean(file, axis=0) for file in found])
 
-    def overrules(self, rival: Sequence[str], guess: Sequence[str], is_as_likely: bool) -> bool:
-        """Tell whether the files differ clearly more by their `rival` names than, beyond that, by the guessed ones."""
+    def _variance_of_spreads(self, names: Sequence[str]) -> float:
+        squares = np.square(self._spreads - _group_means(self._spreads, names))
+        return float(squares.sum()) / max(1, len(names) - len(set(names)))
+
+    def overrules(self, rival: Sequence[str], guess: Sequence[str], margin: float) -> bool:
+        """Tell whether the files differ clearly more by their `rival` names than, beyond that, by the guessed ones.
+
+        Recordings must differ `margin` times as much, or more if their spreads alone favour the guess.
+        """
         rival, guess = (list(compress(names, self._has_readings)) for names in (rival, guess))
         by_rival = _group_means(self._values, rival)
         by_guess = _group_means(self._values - by_rival, guess)
         noise = (self._values - by_rival - by_guess).var(axis=0)
         chance = noise * (len(set(guess)) - 1) / max(1, len(guess) - len(set(guess)))
         effect = np.max(by_rival.var(axis=0) / (1 + noise), initial=0)
-        remaining = np.max((by_guess.var(axis=0) - chance) / (1 + noise), initial=0)
+        by_column = (by_guess.var(axis=0) - 2 * chance) / (1 + noise)
+        together = 0 if self.is_recording else by_column[: len(by_column) // 3].sum()  # The means of rows add up.
+        remaining = np.max(by_column, initial=max(0, together))
         # A rival may merge classes of rows. Those of recordings can differ in ways that these statistics miss.
         if len(set(zip(rival, guess, strict=True))) == len(set(guess)):
-            return bool(remaining < _MERGED_MAX and effect > _LEARNABLE and not self.is_recording)
+            return bool(remaining < _NEGLIGIBLE and effect > _LEARNABLE and not self.is_recording)
         if self.is_recording:
-            return bool(effect > (max(0.05, remaining) if is_as_likely else max(1, 2 * remaining)))
-        return bool(remaining < _LEARNABLE and effect > max(1, _CLEAR * remaining))
+            if self._variance_of_spreads(guess) <= self._variance_of_spreads(rival):
+                margin = max(margin, _AGAINST_SPREADS)
+            return bool(effect > margin * max(remaining, _NEGLIGIBLE / 2))
+        return bool(remaining < self._learnable and effect > max(1, _CLEAR * remaining))
 
 
 def unit_warnings(files: Mapping[str, F64], channels: Sequence[str], axes: int) -> list[str]:
@@ -149,4 +163,5 @@ def unit_warnings(files: Mapping[str, F64], channels: Sequence[str], axes: int) 
                 if max(ratio, 1 / ratio) > _UNIT_RATIO:
                     found.setdefault(file, f"{', '.join(channels[sensor])} at {ratio:.3g} times the others' level")
     hint = "if that is another unit, convert the file, or the accuracy means nothing"
-    return [f"{file} has {what}; {hint}" for file, what in found.items()]
+    more = f" (and {len(found) - 1} more, up to {max(found)})" if len(found) > 1 else ""
+    return [f"{min(found)}{more} has {found[min(found)]}; {hint}"] if found else []

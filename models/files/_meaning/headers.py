@@ -87,10 +87,15 @@ def is_time_name(name: str) -> bool:
     return bool(states_time(" ".join(words)) or _TIME_FIRST.fullmatch(words[0]) or words[-1] in ("timestamp", "date"))
 
 
+def mentions_time(name: str) -> bool:
+    """Tell whether a name has any trace of a time, as `runtime` and `rx_ms` do."""
+    return bool(states_time(name) or time_unit(name) in MS_PER or re.search(r"(?i)time|clock|stamp", name))
+
+
 def is_sensor_name(name: str) -> bool:
     """Tell whether a name has a word for a measured quantity or its unit, as `soilMoisture` and `range_cm` do."""
     words = words_of(re.sub(r"\d", " ", name))
-    return any(map(_SENSOR_WORD.fullmatch, words)) and not {"time", "timestamp", "id"}.intersection(words)
+    return any(map(_SENSOR_WORD.fullmatch, words)) and not {"time", "timestamp", "millis", "id"} & set(words)
 
 
 def names_motion(names: Iterable[str]) -> bool:

@@ -14,7 +14,7 @@ from gossamer.models.files._meaning.headers import OWNER_NAME, words_of
 
 FILENAME: Final = "filename"  # As `data.label`, it asks for this unless a column has that name.
 FOLDERNAME: Final = "foldername"  # Likewise, but only the folders count.
-PATH_LABEL: Final = re.compile(r"filename(:(\d+|all))?|foldername(:\d+)?")  # `_namings` explains the suffixes.
+PATH_LABEL: Final = re.compile(r"(filename|foldername)(:(\d+|all))?")  # `_namings` explains the suffixes.
 PROSE_NAME: Final = re.compile(r"(?i)read_?me|licen[cs]e|credits|notes|description|requirements|changelog|cmakelists")
 
 _PART: Final = re.compile(r"(?:^|[-_. ]+)(?:train|test|eval)(?:ing|uation|s|set|data)?(?=$|[-_. \d])", re.IGNORECASE)
@@ -25,9 +25,13 @@ _NO_CLASS: Final = re.compile(
     r"|data|samples?|log|rec(ord(ing)?)?|take|trial|run|session|capture|raw|output|file|user|person|sub(ject)?|board",
     re.IGNORECASE,
 )
+# Names cannot tell wave/ann_1.csv from ann/wave_1.csv, but they seldom mislead otherwise. Two persons' recordings can
+# differ seven times as much as two similar gestures.
+_MARGINS: Final = {FOLDERNAME: 0.25, f"{FILENAME}:all": 1.5}
+_MARGIN: Final = 8
 _TEST: Final = re.compile(r"(?<![a-z])((data)?test(s|ing|set|data)?|eval|hold ?out)(?![a-z])|evaluation")
 _VALIDATION: Final = re.compile(r"(?<![a-z])val(id|idation)?(?![a-z])")
-_SPLIT: Final = re.compile(r"(train(ing)?|test(s|ing)?|eval(uation)?|hold ?out|val(id|idation)?) ?(set|data)?")
+_SPLIT: Final = re.compile(r"(train(ing)?|test(s|ing)?|eval(uation)?|holdout|val(id|idation)?) ?(set|data)?")
 _NUMBERED_PERSON: Final = re.compile(rf"(?i)(?<![a-z])({OWNER_NAME.pattern.removeprefix('(?i)')})[-_ ]?\d+")
 
 
@@ -40,10 +44,11 @@ def split_of(folder: str) -> str | None:
 def are_tests(paths: Sequence[PurePath], is_table: bool = False) -> list[bool]:
     """Mark the files that a word in their path sets aside. Without a word for testing, one for validation counts."""
     common = len(os.path.commonprefix([path.parts[:-1] for path in paths]))
-    whole = [" ".join(words_of("/".join(path.parts[common:]))) for path in paths]
+    whole = [re.sub(r"(?<=[a-z])(?=[A-Z])", " ", "/".join(path.parts[common:])).casefold() for path in paths]
     may_validate = is_table or any("train" in text for text in whole)  # Otherwise `val` may be a person.
+    may_validate = may_validate and not any("invalid" in text for text in whole)
     for marker in (_TEST, _VALIDATION) if may_validate else (_TEST,):
-        for texts in whole, [" ".join(words_of(path.name)) for path in paths], [path.parent.name for path in paths]:
+        for texts in whole, [text.rpartition("/")[2] for text in whole], [path.parent.name for path in paths]:
             if len(set(marks := [marker.search(text) is not None for text in texts])) > 1:
                 return marks
     return [False] * len(paths)
@@ -88,9 +93,13 @@ def _namings(paths: Sequence[str]) -> dict[str, list[str]]:
     files = list(map(_without_word, _level(paths, 0), _level(paths, 1)))
     fields = {FOLDERNAME: _level(paths, 1), **{f"{FOLDERNAME}:{level}": _level(paths, level) for level in (2, 3)}}
     fields[f"{FILENAME}:all"] = [_LEADING_TAKE.sub("", name) for name in files]
-    words = zip(*(re.split(r"[-_ ]+", name) for name in _level(paths, 0)), strict=False)
-    fields |= {f"{FILENAME}:{place}": list(names) for place, names in enumerate(words, 1)}
+    if any(fields[FOLDERNAME]):  # Beside bus/ and car/, train/ is a class.
+        folders = [PurePath(path).parent.name for path in paths]
+        fields[FOLDERNAME] = [name if name.lower() == "train" else _without_part(name) for name in folders]
     choices = [(label, own) for label, names in fields.items() for own in (names, [_TAKE.sub("", n) for n in names])]
+    words = zip(*(re.split(r"[-_ ]+", name) for name in _level(paths, 0)), strict=False)
+    choices += [(f"{FILENAME}:{place}", list(names)) for place, names in enumerate(words, 1)]
+    choices.append((f"{FOLDERNAME}:all", fields[FOLDERNAME]))
     return {label: names for label, names in choices if all(names) and len(set(names)) > 1}
 
 
@@ -105,15 +114,16 @@ def named_classes(
     if is_new and label is None and folders and _are_words(folders):
         if all(_without_word(file, folder) != file for file, folder in zip(_level(paths, 0), folders, strict=True)):
             return folders  # Their files repeat their names, as in wave/out_wave_left.csv.
-    above = namings.get(f"{FOLDERNAME}:2")  # As in wave/session1/1.csv.
+    levels = filter(None, [folders, namings.get(f"{FOLDERNAME}:2")])  # The second is for wave/session1/1.csv.
     guess = _by_names(paths, takes_numbers or label is not None, finds_places)
-    return guess or (above if above and _are_words(above) else None)
+    return guess or next(filter(_are_words, levels), None)
 
 
 def _are_words(names: Sequence[str]) -> bool:
     """Tell whether names differ in more than a number, and do not merely say that they hold data."""
     words = {_TAKE.sub("", name) for name in names}
-    return all(map(_NUMBERED_CLASS.fullmatch, names)) or (len(words) > 1 and not any(map(_NO_CLASS.fullmatch, words)))
+    are_telling = len(words) > 1 and not any(map(_NO_CLASS.fullmatch, words - {"run"}))  # Running is an activity too.
+    return are_telling or all(map(_NUMBERED_CLASS.fullmatch, names))
 
 
 def checked_classes(
@@ -126,14 +136,14 @@ def checked_classes(
         is_rival = len(set(zip(names, chosen, strict=True))) > len(set(names)) and 3 * len(set(names)) <= 2 * len(names)
         is_as_likely = label == FOLDERNAME and summary is not None and summary.is_recording
         if summary and is_rival and (is_as_likely or _are_words(names)):
-            chosen = names if summary.overrules(names, chosen, is_as_likely) else chosen
+            chosen = names if summary.overrules(names, chosen, _MARGINS.get(label, _MARGIN)) else chosen
     offered = {tuple(names): label for label, names in reversed(namings.items()) if _are_words(names) or names == guess}
     offered |= {tuple(names): label for label, names in namings.items() if label == FOLDERNAME}
     source = "folders" if FOLDERNAME in offered.pop(tuple(chosen), "") else "files"
     hints = [f"{label} ({min(names)} ... {max(names)})" for names, label in reversed(offered.items())]
     why = "" if chosen == guess else ", because the readings differ most by those"
     hint = f"for others, set {option} to {' or '.join(hints)}" if hints else f"{option} names a column instead"
-    return chosen, f"the classes are taken from the names of the {source}{why}; {hint}"
+    return chosen, f"the classes {min(chosen)} ... {max(chosen)} are taken from the names of {source}{why}; {hint}"
 
 
 def _recurring_names(files: Sequence[str], folders: Sequence[str], is_asked: bool) -> list[str] | None:

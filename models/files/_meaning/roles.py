@@ -27,6 +27,8 @@ _COPY_SHARE: Final = 0.98  # A copy of the class may have a few slips.
 _CODE_MAX: Final = 255
 _SHARED_MAX: Final = 16
 _LOG_CODES_MAX: Final = 32
+_FALLS_MAX: Final = 0.3  # A sensor falls in about half of its steps.
+_COUNTING_SHARE: Final = 0.97
 
 
 def feature_name(column: str) -> str:
@@ -86,7 +88,7 @@ def label_of_log(cells: Mapping[str, NDArray[np.str_]], texts: Sequence[str], fi
         return min(named, key=lambda name: (name.lower() != "label", name not in texts, len(name)))
     others = [name for name in cells if not (kind_of_id(name, is_recording=True) or "time" in name.lower())]
     for name in reversed(others):
-        if name in texts and any(cells[name]) and not is_moment(cells[name][0]):
+        if name in texts and set(np.char.lower(cells[name])) - MISSING and not is_moment(cells[name][0]):
             return name
     for name in others[-1:]:
         codes = set(cells[name].tolist())
@@ -105,11 +107,14 @@ def kind_of_id(name: str, is_recording: bool) -> str | None:
 
 def why_no_channel(column: Series) -> str | None:
     """Say why a column of a recording is no channel, if it is none."""
-    if (kind := kind_of_id(column.name, is_recording=True)) and are_rare(np.abs(np.diff(column.values)) > 0):
-        return kind
+    steps = np.diff(column.values)
+    # An ID has few values, or mostly stays or advances. One that counts the rows may mark recordings as a clock does.
+    is_id = len(np.unique(column.values)) <= _LOG_CODES_MAX or np.mean(steps < 0) < _FALLS_MAX
+    if (kind := kind_of_id(column.name, is_recording=True)) and is_id:
+        return CLOCK if np.sum(steps == 1) > _COUNTING_SHARE * len(steps) else kind
     if column.is_clock():
         return CLOCK
-    return "looks like the time between readings" if column.is_interval() else None
+    return "looks like an interval or a disordered clock" if column.is_other_time() else None
 
 
 def why_no_features(columns: Sequence[Series], y: NDArray[np.uint8]) -> dict[str, str]:
