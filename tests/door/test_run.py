@@ -57,7 +57,9 @@ def small(experiment: Any = EXAMPLE, **options: Any) -> gs.Run:
 
 def test_importing_it_loads_nothing() -> None:
     code = "import sys, gossamer; print([m for m in sys.modules if m.startswith(('numpy', 'pydantic', 'gossamer.'))])"
-    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "[]\n"
+    assert (
+        subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "['gossamer._moved']\n"
+    )
 
 
 def test_all_names_are_there() -> None:

@@ -37,10 +37,9 @@ def test_only_a_changed_installer_gives_other_bytes(tmp_path: Path, monkeypatch:
         return (tmp_path / "installer.tar").read_bytes()
 
     first, code = packed(), tmp_path / "gossamer"
-    for folder in "toolchain", "spec", "_system":
+    for folder in "toolchain", "spec", "_system", "_util":
         shutil.copytree(FIRMWARE.parent / "gossamer" / folder, code / folder, copy_function=shutil.copyfile)
-    for name in "cache.py", "errors.py":
-        shutil.copyfile(FIRMWARE.parent / "gossamer" / name, code / name)
+    shutil.copyfile(FIRMWARE.parent / "gossamer/errors.py", code / "errors.py")
     monkeypatch.setattr(_manifest_image, "FIRMWARE", tmp_path / "firmware")
     for name in "__init__.py", "spec/constants.py", "toolchain/_build.py":
         (code / name).write_text("# the next version\n")
