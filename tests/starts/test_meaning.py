@@ -15,7 +15,7 @@ from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import READING, DataSection, TracesSection, complete_data, load_fleet
 from gossamer.fleet._traces.reading import Wanted, read_recording
-from gossamer.models.files import headers, read
+from gossamer.models.files import evidence, headers, read
 from tests.messages import mentions
 from tests.starts.signals import gesture
 from tests.starts.test_guesses import write
@@ -281,3 +281,9 @@ def test_ids_that_change_often_and_a_disordered_clock_are_no_channels():
         write(f"in/{name}.csv", "seq,node,packet_id,timestamp,ax,ay,az", *ids, gesture(name, 0, 200))
     signals = signals_in(kind="states")
     assert signals.channels == ("ax", "ay", "az") and len(signals.recordings) == 2
+
+
+@pytest.mark.parametrize("size", [1, 5])
+def test_the_course_of_a_movement_is_relative_to_its_size(size):
+    step = size * np.repeat([[1.0], [-1.0]], 30, axis=0)
+    assert evidence._statistics(step, np.ones(1), True)[-6:] == pytest.approx([4, 4, 4, -4, -4, -4], abs=0.05)
