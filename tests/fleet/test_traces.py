@@ -61,8 +61,9 @@ def test_files_that_seem_to_be_in_different_units_get_a_warning(z: int, warns: b
 
 def test_a_time_without_a_header_does_not_silently_become_a_channel(tmp_path: Path) -> None:
     files = {"0.csv": flat("", 7, 5, 9, rows=200).lstrip()}
+    assert mentions(read_folder(tmp_path, files)[1], "column 1", "taken for the time", "fleet.traces.time")
     with pytest.raises(RunError, match='fleet.traces.time = "1"'):
-        read_folder(tmp_path, files)
+        read_folder(tmp_path, files, "rate_hz=100")
     assert "'1' rises in every row" in read_folder(tmp_path, files, 'channels=["1", "2", "3"]', "rate_hz=100")[1]
 
 

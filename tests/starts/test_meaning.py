@@ -71,6 +71,7 @@ def test_all_readers_find_the_clock_and_the_sensors_by_any_names(seed):
 
     samples = read_tables([Path("in")], None)
     assert f"+{clock}" in " ".join(samples.notes) and samples.classes == ("far", "near")
+    assert not any(note.startswith(f"{clock} never falls") for note in samples.notes)
     if sensor in ("timestamp", "uptime"):  # These may be the clock of shuffled rows.
         assert f"--column +{sensor}" in " ".join(samples.notes)
         samples = read_tables([Path("in")], None, [f"+{sensor}"])
@@ -287,3 +288,9 @@ def test_ids_that_change_often_and_a_disordered_clock_are_no_channels():
 def test_the_course_of_a_movement_is_relative_to_its_size(size):
     step = size * np.repeat([[1.0], [-1.0]], 30, axis=0)
     assert evidence._statistics(step, np.ones(1), True)[-6:] == pytest.approx([4, 4, 4, -4, -4, -4], abs=0.05)
+
+
+def test_a_plotters_names_become_the_channels():
+    for name in "poke", "wave":
+        write(f"in/{name}.txt", "", [f"x:{x},y:{y},z:{z}" for x, y, z in gesture(name, 0)])
+    assert signals_in(kind="states").channels == ("x", "y", "z")
