@@ -34,7 +34,7 @@ _PARTS: Final = ("gossamer", FIRMWARE.name)
 # No part of a cluster reads this folder, and users download data sets into it.
 _LEFT_OUT: Final = "gossamer/studies"
 _INSTALLER_MODULES: Final = (
-    *("_system/__init__", "_system/_posix", "cache", "errors"),
+    *("_system/__init__", "_system/_posix", "_util/cache", "errors"),
     *("toolchain/_debian", "toolchain/_error", "toolchain/_install"),
 )
 
