@@ -44,6 +44,7 @@ from gossamer.experiment import (
     BOX_FORMATS,
     CLASSES_CHECKED,
     COSTS_CORRECTED,
+    FOLDERS_CORRECTED,
     HEADERS_CORRECTED,
     LOGS_CORRECTED,
     READING,
@@ -221,7 +222,8 @@ def _misreading(experiment: Experiment, reading: int) -> str | None:
         if reading < CLASSES_CHECKED and data.table_format and len(data.files) > 1:
             classes = {models.deal(experiment, reading=one).dataset.class_names for one in (reading, READING)}
             if len(classes) > 1:
-                return "took names of places or persons for the classes"
+                source = "folders" if reading < FOLDERS_CORRECTED else "names"
+                return f"took {source} of places or persons for the classes"
         if 1 < reading < LOGS_CORRECTED and data.kind == "csv":
             then, now = (models.deal(experiment, reading=one).dataset.x.shape[1] for one in (reading, READING))
             return "lost a log's first feature to its timestamps" if then != now else None

@@ -40,6 +40,7 @@ from gossamer.models.files._leaf import read_leaf
 from gossamer.models.files._meaning import clocks, evidence, headers, layouts, roles
 from gossamer.models.files._meaning.evidence import F64, READINGS_MIN, Recording, activity_by_class, by_class, spread_of
 from gossamer.models.files._meaning.headers import MS_PER
+from gossamer.models.files._meaning.layouts import FILENAME, FOLDERNAME
 from gossamer.models.files._monitor import as_capture
 from gossamer.models.files._npz import read_npz
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers

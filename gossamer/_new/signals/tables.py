@@ -16,6 +16,8 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.models.files import (
     F64,
+    FILENAME,
+    FOLDERNAME,
     MISSING,
     Findings,
     Mark,
@@ -91,7 +93,7 @@ def find_roles(tables: Sequence[Columns], asked: str | None, choices: Mapping[st
         others[name] = roles.CLOCK if is_time else roles.kind_of_id(name, is_recording=True) or "holds no plain numbers"
         notes.append(f"{name} {others[name]}, and is left out; if it holds the classes, name it with --label")
     if label and not asked and label.lower() != "label":
-        notes.append(f"column {label!r} is taken for the classes; --label names another, or filename or foldername")
+        notes.append(f"column {label!r} is taken for the classes; --label names another, or {FILENAME} or {FOLDERNAME}")
     channels = tuple(name for name in first.values if name != label and choices.get(name, name not in others))
     return Roles(label, channels, others, notes)
 
