@@ -294,3 +294,19 @@ def test_a_plotters_names_become_the_channels():
     for name in "poke", "wave":
         write(f"in/{name}.txt", "", [f"x:{x},y:{y},z:{z}" for x, y, z in gesture(name, 0)])
     assert signals_in(kind="states").channels == ("x", "y", "z")
+
+
+def test_a_tenth_of_the_files_may_be_unusable_for_all_reasons_together():
+    for name, take in product(["poke", "wave"], range(5)):
+        write(f"in/{name}_{take}.csv", "ax,ay,az", gesture(name, take))
+    Path("in/poke_8.csv").touch()
+    assert len(signals_in(kind="events").recordings) == 10
+    write("in/poke_9.csv", "ms", 20 * np.arange(60))
+    with pytest.raises(RunError, match="poke_9"):
+        signals_in(kind="events")
+
+
+def test_ten_rows_show_a_traces_row_counter():
+    row = np.arange(10)
+    trace = read_recording(write("0.csv", "ms,n,x", 20 * row, row, row % 3), Wanted(1, (), TracesSection()))
+    assert [column.name for column in trace.layout.channels] == ["x"]

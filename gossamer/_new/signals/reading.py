@@ -86,22 +86,22 @@ def _open(path: Path) -> Signals | Columns:
     return Signals([Recording(readings, rate_hz=1000 / interval_ms)], channels, "an export of Edge Impulse", True)
 
 
-def _each(files: Sequence[Path], read: Callable[[Path], _T], notes: list[str]) -> dict[Path, _T]:
-    """Read all files. A few unusable ones among many are left out, with a note. Raises RunError."""
+def _each(files: Sequence[Path], read: Callable[[Path], _T], total: int, notes: list[str]) -> dict[Path, _T]:
+    """Read the files that remain of `total`. A tenth of those may be left out, with a note. Raises RunError."""
     found = {}
-    for count, file in enumerate(files, 1):
+    for count, file in enumerate(files, total - len(files) + 1):
         try:
             found[file] = read(file)
         except RunError as error:
             notes.append(f"left out {error}")
-            if 10 * (count - len(found)) > len(files):
+            if 10 * (count - len(found)) > total:
                 raise
     return found
 
 
 def _read_all(files: Sequence[Path], request: Request) -> Signals:
     notes: list[str] = []
-    opened = _each(files, _open, notes)
+    opened = _each(files, _open, len(files), notes)
     columns = [name for one in opened.values() for name in (one.cells if isinstance(one, Columns) else one.channels)]
     choices = roles.chosen_columns(request.columns, list(dict.fromkeys(columns)))
 
@@ -116,7 +116,7 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
         one = opened[file]
         return split_table(file, one, roles_of((*one.cells, *one.values))) if isinstance(one, Columns) else one
 
-    read = _each(list(opened), split, notes)
+    read = _each(list(opened), split, len(files), notes)
     usual = Counter(signals.channels for signals in read.values()).most_common(1)[0][0]
     channels = [name for name in usual if choices.get(name, True)]
     if not 0 < len(channels) <= CHANNELS_MAX:

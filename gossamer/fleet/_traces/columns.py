@@ -172,7 +172,7 @@ def _series(column: Column, head: Block) -> clocks.Series | None:
     """Return the first rows of a column of plain numbers."""
     cells = head.columns[column.place]
     values = cells if isinstance(cells, np.ndarray) else numbers(cells, ".") or numbers(cells, ",")
-    if values is None or len(values) <= clocks.ROWS_MIN:
+    if values is None or len(values) < clocks.ROWS_MIN:
         return None
     return clocks.Series(column.title, np.asarray(values), np.zeros(len(values), np.int64), is_recording=True)
 
@@ -213,7 +213,7 @@ def _channels(
     found = [column for column in rest if not NAMELESS.fullmatch(column.name)]
     # Apps write the time in several forms. A sensor with such a name stays if the fleet would lack a channel.
     times = [one for one in found if headers.states_time(one.title) and headers.TIME_WORDS & set(one.words) - {"t"}]
-    is_short = sum(one not in times and not _no_channel(one, head) for one in found) < count
+    is_short = bool(times) and sum(one not in times and not _no_channel(one, head) for one in found) < count
     found = [one for one in found if one not in times or (is_short and _rises_and_falls(one, head))]
     if len(found) > count:
         reasons = {column: _no_channel(column, head) for column in found}

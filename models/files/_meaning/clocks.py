@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from functools import cached_property
 from typing import Any, Final
 
 import numpy as np
@@ -35,9 +34,8 @@ class Series:
     groups: NDArray[np.int64]
     is_recording: bool = False
 
-    @cached_property
     def _steps(self) -> list[NDArray[np.float64]]:
-        """The differences between consecutive rows: within each group, and over the whole table."""
+        """Return the differences between consecutive rows: within each group, and over the whole table."""
         values, groups = self.values[self.groups >= 0].astype(np.float64), self.groups[self.groups >= 0]
         order = np.argsort(groups, kind="stable")
         found = np.diff(values[order])[np.diff(groups[order]) == 0], np.diff(values)
@@ -45,7 +43,7 @@ class Series:
 
     def is_clock(self) -> bool:
         """Tell whether it is a clock or a counter that follows the order of the rows."""
-        return any(map(self._runs_like_clock, self._steps))
+        return any(map(self._runs_like_clock, self._steps()))
 
     def _runs_like_clock(self, steps: NDArray[np.float64]) -> bool:
         """Judge by the steps. The less the name suggests a clock, the more regular they must be."""
@@ -92,7 +90,7 @@ class Series:
 
     def doubt(self) -> str | None:
         """Say what a column that stays a feature has in common with a clock, if anything."""
-        changes = [steps[steps != 0] for steps in self._steps]
+        changes = [steps[steps != 0] for steps in self._steps()]
         if any(_rises(steps, 1) for steps in changes):
             return "never falls from one row to the next"
         if any(_rises(steps, _MOSTLY) or _rises(-steps, _NEARLY_ALWAYS) for steps in changes):

@@ -65,7 +65,7 @@ def person_of(relative: PurePath, label: str) -> str:
     return "_".join(word for word in words.findall(name) if word.casefold() not in words.findall(label.casefold()))
 
 
-def _by_names(paths: Sequence[str], is_asked: bool, finds_places: bool = True) -> list[str] | None:
+def _by_names(paths: Sequence[str], is_asked: bool, finds_places: bool) -> list[str] | None:
     """Name the class of each file after the file or else its folder. Returns None if that gives only one class.
 
     Names that differ only in a number usually tell boards or recordings apart, so they count only if `is_asked`.
