@@ -70,6 +70,9 @@ typedef struct {
     void (*show_trigger)(void *ctx, const gs_status_t *status, uint8_t label);
     /* For ports that model time: a training step has used each weight so often in all. May be NULL. */
     void (*on_step)(void *ctx, uint64_t products);
+    /* Whether `send` gives a frame for GS_EVERYBODY to all boards in reach, and this board receives such frames. Unless all
+       boards of a fleet can, its teachers take no turns, and address each frame to one board (SPEC.md 16.15). */
+    bool broadcasts;
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u

@@ -21,6 +21,8 @@ enum {
     GS_PLAN_FROM_GIVEN = 1024,   /* The weights start again, as the image's. */
     GS_PLAN_BALANCES = 2048,     /* Stand-ins for the classes that the node lacks keep its answers there. */
     GS_PLAN_REFINES = 4096,      /* No class is new, so earlier weights give most of the outlines' targets. */
+    GS_PLAN_BROADCASTS = 8192, /* Each message goes once to everybody, instead of to the peers that the policy names. */
+    GS_PLAN_SILENT = 16384,    /* It is not the node's turn, so it shares nothing. */
 };
 
 typedef struct {

@@ -1,7 +1,10 @@
 /* The pacer of a network that learns in bursts (SPEC.md 16). It has these files:
 
    - gs_bursts_news.c publishes this board's tallies.
-   - gs_bursts.c calls a burst when the weights are older than the tallies, and runs its rounds.
+   - gs_bursts.c starts the pacer, gives the other files their turns, and stores results.
+   - gs_bursts_calls.c calls a burst when the weights are older than the tallies, and joins those of others.
+   - gs_bursts_rounds.c plans and begins a member's rounds.
+   - gs_corrections.c makes a burst learn the lessons that the last result got wrong.
    - gs_bursts_records.c lays out the memory, and reads and writes the records in flash.
    - gs_bursts_timing.c decides how many rounds those are, and when they begin.
    - gs_bursts_classes.c plans a round from the table of gs_sources.h, and names the classes that are lost.
@@ -19,6 +22,7 @@
 #ifndef GS_BURSTS_H
 #define GS_BURSTS_H
 
+#include "gs_corrections.h"
 #include "gs_maturity.h"
 #include "gs_sources.h"
 #include "gs_spacing.h"
@@ -237,6 +241,7 @@ typedef struct {
     gs_speed_t speed;
     gs_spacing_t spacing;
     gs_known_t known;
+    gs_corrections_t corrections;
     gs_outlines_t outlines;
     gs_sources_t *sources; /* [classes], as of the last gs_classes_count; means need only the total */
     gs_sources_t total;
@@ -324,13 +329,50 @@ static inline uint32_t gs_bursts_room(const gs_config_t *config)
 
 /* --- gs_bursts.c ------------------------------------------------------------------------------------------------ */
 
-/* Whether a result is of the last burst, whose leader's better one can still be expected. */
-bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
+/* Write an event of a burst to the journal, and tell it to the owner. */
+void gs_bursts_note(gs_fleet_t *fleet, uint32_t event, uint32_t number);
+
+/* Return where the node's weights come from. */
+const gs_result_t *gs_bursts_origin(const gs_burst_state_t *bursts);
+
+/* Make the node's weights the result that this board keeps and offers. */
+void gs_bursts_commit(gs_fleet_t *fleet, bool has_finished);
 
 /* Whether this board may publish tallies and call bursts. */
 bool gs_bursts_may_disturb(const gs_fleet_t *fleet);
 
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
+
+/* --- gs_bursts_calls.c ------------------------------------------------------------------------------------------ */
+
+/* Return what a burst would learn from now, and whether this board's present or last one has all of that. */
+gs_inputs_t gs_calls_inputs(const gs_burst_state_t *bursts);
+bool gs_calls_has_same_inputs(const gs_burst_state_t *bursts);
+
+/* Return the word that the flash has for a burst's inputs and its image. */
+uint32_t gs_calls_checksum(const gs_fleet_t *fleet, gs_inputs_t inputs);
+
+/* Whether a result is of the last burst, whose leader's better one can still be expected. */
+bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
+
+/* These are called between rounds. */
+void gs_calls_note_learned(gs_fleet_t *fleet);
+void gs_calls_consider_calling(gs_fleet_t *fleet);
+void gs_calls_consider_substituting(gs_fleet_t *fleet);
+void gs_calls_show_failure(gs_fleet_t *fleet);
+
+/* Join a burst that this board has not been in, or else leave the one that it replaces. */
+void gs_calls_follow(gs_fleet_t *fleet);
+
+/* --- gs_bursts_rounds.c ----------------------------------------------------------------------------------------- */
+
+void gs_rounds_begin(gs_fleet_t *fleet);
+
+/* Write the classes' means to the journal, unless its chapter has them. */
+void gs_rounds_note_means(gs_fleet_t *fleet);
+
+/* Between rounds: count tallies that have come during the first half of a burst as part of it. */
+void gs_rounds_include_late_tallies(gs_fleet_t *fleet);
 
 /* --- gs_bursts_records.c ---------------------------------------------------------------------------------------- */
 
