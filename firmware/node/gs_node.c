@@ -428,15 +428,18 @@ static gs_err_t take_message(gs_node_t *node, const gs_frame_t *frame, uint32_t 
 static gs_err_t accept_frame(gs_node_t *node, const gs_frame_t *frame, uint32_t frames, uint32_t bytes)
 {
     const bool data = gs_frame_is_data(frame);
-    const uint32_t peer = data ? find_peer(node, frame->src) : UINT32_MAX;
-    if (frame->dst != node->id || (data ? peer == UINT32_MAX : frame->src != GS_COORDINATOR)) {
+    /* A broadcast comes from any teacher of a fleet, and the board has checked that it is new (SPEC.md 16.15). */
+    const bool is_broadcast =
+        frame->dst == GS_EVERYBODY && frame->type == GS_MESSAGE_SEGMENT && node->config.bursts.rounds > 0;
+    const uint32_t peer = is_broadcast ? 0 : data ? find_peer(node, frame->src) : UINT32_MAX;
+    if (!is_broadcast && (frame->dst != node->id || (data ? peer == UINT32_MAX : frame->src != GS_COORDINATOR))) {
         return drop(node, GS_METRIC_DROPPED_PEER);
     }
     if (data && !is_timely(node, frame->round)) {
         return drop(node, GS_METRIC_DROPPED_STALE);
     }
     gs_window_t *window = data ? &node->peers[peer].window : &node->state->coordinator;
-    if (!gs_window_is_new(window, frame->seq)) {
+    if (!is_broadcast && !gs_window_is_new(window, frame->seq)) {
         return drop(node, GS_METRIC_DROPPED_REPLAY);
     }
     const uint8_t *message = NULL;
@@ -465,7 +468,7 @@ static gs_err_t accept_frame(gs_node_t *node, const gs_frame_t *frame, uint32_t 
     if (err == GS_ERR_FRAME) {
         return drop(node, GS_METRIC_DROPPED_REPLAY);
     }
-    for (uint32_t before = frames; before-- > 0;) {
+    for (uint32_t before = is_broadcast ? 0 : frames; before-- > 0;) {
         gs_window_note(window, frame->seq - before);
     }
     if (err) {

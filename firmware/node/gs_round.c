@@ -334,7 +334,9 @@ static void share(gs_node_t *node)
             gs_rules_see_loss(node);
         }
         const bool has_lost_weights = gs_config_is_frugal(&node->config) && node->counters[GS_METRIC_DIVERGED];
-        if (policy->share && node->state->peers && !has_lost_weights && !gs_rules_failed(node)) {
+        const bool is_silent = has_lost_weights || gs_plan_has(plan, GS_PLAN_SILENT);
+        if (policy->share && node->state->peers && !is_silent && !gs_rules_failed(node)) {
+            node->broadcast_crc = 0;
             policy->share(node);
         }
     }

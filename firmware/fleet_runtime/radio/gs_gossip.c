@@ -199,6 +199,20 @@ void gs_topic_hear(gs_topic_t *topic, uint16_t board, bool agrees)
     }
 }
 
+void gs_topic_overhear(gs_topic_t *topic, uint16_t board)
+{
+    gs_topic_hear(topic, board, true);
+    if (topic->witnesses_count == GS_GOSSIP_WITNESSES || gossip_lists(topic->witnesses, topic->witnesses_count, board)) {
+        return;
+    }
+    topic->witnesses[topic->witnesses_count++] = board;
+    for (gs_contact_t *contact = topic->contacts; contact < topic->contacts + topic->count; ++contact) {
+        if (topic->witnesses_count == GS_GOSSIP_WITNESSES && contact->has_digest && contact->difference == 0) {
+            contact->duty = GS_DUTY_NONE;
+        }
+    }
+}
+
 bool gs_topic_is_settled(const gs_topic_t *topic)
 {
     bool has_neighbours = false;
@@ -277,6 +291,7 @@ void gs_topic_update(gs_topic_t *topic, uint32_t digest)
         return;
     }
     topic->digest = digest;
+    topic->witnesses_count = 0;
     for (gs_contact_t *contact = topic->contacts; contact < topic->contacts + topic->count; ++contact) {
         contact->difference = 0; /* This may be the very change that its greeting showed. The next one will tell. */
         if (contact->duty == GS_DUTY_DOUBT) {

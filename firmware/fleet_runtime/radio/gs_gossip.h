@@ -21,6 +21,7 @@
 #include "gs_trickle.h"
 
 #define GS_GOSSIP_CONTACTS GS_AROUND_MAX
+#define GS_GOSSIP_WITNESSES 3u
 
 /* A board greets this often by itself, so gossip asks only for greetings in between. */
 #define GS_GOSSIP_REST_MS 60000u
@@ -71,6 +72,8 @@ typedef struct {
     uint32_t checked_ms;
     uint32_t checks;     /* so far; they go to the contacts in turn */
     uint32_t doubted_ms; /* when a board was last told because of a doubt */
+    uint16_t witnesses[GS_GOSSIP_WITNESSES]; /* boards that were overheard to agree since the last change */
+    uint16_t witnesses_count;
     uint32_t count;
     gs_contact_t contacts[GS_GOSSIP_CONTACTS];
 } gs_topic_t;
@@ -135,6 +138,10 @@ void gs_topic_update(gs_topic_t *topic, uint32_t digest);
 
 /* Report that a board has told its state, after updating the digest for whatever was taken from it. */
 void gs_topic_hear(gs_topic_t *topic, uint16_t board, bool agrees);
+
+/* Likewise for a state that agrees and was broadcast. Once a few boards have done so, the neighbours have most likely heard
+   it too, and are not told unless their greetings differ. */
+void gs_topic_overhear(gs_topic_t *topic, uint16_t board);
 
 /* Pay for a further frame that an exchange needs. The next exchanges then come later, and take more changes at once. */
 void gs_gossip_pay(gs_gossip_t *gossip, size_t bytes);

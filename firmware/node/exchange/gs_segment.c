@@ -1,5 +1,6 @@
 #include "gs_segment.h"
 
+#include "../base/gs_crc.h"
 #include "gs_outgoing.h"
 #include "gs_slice.h"
 
@@ -53,10 +54,22 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     return GS_SEGMENT_HEADER_BYTES + index_bytes + values_bytes;
 }
 
+/* A policy sends all copies of a message in a row, and one of them reaches everybody. */
+static void segment_broadcast(gs_node_t *node, size_t len)
+{
+    const uint32_t crc = gs_crc32(0, node->message, len);
+    if (crc != node->broadcast_crc) {
+        node->broadcast_crc = crc;
+        gs_node_send(node, GS_MESSAGE_SEGMENT, GS_EVERYBODY, node->message, len);
+    }
+}
+
 void gs_segment_send(gs_node_t *node, uint32_t peer, size_t len)
 {
     const gs_plan_t *plan = node->config.model.plan;
-    if (len && !(plan && gs_set_has(plan->skipped, peer))) {
+    if (len && gs_plan_has(plan, GS_PLAN_BROADCASTS)) {
+        segment_broadcast(node, len);
+    } else if (len && !(plan && gs_set_has(plan->skipped, peer))) {
         gs_node_send(node, GS_MESSAGE_SEGMENT, node->peers[peer].id, node->message, len);
     }
 }

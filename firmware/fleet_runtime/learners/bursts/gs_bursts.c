@@ -132,7 +132,8 @@ void gs_bursts_commit(gs_fleet_t *fleet, bool has_finished)
     if (has_finished) {
         bursts->routes.shunned = gs_attendance_missed(fleet);
         const uint32_t trained = gs_calls_checksum(fleet, bursts->inputs);
-        record.trained = bursts->routes.shunned ? ~trained : trained; /* Any other value asks for another burst. */
+        /* Any other value asks for another burst. */
+        record.trained = gs_attendance_wants_repeat(fleet) ? ~trained : trained;
         record.withdrawals = bursts->is_substitute ? bursts->inputs.withdrawals : record.withdrawals;
         record.unfinished = 0;
     }
@@ -165,6 +166,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     if (gs_bursts_may_disturb(fleet)) {
         gs_heirs_watch(fleet);
         gs_news_count_samples(fleet);
+        gs_lists_announce(fleet);
         gs_rounds_include_late_tallies(fleet);
         gs_calls_note_learned(fleet);
         gs_classes_watch(fleet);
@@ -227,6 +229,7 @@ static void bursts_end_round(gs_fleet_t *fleet)
         gs_bursts_commit(fleet, false);
     } else if (bursts->round == gs_timing_rounds(fleet)) {
         gs_speed_end_burst(fleet);
+        gs_turns_check_crowd(fleet);
         gs_bursts_commit(fleet, true);
     } else if ((!has_others || is_settling) && bursts->samples > 0) {
         bursts_answer(fleet);

@@ -14,7 +14,10 @@
    - gs_bursts_lists.c fetches the tallies in which a notice differs.
    - gs_bursts_outlines.c fetches the outlines that belong to those tallies.
    - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
-   - gs_bursts_routes.c carries the frames of a round to teachers that are out of reach.
+   - gs_bursts_turns.c decides which teachers train and send in a round.
+   - gs_bursts_broadcasts.c takes the weights that they broadcast, and repeats them for distant teachers.
+   - gs_bursts_routes.c finds the ways between teachers that are out of each other's reach.
+   - gs_bursts_relays.c carries addressed frames along those ways.
    - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
@@ -28,6 +31,8 @@
 #include "gs_spacing.h"
 #include "gs_tallies.h"
 
+#include <stdlib.h>
+#define TRIAL(name, usual) (getenv("T_" name) ? (unsigned)atoi(getenv("T_" name)) : (usual))
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
@@ -49,8 +54,12 @@ enum {
     GS_BURST_OUTLINES
 };
 
-/* The round of its frame tells that the sender takes several classes or tallies at once, or also the last two kinds. */
-enum { GS_BURST_TAKES_MANY = 1, GS_BURST_HAS_OUTLINES };
+/* The round of its frame tells that the sender takes several classes or tallies at once, or also the last two kinds, or
+   also broadcasts. In a broadcast, the upper half of the round names the board that has to act on it. */
+enum { GS_BURST_TAKES_MANY = 1, GS_BURST_HAS_OUTLINES, GS_BURST_OVERHEARS };
+
+/* The round of broadcast weights is the number of their burst, with this bit if another board has repeated them. */
+#define GS_BURST_REPEATED 0x80000000u
 
 /* What a board is doing about its weights. tests/fleet/bursts_check.h states what holds in each phase.
 
@@ -144,6 +153,11 @@ typedef struct {
     uint32_t next_label; /* whose tallies are compared first */
     uint32_t listed[16]; /* the digests that it has lately sent lists for */
     uint32_t listed_ms;
+    uint32_t announced_ms; /* when this board last broadcast its own tallies, or found new ones */
+    uint32_t copies_left;  /* of that broadcast */
+    uint8_t announced[GS_CLASS_SET_BYTES]; /* the classes that it has */
+    uint32_t overheard_ms; /* when another board's new tally last came unasked */
+    uint32_t flow_ms;      /* when the first of those came after a pause */
     uint32_t sent_bytes;
 } gs_bursts_radio_t;
 
@@ -159,10 +173,14 @@ typedef struct {
     bool is_small : 1;    /* The pieces fit one ESP-NOW packet. */
     uint8_t failures : 2; /* Fetches that were given up in a row. It stays at the count that is reported. */
     uint8_t tries;        /* since the last piece came */
+    uint16_t hold_ms;     /* for which it waits for pieces that others have asked for */
 } gs_handover_t;
 
-#define GS_ROUTES_MAX 31u
-#define GS_ROUTES_GREETING_BYTES (8u + 4u * (2u + GS_ROUTES_MAX)) /* at most */
+#define GS_ROUTES_MAX (GS_BURST_TEACHERS_MAX + 2u) /* Two routes lead to older firmware. */
+#define GS_ROUTES_ITEMS_MAX 33u                    /* in a greeting, which then fits one ESP-NOW packet */
+#define GS_ROUTES_GREETING_BYTES (8u + 4u * GS_ROUTES_ITEMS_MAX)
+#define GS_ROUTES_HOPS_MAX 32u
+#define GS_ROUTES_ASKERS 2u
 #define GS_ROUTES_TAILS 4u
 #define GS_RELAY_BYTES (GS_HEADER_BYTES + 1u + GS_TAG_BYTES) /* that a frame gains when it is passed on */
 
@@ -172,6 +190,11 @@ typedef struct {
     uint16_t teacher;
     uint16_t via; /* the next board */
     uint8_t hops;
+    uint8_t askers_count;              /* Neighbours have asked this board to repeat its broadcasts: so many, */
+    uint16_t askers[GS_ROUTES_ASKERS]; /* these, */
+    uint32_t asked_burst;              /* and last in this burst. */
+    uint32_t heard_ms;                 /* when the teacher itself was last heard, */
+    bool was_heard;                    /* if it was */
 } gs_route_t;
 
 /* The end of a long frame that was passed on, which waits for the rest. */
@@ -182,22 +205,54 @@ typedef struct {
     uint8_t bytes[GS_RELAY_BYTES];
 } gs_tail_t;
 
+/* What a board with older firmware cannot do. One whose port does not broadcast counts as of the second kind. */
+typedef enum { GS_OLDER_THAN_ROUTES, GS_OLDER_THAN_TURNS, GS_OLDER_KINDS } gs_older_kind_t;
+
+typedef struct {
+    uint32_t heard_ms; /* when such a board last greeted, */
+    bool was_met;      /* if one has */
+} gs_older_t;
+
 typedef struct {
     gs_route_t each[GS_ROUTES_MAX];
     uint32_t count;
     gs_tail_t tails[GS_ROUTES_TAILS];
     uint32_t tails_taken;
+    uint32_t next_listed; /* The next greeting begins with this route. */
     uint64_t shunned; /* The last burst missed these teachers, so the next one tries another way than the direct one. */
-    uint32_t older_ms;  /* when a board with older firmware last greeted, */
-    bool has_met_older; /* if one has */
+    gs_older_t older[GS_OLDER_KINDS];
+    bool has_overflowed; /* A teacher has found no place. */
 } gs_routes_t;
+
+/* A teacher whose broadcasts this board has heard in the newest burst. */
+typedef struct {
+    uint32_t greatest; /* This and the next are the gs_window_t of its frames. That type would be padded. */
+    uint8_t seen[sizeof(uint64_t)];
+    uint16_t id;
+} gs_speaker_t;
+
+typedef struct {
+    gs_speaker_t each[GS_BURST_TEACHERS_MAX];
+    uint32_t count;
+    uint32_t burst;
+} gs_speakers_t;
+
+/* How the teachers share the present round. */
+typedef struct {
+    bool are_broadcast;
+    bool are_taken;    /* There are more teachers than turns. */
+    bool has_turn;     /* This board trains and sends. */
+    uint32_t messages; /* that it has overheard since the round began */
+    uint32_t crowding; /* the same, of the last rounds */
+} gs_turns_t;
 
 /* Whose weights a member has gone without in its present burst. All sets are rosters. */
 typedef struct {
     uint64_t served; /* in the present round */
     uint64_t heard;
     uint64_t missed;
-    uint8_t silences[64]; /* rounds in which a peer was served, since its own weights last came */
+    uint8_t silences[64]; /* rounds in which a peer was awaited, since its own weights last came */
+    uint8_t turns[64];    /* that it has had in those rounds */
     bool is_sparse;       /* The policy has left a peer out of a round. */
 } gs_attendance_t;
 
@@ -237,6 +292,8 @@ typedef struct {
     gs_bursts_radio_t radio;
     gs_handover_t handover;
     gs_routes_t routes;
+    gs_speakers_t speakers;
+    gs_turns_t turns;
     gs_attendance_t attendance;
     gs_speed_t speed;
     gs_spacing_t spacing;
@@ -284,6 +341,7 @@ typedef struct {
     bool has_disturbed;
     bool has_warned_of_room;
     bool has_warned_of_speed;
+    bool has_warned_of_crowd;
 } gs_burst_state_t;
 
 static inline gs_burst_state_t *gs_bursts_of(const gs_fleet_t *fleet)
@@ -386,6 +444,9 @@ void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 
 /* --- gs_bursts_timing.c ----------------------------------------------------------------------------------------- */
 
+/* Whether a burst may have several rounds per step. */
+bool gs_timing_can_split(const gs_fleet_t *fleet);
+
 /* Return the time for which the messages of a round occupy the radio, or 0 if this board is the only teacher. */
 uint32_t gs_timing_air_ms(const gs_fleet_t *fleet);
 
@@ -477,10 +538,43 @@ void gs_news_count_samples(gs_fleet_t *fleet);
 /* Record that this start makes work for the fleet, before it does. */
 void gs_news_disturb(gs_fleet_t *fleet);
 
+/* --- gs_bursts_turns.c ------------------------------------------------------------------------------------------ */
+
+/* Whether the image's policy can merge messages from any teacher, and need not know whose they are. */
+bool gs_turns_suit_policy(const gs_fleet_t *fleet);
+
+/* Whether so many teachers, including this board, would broadcast their weights. */
+bool gs_turns_are_broadcast(const gs_fleet_t *fleet, uint32_t teachers);
+
+/* Return how many of them would have a turn in each round. */
+uint32_t gs_turns_speakers(const gs_fleet_t *fleet, uint32_t teachers);
+
+/* Decide whether this board has a turn in its next round or in one of the `skipped` before it, and fill that into the
+   round's plan. Returns the roster of the other teachers that have one. */
+uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan);
+
+/* Log once that there are more teachers than can learn well together. */
+void gs_turns_check_crowd(gs_fleet_t *fleet);
+
+/* --- gs_bursts_broadcasts.c ------------------------------------------------------------------------------------- */
+
+/* Take the header of an authentic frame of broadcast weights, and repeat the frame if a neighbour has asked for that.
+   Returns false if it has come before or is of another burst. Otherwise, `frame` becomes what its teacher sent. */
+bool gs_broadcasts_admit(gs_fleet_t *fleet, gs_frame_t *frame);
+
+/* Whether a teacher's broadcasts have been heard in the newest burst. */
+bool gs_broadcasts_has_heard(const gs_fleet_t *fleet, uint16_t teacher);
+
 /* --- gs_bursts_attendance.c ------------------------------------------------------------------------------------- */
 
 /* Tell the node its peers, and count who was silent in the round before, which took the time of so many. */
 void gs_attendance_begin_round(gs_fleet_t *fleet, uint32_t rounds);
+
+/* These teachers have a turn in the round that begins. */
+void gs_attendance_count_turns(gs_attendance_t *attendance, uint64_t speakers);
+
+/* Whether the burst has missed so much that this board asks for another one. */
+bool gs_attendance_wants_repeat(const gs_fleet_t *fleet);
 
 /* A message of weights has come from a board. */
 void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
@@ -501,8 +595,19 @@ bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
 
-/* Send the first bytes of `message`, which overwrites it. */
+/* Send the first bytes of `message`, which overwrites it. All boards in reach overhear it if they can, unless it is a
+   request, or `to` alone gets it by the second function. */
 void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len);
+void gs_bursts_send_only_to(gs_fleet_t *fleet, uint16_t to, size_t len);
+
+/* Whether messages are broadcast, which is worth it from two other boards on. */
+bool gs_bursts_are_overheard(const gs_fleet_t *fleet);
+
+/* Whether a frame of the type BURST is meant for this board, which has not merely overheard it. */
+static inline bool gs_bursts_is_addressee(const gs_fleet_t *fleet, const gs_frame_t *frame)
+{
+    return (frame->dst == GS_EVERYBODY ? frame->round >> 16 : frame->dst) == fleet->id;
+}
 
 /* Likewise for a further message of an exchange, whose airtime gossip has to allow for. */
 void gs_bursts_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len);
@@ -527,7 +632,10 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
 
 /* Take LIST, or the tallies of TALLY. Both return whether the message is well formed. */
 bool gs_lists_answer(gs_fleet_t *fleet, const gs_frame_t *frame);
-bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len);
+bool gs_lists_take_tallies(gs_fleet_t *fleet, const gs_frame_t *frame);
+
+/* Between rounds: broadcast this board's new tallies, so that lists only have to repair losses. */
+void gs_lists_announce(gs_fleet_t *fleet);
 
 /* --- gs_bursts_outlines.c --------------------------------------------------------------------------------------- */
 
@@ -554,11 +662,11 @@ bool gs_outlines_take(gs_fleet_t *fleet, const gs_frame_t *frame);
 
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 
-/* A neighbour has these weights; fetch them if they are the best so far. `digests` are those of its tallies. */
-void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result, const uint8_t *digests);
+/* The sender of a notice has these weights; fetch them if they are the best so far. `digests` are those of its tallies. */
+void gs_handover_offer(gs_fleet_t *fleet, const gs_frame_t *notice, const gs_result_t *result, const uint8_t *digests);
 
 /* Take WANT or PIECE; returns whether it is well formed. */
-bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len);
+bool gs_handover_hear(gs_fleet_t *fleet, const gs_frame_t *frame);
 
 /* While fetching: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
 const float *gs_handover_work(gs_fleet_t *fleet);
@@ -572,11 +680,21 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 /* Note from the routes of any burst whether their sender hears this board, and log it if no board does. */
 void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
-/* A board has greeted without routes, so its firmware passes no frames on. */
-void gs_routes_meet_older(gs_fleet_t *fleet);
+/* A board with older firmware has greeted; tell whether the fleet has one. */
+void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind);
+bool gs_routes_has_older(const gs_fleet_t *fleet, gs_older_kind_t kind);
 
-/* Whether the fleet has such a board. */
-bool gs_routes_has_older(const gs_fleet_t *fleet);
+/* Whether all boards take broadcasts, and may hear every board in their reach. */
+bool gs_routes_allow_broadcasts(const gs_fleet_t *fleet);
+
+/* A frame has come from a board itself. */
+void gs_routes_hear_directly(gs_fleet_t *fleet, uint16_t board);
+
+/* Whether a neighbour needs a teacher's broadcasts repeated. If so, `to` is that one, or GS_EVERYBODY for several. */
+bool gs_routes_find_asker(const gs_fleet_t *fleet, uint16_t teacher, uint16_t *to);
+
+/* Return the most transmissions that a teacher's broadcast needs to come here. */
+uint32_t gs_routes_farthest(const gs_fleet_t *fleet);
 
 /* Whether the peers of a burst are the linked boards, so that untaught ones relay by merging. Older firmware does that
    wherever there are links, and so must all boards of its fleet. Links also serve if the routes do not fit. */
@@ -593,6 +711,8 @@ uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher);
 
 /* Return the next board on the way to a teacher, which without a route is the teacher itself. */
 uint16_t gs_routes_next_hop(const gs_fleet_t *fleet, uint16_t teacher);
+
+/* --- gs_bursts_relays.c ----------------------------------------------------------------------------------------- */
 
 /* Send a frame along its way, and return the bytes that this took. It overwrites the radio's `sealed` and `heard`. */
 size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len);

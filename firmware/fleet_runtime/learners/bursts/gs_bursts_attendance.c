@@ -3,6 +3,8 @@
 #include "gs_node_internal.h"
 
 #define ATTENDANCE_SILENCE_MIN 3u /* rounds without a peer's weights, before it can count as missed */
+#define ATTENDANCE_TURNS_MIN 4u   /* likewise its turns, if teachers take turns */
+#define ATTENDANCE_MISSED_SHARE 8u /* A board that has missed one member in so many doubts the leader's result too. */
 
 /* Tell the node its peers. Returns the boards with which this one can exchange weights, directly or through those peers. */
 static uint64_t attendance_choose_peers(gs_fleet_t *fleet)
@@ -41,13 +43,17 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_attendance_t *attendance = &bursts->attendance;
     const uint32_t third = gs_min_u32((gs_timing_rounds(fleet) + 2) / 3, UINT8_MAX);
-    const uint64_t awaited = attendance->served | (bursts->call.roster & ~reached);
+    const uint64_t unreached = bursts->call.roster & ~reached;
+    const uint64_t served = bursts->turns.are_broadcast ? reached & ~gs_roster_of(fleet->id) : attendance->served;
+    const uint64_t awaited = served | unreached;
     for (uint16_t board = 0; board < 64; ++board) {
         if (!(awaited & gs_roster_of(board))) {
             continue;
         }
         attendance->silences[board] = (uint8_t)gs_min_u32(attendance->silences[board] + rounds, UINT8_MAX);
-        if (attendance->silences[board] >= third && attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
+        const bool had_turns = !bursts->turns.are_taken || unreached & gs_roster_of(board) ||
+                               attendance->turns[board] >= ATTENDANCE_TURNS_MIN;
+        if (had_turns && attendance->silences[board] >= third && attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
             attendance->missed |= gs_roster_of(board);
         }
     }
@@ -60,6 +66,15 @@ void gs_attendance_begin_round(gs_fleet_t *fleet, uint32_t rounds)
     attendance_count_silences(fleet, attendance_choose_peers(fleet), rounds);
 }
 
+void gs_attendance_count_turns(gs_attendance_t *attendance, uint64_t speakers)
+{
+    for (uint16_t board = 0; board < 64; ++board) {
+        if (speakers & gs_roster_of(board) && attendance->turns[board] < UINT8_MAX) {
+            ++attendance->turns[board];
+        }
+    }
+}
+
 /* Under a sparse policy, a peer can be silent for long by chance. Once it has been heard, any other one speaks for it. */
 void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from)
 {
@@ -68,6 +83,7 @@ void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from)
     for (uint16_t board = 0; board < 64; ++board) {
         if (present & gs_roster_of(board)) {
             attendance->silences[board] = 0;
+            attendance->turns[board] = 0;
         }
     }
 }
@@ -78,7 +94,26 @@ uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
-    return has_heard_well && gs_routes_has_older(fleet) ? 0 : bursts->attendance.missed & bursts->call.roster;
+    return has_heard_well && gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES) ? 0 : bursts->attendance.missed & bursts->call.roster;
+}
+
+static uint32_t attendance_count(uint64_t roster)
+{
+    uint32_t count = 0;
+    for (; roster; roster &= roster - 1) {
+        ++count;
+    }
+    return count;
+}
+
+/* In a crowd, some pair of teachers always has a bad link. Only the leader's weights become the result, so the others ask
+   for a repeat only if they were cut off from many. */
+bool gs_attendance_wants_repeat(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint64_t missed = gs_attendance_missed(fleet);
+    return missed && (!bursts->turns.are_taken || bursts->rank == bursts->call.leader ||
+                      ATTENDANCE_MISSED_SHARE * attendance_count(missed) >= attendance_count(bursts->call.roster));
 }
 
 /* A teacher whose bit of the roster another one shares must also have been heard of during this burst. */
@@ -90,5 +125,5 @@ bool gs_attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally, 
         return tally->is_local;
     }
     return tally->mark != GS_TALLY_INHERITED && members & bit &&
-           (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board));
+           (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board) || gs_broadcasts_has_heard(fleet, tally->board));
 }

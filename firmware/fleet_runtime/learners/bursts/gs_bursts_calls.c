@@ -112,9 +112,11 @@ void gs_calls_consider_calling(gs_fleet_t *fleet)
 bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result)
 {
     const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    const uint32_t stretched_ms = gs_gossip_stretch(fleet->gossip, CALLS_LEADER_MS);
+    const uint32_t wait_ms =
+        gs_bursts_are_overheard(fleet) ? gs_min_u32(stretched_ms, 2 * CALLS_LEADER_MS) : stretched_ms;
     return result->burst == call->number && result->rank < call->leader &&
-           gs_fleet_since(fleet, call->called_ms) <
-               gs_timing_length_ms(fleet) + gs_gossip_stretch(fleet->gossip, CALLS_LEADER_MS);
+           gs_fleet_since(fleet, call->called_ms) < gs_timing_length_ms(fleet) + wait_ms;
 }
 
 /* A board whose weights are older than the last burst catches up first, since it would pull the others back. Weights that

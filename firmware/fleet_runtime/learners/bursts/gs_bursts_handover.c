@@ -1,12 +1,14 @@
 /* Passing on the result of a burst, bit for bit (SPEC.md 16.6). The receiver asks for a few pieces at a time, and collects
-   them in the node's copy of the weights, which is free between rounds. */
+   them in the node's copy of the weights, which is free between rounds. The pieces are broadcast, so most boards overhear
+   them and ask only for those that they have missed. */
 #include "gs_bursts.h"
 #include "gs_crc.h"
 #include "gs_math.h"
 
-#define HANDOVER_HEAD_BYTES 12u /* u8 kind, u8 0, u16 bytes of a piece, u32 CRC of the weights, u32 piece */
+#define HANDOVER_HEAD_BYTES 12u /* u8 kind, u8 1 in a request for a broadcast, u16 bytes of a piece, u32 CRC of the weights, u32 piece */
 #define HANDOVER_WINDOW 6u      /* pieces per request: half of a board's default inbox */
 #define HANDOVER_WAIT_MS 750u
+#define HANDOVER_HOLD_MS 300u /* at least, before a board asks for what it might overhear */
 #define HANDOVER_TRIES 6u
 #define HANDOVER_LARGE_TRIES 2u    /* Then the pieces shrink, since one lost packet spoils a whole frame. */
 #define HANDOVER_PACKET_BYTES 240u /* A frame of this size fits one ESP-NOW packet. */
@@ -69,8 +71,18 @@ static void handover_overrule_reset(gs_fleet_t *fleet, const gs_result_t *reset,
     }
 }
 
-void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result, const uint8_t *digests)
+/* Boards that overhear the same frame wait for different times, so that the first request serves them all. */
+static void handover_hold(gs_fleet_t *fleet, gs_handover_t *handover)
 {
+    const uint32_t spread_ms = gs_gossip_stretch(fleet->gossip, HANDOVER_HOLD_MS);
+    const uint32_t hash = gs_around_place_of((uint16_t)(fleet->id + handover->first));
+    handover->hold_ms = (uint16_t)(HANDOVER_HOLD_MS + hash % spread_ms);
+    handover->asked_ms = gs_fleet_now(fleet);
+}
+
+void gs_handover_offer(gs_fleet_t *fleet, const gs_frame_t *notice, const gs_result_t *result, const uint8_t *digests)
+{
+    const uint16_t from = notice->src;
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_handover_t *handover = &bursts->handover;
     const bool is_fetching = bursts->phase == GS_BURST_FETCHING;
@@ -92,6 +104,9 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
     } else if (!is_fetching || handover_is_better(result, &handover->result)) {
         *handover = (gs_handover_t){
             .result = *result, .refused_crc = handover->refused_crc, .from = from, .failures = handover->failures};
+        if (!gs_bursts_is_addressee(fleet, notice)) {
+            handover_hold(fleet, handover);
+        }
     }
     bursts->phase = GS_BURST_FETCHING;
 }
@@ -121,7 +136,7 @@ static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
         if (length > 0 && gs_set_has(want + HANDOVER_HEAD_BYTES, bit)) {
             memcpy(handover_begin_message(fleet, GS_BURST_PIECE, piece_bytes, crc, piece),
                    (const uint8_t *)weights + piece * piece_bytes, length);
-            gs_bursts_send(fleet, to, HANDOVER_HEAD_BYTES + length);
+            (want[1] ? gs_bursts_send : gs_bursts_send_only_to)(fleet, to, HANDOVER_HEAD_BYTES + length);
             ++sent;
         }
     }
@@ -143,9 +158,11 @@ static void handover_take(gs_fleet_t *fleet, uint32_t piece, const uint8_t *data
     handover->asked_ms = gs_fleet_now(fleet);
 }
 
-bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
+bool gs_handover_hear(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint8_t *message = frame->payload;
+    const size_t len = frame->len;
     if (len < HANDOVER_HEAD_BYTES + 1) {
         return false;
     }
@@ -156,10 +173,13 @@ bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, 
         return false;
     }
     if (is_want) {
-        handover_serve(fleet, from, message);
+        handover_serve(fleet, frame->src, message);
     } else if (bursts->phase == GS_BURST_FETCHING && gs_load_u32(message + 4) == bursts->handover.result.crc &&
                piece_bytes == handover_asked_bytes(fleet)) {
         handover_take(fleet, piece, message + HANDOVER_HEAD_BYTES, len - HANDOVER_HEAD_BYTES);
+        if (!gs_bursts_is_addressee(fleet, frame)) {
+            handover_hold(fleet, &bursts->handover);
+        }
     }
     return true;
 }
@@ -181,11 +201,14 @@ static void handover_ask(gs_fleet_t *fleet, gs_handover_t *handover)
         }
     }
     handover->is_awaiting = true;
+    handover->hold_ms = 0;
     handover->asked_ms = gs_fleet_now(fleet);
     /* After a failed try on a weak link, the request goes twice. */
     for (uint32_t copies = handover->is_small && handover->tries > 0 ? 2 : 1; copies > 0; --copies) {
         gs_store_u32(handover_begin_message(fleet, GS_BURST_WANT, piece_bytes, handover->result.crc, handover->first),
                      wanted);
+        /* After a try without an answer, the pieces are addressed, so that the radio retries. */
+        gs_bursts_of(fleet)->radio.message[1] = handover->tries == 0 && !handover->is_small && gs_bursts_are_overheard(fleet);
         gs_bursts_send(fleet, handover->from, HANDOVER_HEAD_BYTES + 4);
     }
     ++handover->tries;
@@ -228,6 +251,8 @@ const float *gs_handover_work(gs_fleet_t *fleet)
                      "the weights of board # are ignored, as they are not finite or exceed policy.max_norm; "
                      "lower train.lr, or erase that board",
                      handover->from, 0);
+    } else if (gs_fleet_since(fleet, handover->asked_ms) < handover->hold_ms) {
+        return NULL;
     } else if (!handover->is_awaiting ||
                gs_fleet_since(fleet, handover->asked_ms) >=
                    gs_gossip_stretch(fleet->gossip, HANDOVER_WAIT_MS * (1u + handover->tries / 2u))) {

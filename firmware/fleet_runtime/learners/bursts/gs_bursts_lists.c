@@ -1,9 +1,14 @@
-/* How two boards make their tallies equal (SPEC.md 16.4). If a notice has another digest for a class, its receiver sends a
-   LIST of the tallies that it has, and gets those that it lacks. */
+/* How two boards make their tallies equal (SPEC.md 16.4). A teacher broadcasts its new ones. If a notice then still has
+   another digest for a class, its receiver sends a LIST of the tallies that it has, and gets those that it lacks. */
 #include "gs_bursts.h"
+#include "gs_node_internal.h"
 
 #define LISTS_PER_NOTICE 3u /* messages in answer to one notice */
 #define LISTS_ANSWERS 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
+#define LISTS_COPIES_MAX 3u /* of a teacher's broadcast; a small fleet gets one, since its repairs are cheap */
+#define LISTS_COPY_MS 200u  /* between them */
+#define LISTS_FLOW_MS 1500u /* While tallies come this often unasked, a crowd sends no lists, */
+#define LISTS_HOLD_MS 15000u /* but not for longer than this. */
 
 /* The bytes that a message may have for a board that has sent this frame. Older firmware takes one class or tally at a time. */
 static size_t lists_room_for(const gs_fleet_t *fleet, const gs_frame_t *frame, size_t least)
@@ -67,6 +72,9 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
     const bool has_other_teachers = bursts->tallies.census.boards & ~gs_roster_of(fleet->id);
     const uint32_t lists_max = config->bursts.has_means ? LISTS_PER_NOTICE : config->model.classes;
     const size_t list_bytes = GS_BURST_ITEM_BYTES * (1 + config->bursts.teachers);
+    const bool is_held = gs_gossip_stretch(fleet->gossip, 1) > 1 &&
+                         gs_fleet_since(fleet, bursts->radio.overheard_ms) < LISTS_FLOW_MS &&
+                         gs_fleet_since(fleet, bursts->radio.flow_ms) < LISTS_HOLD_MS;
     size_t len = 0;
     for (uint32_t i = 0, lists = 0, sent = 0; i < config->model.classes && lists < lists_max && sent < LISTS_PER_NOTICE;
          ++i) {
@@ -76,7 +84,7 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
             /* A burst before the tallies have spread would have to be repeated. */
             bursts->news_ms = gs_fleet_now(fleet);
         }
-        if (digest != 0 && digest != bursts->tallies.digests[label] && lists_is_first_with(fleet, digest)) {
+        if (!is_held && digest != 0 && digest != bursts->tallies.digests[label] && lists_is_first_with(fleet, digest)) {
             len = lists_add_class(fleet, label, len);
             ++lists;
         }
@@ -131,19 +139,25 @@ static void lists_flush_answer(gs_fleet_t *fleet, lists_answer_t *answer)
     }
 }
 
-static void lists_answer_class(gs_fleet_t *fleet, lists_answer_t *answer, const lists_class_t *list)
+static void lists_add_tally(gs_fleet_t *fleet, lists_answer_t *answer, const gs_tally_t *tally)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const size_t tally_bytes = bursts->tallies.tally_bytes;
+    uint8_t *out = memcpy(bursts->radio.message + answer->len, tally, tally_bytes);
+    out[offsetof(gs_tally_t, is_local)] = 0;
+    answer->len += tally_bytes;
+    if (answer->len + tally_bytes > answer->room) {
+        lists_flush_answer(fleet, answer);
+    }
+}
+
+static void lists_answer_class(gs_fleet_t *fleet, lists_answer_t *answer, const lists_class_t *list)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     for (uint32_t slot = 0; slot < fleet->config->bursts.teachers && answer->messages_left > 0; ++slot) {
         const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list->label, slot);
         if (lists_is_missed(fleet, tally, list)) {
-            uint8_t *out = memcpy(bursts->radio.message + answer->len, tally, tally_bytes);
-            out[offsetof(gs_tally_t, is_local)] = 0;
-            answer->len += tally_bytes;
-        }
-        if (answer->len + tally_bytes > answer->room) {
-            lists_flush_answer(fleet, answer);
+            lists_add_tally(fleet, answer, tally);
         }
     }
 }
@@ -174,6 +188,45 @@ bool gs_lists_answer(gs_fleet_t *fleet, const gs_frame_t *frame)
     return false;
 }
 
+/* --- announcing ------------------------------------------------------------------------------------------------- */
+
+/* Teachers that are taught together wait for different times. */
+static uint32_t lists_pause_ms(const gs_fleet_t *fleet)
+{
+    const uint32_t spread_ms = gs_gossip_stretch(fleet->gossip, LISTS_COPY_MS);
+    return spread_ms / 2 + gs_around_place_of(fleet->id) % spread_ms;
+}
+
+void gs_lists_announce(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_radio_t *radio = &bursts->radio;
+    if (gs_set_count(bursts->tallies.published) > 0) {
+        radio->announced_ms = radio->copies_left > 0 ? radio->announced_ms : gs_fleet_now(fleet);
+        for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
+            radio->announced[i] = (uint8_t)((radio->copies_left > 0 ? radio->announced[i] : 0) | bursts->tallies.published[i]);
+            bursts->tallies.published[i] = 0;
+        }
+        radio->copies_left = gs_min_u32(gs_gossip_stretch(fleet->gossip, 1), LISTS_COPIES_MAX);
+    }
+    if (!gs_bursts_are_overheard(fleet) || fleet->config->policy == GS_POLICY_LOCAL) {
+        radio->copies_left = 0;
+    }
+    if (radio->copies_left == 0 || gs_fleet_since(fleet, radio->announced_ms) < lists_pause_ms(fleet)) {
+        return;
+    }
+    --radio->copies_left;
+    radio->announced_ms = gs_fleet_now(fleet);
+    lists_answer_t answer = {.to = GS_EVERYBODY, .room = gs_bursts_room(fleet->config), .len = GS_BURST_HEAD_BYTES};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const gs_tally_t *tally = gs_tallies_of(&bursts->tallies, label, fleet->id);
+        if (tally->is_local && gs_set_has(radio->announced, label)) {
+            lists_add_tally(fleet, &answer, tally);
+        }
+    }
+    lists_flush_answer(fleet, &answer);
+}
+
 /* --- taking the answer ------------------------------------------------------------------------------------------ */
 
 static bool lists_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
@@ -197,12 +250,22 @@ static bool lists_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
     return true;
 }
 
-bool gs_lists_take_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len)
+bool gs_lists_take_tallies(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
-    const size_t tally_bytes = gs_bursts_of(fleet)->tallies.tally_bytes;
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_radio_t *radio = &bursts->radio;
+    const uint8_t *data = frame->payload + GS_BURST_HEAD_BYTES;
+    const size_t len = frame->len - GS_BURST_HEAD_BYTES;
+    const size_t tally_bytes = bursts->tallies.tally_bytes;
+    const uint32_t digest = bursts->tallies.census.digest;
     bool is_valid = len > 0 && len % tally_bytes == 0;
     for (size_t at = 0; is_valid && at < len; at += tally_bytes) {
         is_valid = lists_hear_tally(fleet, data + at, tally_bytes);
+    }
+    if (frame->round >> 16 == GS_EVERYBODY && digest != bursts->tallies.census.digest) {
+        const bool has_paused = gs_fleet_since(fleet, radio->overheard_ms) >= LISTS_FLOW_MS;
+        radio->overheard_ms = gs_fleet_now(fleet);
+        radio->flow_ms = has_paused ? radio->overheard_ms : radio->flow_ms;
     }
     return is_valid;
 }

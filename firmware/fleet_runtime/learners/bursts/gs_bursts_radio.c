@@ -68,7 +68,7 @@ static void radio_send_sealed(gs_fleet_t *fleet, gs_frame_t frame)
     frame.payload = radio->sealed;
     if (frame.len > 0) {
         const size_t len = gs_wire_pack(&frame, &fleet->key, radio->message);
-        if (frame.type == GS_MESSAGE_BURST) { /* These go only to boards in reach. */
+        if (frame.type == GS_MESSAGE_BURST || frame.dst == GS_EVERYBODY) { /* These go to boards in reach. */
             fleet->port.send(fleet->port.ctx, radio->message, len);
             radio->sent_bytes += (uint32_t)len;
         } else {
@@ -83,23 +83,49 @@ void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     if (bytes[1] == GS_MESSAGE_RESUME) {
         (void)gs_routes_send(fleet, bytes, len);
     } else if (gs_wire_parse(&frame, bytes, len, NULL) == 0) {
-        gs_bursts_of(fleet)->attendance.served |= gs_roster_of(frame.dst);
+        if (frame.dst == GS_EVERYBODY) {
+            frame.round = gs_bursts_of(fleet)->joined;
+        } else {
+            gs_bursts_of(fleet)->attendance.served |= gs_roster_of(frame.dst);
+        }
         radio_send_sealed(fleet, frame);
     }
 }
 
-void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
+static void radio_send_message(gs_fleet_t *fleet, uint16_t dst, uint32_t round, size_t len)
 {
-    const bool has_outlines = gs_network_of(fleet)->coach.rehearsal.places > 0;
     /* The highest bit keeps these numbers apart from those of the node's frames. */
     radio_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
                                           .src = fleet->id,
-                                          .dst = to,
-                                          .round = has_outlines ? GS_BURST_HAS_OUTLINES : GS_BURST_TAKES_MANY,
+                                          .dst = dst,
+                                          .round = round,
                                           .seq = ++fleet->published | 1u << 31,
                                           .fragments = 1,
                                           .len = (uint32_t)len,
                                           .payload = gs_bursts_of(fleet)->radio.message});
+}
+
+bool gs_bursts_are_overheard(const gs_fleet_t *fleet)
+{
+    return fleet->gossip->boards > 2 && gs_routes_allow_broadcasts(fleet);
+}
+
+void gs_bursts_send_only_to(gs_fleet_t *fleet, uint16_t to, size_t len)
+{
+    const bool has_outlines = gs_network_of(fleet)->coach.rehearsal.places > 0;
+    const uint32_t level = has_outlines ? GS_BURST_HAS_OUTLINES : GS_BURST_TAKES_MANY;
+    radio_send_message(fleet, to, fleet->port.broadcasts ? GS_BURST_OVERHEARS : level, len);
+}
+
+void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
+{
+    const uint8_t kind = gs_bursts_of(fleet)->radio.message[0];
+    const bool is_request = kind == GS_BURST_LIST || kind == GS_BURST_WANT || kind == GS_BURST_ASK_OUTLINES;
+    if (!is_request && gs_bursts_are_overheard(fleet)) {
+        radio_send_message(fleet, GS_EVERYBODY, GS_BURST_OVERHEARS | (uint32_t)to << 16, len);
+    } else {
+        gs_bursts_send_only_to(fleet, to, len);
+    }
 }
 
 void gs_bursts_send_paid(gs_fleet_t *fleet, uint16_t to, size_t len)
@@ -236,11 +262,19 @@ static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
         return false;
     }
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
-    gs_lists_compare(fleet, frame, message + sizeof notice);
-    gs_handover_offer(fleet, from, &notice.result, message + sizeof notice);
+    const bool is_addressee = gs_bursts_is_addressee(fleet, frame);
+    if (is_addressee) {
+        gs_lists_compare(fleet, frame, message + sizeof notice);
+    }
+    gs_handover_offer(fleet, frame, &notice.result, message + sizeof notice);
     gs_bursts_report(fleet);
-    gs_topic_hear(&gs_bursts_of(fleet)->radio.topic, from, radio_agrees(fleet, message));
-    if (notice.asks) {
+    const bool agrees = radio_agrees(fleet, message);
+    if (agrees && frame->dst == GS_EVERYBODY) {
+        gs_topic_overhear(&gs_bursts_of(fleet)->radio.topic, from);
+    } else if (is_addressee) {
+        gs_topic_hear(&gs_bursts_of(fleet)->radio.topic, from, agrees);
+    }
+    if (notice.asks && is_addressee) {
         radio_send_notice(fleet, from, false);
     }
     return true;
@@ -271,7 +305,8 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         return;
     }
     if (len < RADIO_CALL_BYTES) {
-        gs_routes_meet_older(fleet);
+        gs_routes_meet_older(fleet, GS_OLDER_THAN_ROUTES);
+        gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS);
         return;
     }
     const uint32_t number = gs_load_u32(data);
@@ -291,10 +326,7 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 
 static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
-    const uint16_t from = frame->src;
-    const uint8_t *message = frame->payload;
-    const size_t len = frame->len;
-    switch (len < GS_BURST_HEAD_BYTES ? 0 : message[0]) {
+    switch (frame->len < GS_BURST_HEAD_BYTES ? 0 : frame->payload[0]) {
     case GS_BURST_NOTICE:
         gs_outlines_meet(fleet, frame);
         return radio_hear_notice(fleet, frame);
@@ -302,10 +334,10 @@ static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
         return gs_lists_answer(fleet, frame);
     case GS_BURST_TALLY:
         gs_outlines_meet(fleet, frame);
-        return gs_lists_take_tallies(fleet, message + GS_BURST_HEAD_BYTES, len - GS_BURST_HEAD_BYTES);
+        return gs_lists_take_tallies(fleet, frame);
     case GS_BURST_WANT:
     case GS_BURST_PIECE:
-        return gs_handover_hear(fleet, from, message, len);
+        return gs_handover_hear(fleet, frame);
     case GS_BURST_ASK_OUTLINES:
         return gs_outlines_answer(fleet, frame);
     case GS_BURST_OUTLINES:
@@ -326,33 +358,65 @@ static bool radio_hear_weights(gs_fleet_t *fleet, const gs_frame_t *frame)
     }
     if (frame->fragment + 1 == frame->fragments) {
         gs_attendance_count_present(&bursts->attendance, frame->src);
+        ++bursts->turns.messages;
     }
     return true;
 }
 
-static bool radio_hear_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+/* Decrypt an authentic frame, and act on it. */
+static bool radio_open_frame(gs_fleet_t *fleet, gs_frame_t frame)
 {
     gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    gs_frame_t frame;
-    if (bytes[1] == GS_MESSAGE_RESUME) {
-        return gs_network_hear(fleet, bytes, len);
-    }
-    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id ||
-        fleet->config->policy == GS_POLICY_LOCAL) {
-        return false;
-    }
     frame.len = (uint32_t)gs_seal_open(fleet, radio->key, &frame, frame.payload, frame.len, radio->heard,
                                        gs_bursts_room(fleet->config));
     frame.payload = radio->heard;
     if (frame.type == GS_MESSAGE_SEGMENT && frame.len > 0) {
         return radio_hear_weights(fleet, &frame);
     }
+    if (frame.type == GS_MESSAGE_BURST && frame.round < GS_BURST_OVERHEARS && fleet->port.broadcasts) {
+        gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS); /* Its greeting may have been lost. */
+    }
     if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, &frame)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         return false;
     }
     (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet)); /* Its HERE may have been lost. */
+    gs_routes_hear_directly(fleet, frame.src);
     return true;
+}
+
+/* A frame that was repeated does not show that its sender is in reach. */
+static bool radio_hear_broadcast(gs_fleet_t *fleet, gs_frame_t frame)
+{
+    const bool is_repeated = frame.round & GS_BURST_REPEATED;
+    const bool is_in_reach = gs_around_has(&fleet->around, frame.src);
+    if (!gs_broadcasts_admit(fleet, &frame)) {
+        return false;
+    }
+    const bool is_taken = gs_bursts_of(fleet)->phase == GS_BURST_TRAINING && radio_open_frame(fleet, frame);
+    if (!is_repeated) {
+        gs_routes_hear_directly(fleet, frame.src);
+    } else if (!is_in_reach) {
+        gs_around_lose(&fleet->around, frame.src);
+    }
+    return is_taken && !is_repeated;
+}
+
+static bool radio_hear_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    if (bytes[1] == GS_MESSAGE_RESUME) {
+        return gs_network_hear(fleet, bytes, len);
+    }
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || fleet->config->policy == GS_POLICY_LOCAL) {
+        return false;
+    }
+    const bool is_for_all = frame.dst == GS_EVERYBODY && frame.src != fleet->id && !fleet->gossip->host.is_confined;
+    if (frame.dst != fleet->id && !is_for_all) {
+        return false;
+    }
+    const bool is_broadcast = frame.type == GS_MESSAGE_SEGMENT && (is_for_all || frame.round & GS_BURST_REPEATED);
+    return is_broadcast ? radio_hear_broadcast(fleet, frame) : radio_open_frame(fleet, frame);
 }
 
 /* A frame that was passed on does not show that its sender is in reach. */

@@ -51,9 +51,9 @@ static uint32_t rounds_begin_training(gs_fleet_t *fleet)
     return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
 }
 
-static gs_plan_t rounds_plan(gs_fleet_t *fleet, uint64_t members, uint32_t flags)
+static gs_plan_t rounds_plan(gs_fleet_t *fleet, uint64_t members, uint32_t flags, uint32_t skipped)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_config_t *config = fleet->config;
     const uint32_t all = bursts->tallies.census.samples;
     /* The schedule runs over the image's rounds, however many the burst has. */
@@ -68,6 +68,7 @@ static gs_plan_t rounds_plan(gs_fleet_t *fleet, uint64_t members, uint32_t flags
     /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
     plan.evidence =
         bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
+    gs_attendance_count_turns(&bursts->attendance, gs_turns_plan(fleet, skipped, &plan));
     gs_corrections_plan(fleet, &plan);
     return plan;
 }
@@ -86,7 +87,7 @@ void gs_rounds_begin(gs_fleet_t *fleet)
     const uint64_t members =
         bursts->is_substitute ? 0 : (bursts->call.roster & ~gs_attendance_missed(fleet)) | gs_roster_of(fleet->id);
     gs_classes_count(fleet, members);
-    const gs_plan_t plan = rounds_plan(fleet, members, bursts->round == 0 ? rounds_begin_training(fleet) : 0);
+    const gs_plan_t plan = rounds_plan(fleet, members, bursts->round == 0 ? rounds_begin_training(fleet) : 0, skipped);
     bursts->making.roster = bursts->call.is_ambiguous ? members & gs_roster_of(fleet->id) : members;
     ++bursts->round;
     gs_rounds_note_means(fleet);

@@ -4,16 +4,27 @@
    through one that hears it, so a link that works in one direction does no harm. The ways are found anew for each burst, whose
    number keeps old ones from going round in circles, as in DSDV (Perkins and Bhagwat, 1994).
 
-   The boards on the way pass frames on unchanged. If they merged them instead, weights would only diffuse along a corridor,
-   which takes far more rounds than a burst has. */
+   A teacher that does not hear another one asks the next board on the way to repeat that one's broadcasts, and so does a
+   board that was asked. This builds a tree for each teacher, as reverse-path multicast does, and in one room nothing is
+   repeated. If the boards on the way merged frames instead, weights would only diffuse along a corridor, which takes far more
+   rounds than a burst has. */
 #include "gs_bursts.h"
 
 #define ROUTES_HEAD_BYTES 8u /* in a greeting: the u64 roster of the boards that the sender hears */
-#define ROUTES_ITEM_BYTES 4u /* u16 teacher, u16 hops */
-#define ROUTES_HOPS_MAX 32u
-#define ROUTES_OLDER GS_COORDINATOR /* A route to this number tells that the fleet has a board with older firmware. */
+#define ROUTES_ITEM_BYTES 4u /* u16 teacher, u16 hops and further bits */
+#define ROUTES_HOPS_BITS 6u  /* Firmware up to 0.15.0 ignores an item that has a higher bit. */
+#define ROUTES_HOPS_MASK ((1u << ROUTES_HOPS_BITS) - 1)
+#define ROUTES_TAGS (UINT16_MAX >> ROUTES_HOPS_BITS)
+#define ROUTES_NONE ROUTES_HOPS_MASK /* as hops */
+#define ROUTES_MAX_ALONG_LINKS 31u   /* as in firmware up to 0.15.0, with which boards must agree */
 
-/* --- finding ways ----------------------------------------------------------------------------------------------- */
+/* A route to one of these numbers tells that the fleet has a board with older firmware. */
+static uint16_t routes_older_number(gs_older_kind_t kind)
+{
+    return kind == GS_OLDER_THAN_ROUTES ? GS_COORDINATOR : GS_EVERYBODY;
+}
+
+/* --- the table -------------------------------------------------------------------------------------------------- */
 
 static gs_route_t *routes_find(gs_routes_t *routes, uint16_t teacher)
 {
@@ -38,75 +49,190 @@ static gs_route_t *routes_find_place(gs_routes_t *routes, uint32_t burst)
     return oldest;
 }
 
-void gs_routes_meet_older(gs_fleet_t *fleet)
+/* Among ways of equal length, all boards prefer the same one, so that few have to repeat. */
+static bool routes_is_better(const gs_route_t *route, uint32_t burst, uint16_t via, uint32_t hops)
 {
-    gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
-    if (!routes->has_met_older) {
-        routes->has_met_older = true;
-        gs_gossip_restart_greetings(fleet->gossip);
+    if (route->burst != burst || route->hops != hops) {
+        return route->burst != burst || hops < route->hops;
     }
-    routes->older_ms = gs_fleet_now(fleet);
+    return gs_around_place_of(via) > gs_around_place_of(route->via);
 }
 
-static bool routes_is_beside_older(const gs_fleet_t *fleet)
+static void routes_consider(gs_fleet_t *fleet, uint16_t teacher, uint16_t via, uint32_t hops)
 {
-    const gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
-    return routes->has_met_older && gs_fleet_since(fleet, routes->older_ms) < GS_GONE_MS;
+    gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
+    const uint32_t burst = gs_bursts_of(fleet)->call.number;
+    gs_route_t *route = routes_find(routes, teacher);
+    if (route && !routes_is_better(route, burst, via, hops)) {
+        return;
+    }
+    if (!route) {
+        route = routes_find_place(routes, burst);
+        if (!route) {
+            routes->has_overflowed = true;
+            return;
+        }
+        *route = (gs_route_t){.teacher = teacher};
+    }
+    route->burst = burst;
+    route->via = via;
+    route->hops = (uint8_t)hops;
+    gs_gossip_restart_greetings(fleet->gossip);
+}
+
+/* --- older firmware --------------------------------------------------------------------------------------------- */
+
+void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind)
+{
+    gs_older_t *older = &gs_bursts_of(fleet)->routes.older[kind];
+    if (!older->was_met) {
+        older->was_met = true;
+        gs_gossip_restart_greetings(fleet->gossip);
+    }
+    older->heard_ms = gs_fleet_now(fleet);
+}
+
+static bool routes_is_beside_older(const gs_fleet_t *fleet, gs_older_kind_t kind)
+{
+    const gs_older_t *older = &gs_bursts_of(fleet)->routes.older[kind];
+    return older->was_met && gs_fleet_since(fleet, older->heard_ms) < GS_GONE_MS;
 }
 
 /* The news of older firmware counts for one more burst, in which it comes again. */
-bool gs_routes_has_older(const gs_fleet_t *fleet)
+bool gs_routes_has_older(const gs_fleet_t *fleet, gs_older_kind_t kind)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_route_t *older = routes_find(&bursts->routes, ROUTES_OLDER);
-    return routes_is_beside_older(fleet) || (older && older->burst + 1 >= bursts->call.number);
+    const gs_route_t *older = routes_find(&bursts->routes, routes_older_number(kind));
+    return routes_is_beside_older(fleet, kind) || (older && older->burst + 1 >= bursts->call.number);
 }
 
 bool gs_routes_are_links(const gs_fleet_t *fleet)
 {
-    return fleet->fleet.links && (gs_routes_has_older(fleet) || gs_bursts_of(fleet)->routes.count == GS_ROUTES_MAX);
+    return fleet->fleet.links && (gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES) ||
+                                  gs_bursts_of(fleet)->routes.count >= ROUTES_MAX_ALONG_LINKS);
 }
 
-static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint16_t hops)
+static bool routes_takes_broadcasts(const gs_fleet_t *fleet)
+{
+    return fleet->port.broadcasts && !fleet->gossip->host.is_confined;
+}
+
+bool gs_routes_allow_broadcasts(const gs_fleet_t *fleet)
+{
+    return routes_takes_broadcasts(fleet) && !gs_routes_has_older(fleet, GS_OLDER_THAN_TURNS);
+}
+
+/* --- repeating broadcasts --------------------------------------------------------------------------------------- */
+
+void gs_routes_hear_directly(gs_fleet_t *fleet, uint16_t board)
+{
+    gs_route_t *route = routes_find(&gs_bursts_of(fleet)->routes, board);
+    if (route) {
+        route->was_heard = true;
+        route->heard_ms = gs_fleet_now(fleet);
+    }
+}
+
+/* Whether a teacher's broadcasts come only if they are repeated. In a crowd, many routes have two hops merely because a
+   greeting was lost. */
+static bool routes_is_distant(const gs_fleet_t *fleet, const gs_route_t *route)
+{
+    const bool is_heard = gs_around_has(&fleet->around, route->teacher) ||
+                          (route->was_heard && gs_fleet_since(fleet, route->heard_ms) < GS_GONE_MS);
+    return route->hops > 1 && route->teacher <= GS_NODE_ID_MAX &&
+           (!is_heard || gs_bursts_of(fleet)->routes.shunned & gs_roster_of(route->teacher));
+}
+
+static uint32_t routes_count_askers(const gs_fleet_t *fleet, const gs_route_t *route)
+{
+    return route->asked_burst + 1 >= gs_bursts_of(fleet)->call.number ? route->askers_count : 0;
+}
+
+/* An item names the board that it asks by this hash, which is not 0. */
+static uint32_t routes_tag_of(uint16_t board)
+{
+    return 1 + board % ROUTES_TAGS;
+}
+
+/* Note whether a neighbour asks for a teacher's broadcasts. A third one is left out, since it overhears them. */
+static void routes_note_asker(gs_fleet_t *fleet, gs_route_t *route, uint16_t board, bool asks)
+{
+    const uint32_t before = routes_count_askers(fleet, route);
+    route->askers_count = 0;
+    for (uint32_t i = 0; i < before; ++i) {
+        if (route->askers[i] != board) {
+            route->askers[route->askers_count++] = route->askers[i];
+        }
+    }
+    if (asks) {
+        route->asked_burst = gs_bursts_of(fleet)->call.number;
+        if (route->askers_count < GS_ROUTES_ASKERS) {
+            route->askers[route->askers_count++] = board;
+        }
+    }
+    if ((before == 0) != (route->askers_count == 0) && routes_is_distant(fleet, route)) {
+        gs_gossip_restart_greetings(fleet->gossip);
+    }
+}
+
+bool gs_routes_find_asker(const gs_fleet_t *fleet, uint16_t teacher, uint16_t *to)
+{
+    const gs_route_t *route = routes_find(&gs_bursts_of(fleet)->routes, teacher);
+    const uint32_t askers = route ? routes_count_askers(fleet, route) : 0;
+    *to = askers == 1 ? route->askers[0] : GS_EVERYBODY;
+    return askers > 0;
+}
+
+/* --- greetings -------------------------------------------------------------------------------------------------- */
+
+static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint32_t hops, uint32_t tag)
 {
     gs_store_u16(out, teacher);
-    gs_store_u16(out + 2, hops);
+    gs_store_u16(out + 2, (uint16_t)(hops | tag << ROUTES_HOPS_BITS));
     return ROUTES_ITEM_BYTES;
 }
 
-size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
+/* Write what this board knows of older firmware. The first item also shows that it takes broadcasts itself. */
+static size_t routes_write_older(gs_fleet_t *fleet, uint8_t *out)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint64_t heard = gs_around_roster(&fleet->around);
-    size_t len = ROUTES_HEAD_BYTES;
-    memcpy(out, &heard, sizeof heard);
-    if (bursts->samples > 0) {
-        len += routes_write_item(out + len, fleet->id, 0);
+    gs_older_t *older = bursts->routes.older;
+    size_t len = 0;
+    for (gs_older_kind_t kind = 0; kind < GS_OLDER_KINDS; ++kind) {
+        older[kind].was_met = routes_is_beside_older(fleet, kind); /* Otherwise it would return when the clock wraps. */
     }
-    bursts->routes.has_met_older = routes_is_beside_older(fleet); /* Otherwise it would return when the clock wraps. */
-    if (bursts->routes.has_met_older) {
-        len += routes_write_item(out + len, ROUTES_OLDER, 0);
+    if (routes_takes_broadcasts(fleet)) {
+        const gs_route_t *route = routes_find(&bursts->routes, GS_EVERYBODY);
+        const uint32_t hops = route && route->burst == bursts->call.number ? route->hops : ROUTES_NONE;
+        len += routes_write_item(out, GS_EVERYBODY, older[GS_OLDER_THAN_TURNS].was_met ? 0 : hops, 1);
     }
-    for (const gs_route_t *route = bursts->routes.each; route < bursts->routes.each + bursts->routes.count; ++route) {
-        if (route->burst == bursts->call.number) {
-            len += routes_write_item(out + len, route->teacher, route->hops);
-        }
+    if (older[GS_OLDER_THAN_ROUTES].was_met) {
+        len += routes_write_item(out + len, GS_COORDINATOR, 0, 0);
     }
     return len;
 }
 
-static void routes_consider(gs_fleet_t *fleet, gs_route_t offer)
+/* If the routes do not all fit, the next greeting goes on where this one ends. */
+size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
 {
-    gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
-    gs_route_t *route = routes_find(routes, offer.teacher);
-    if (route && route->burst == offer.burst && route->hops <= offer.hops) {
-        return;
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_routes_t *routes = &bursts->routes;
+    const uint64_t heard = gs_around_roster(&fleet->around);
+    const bool may_ask = gs_routes_allow_broadcasts(fleet);
+    memcpy(out, &heard, sizeof heard);
+    size_t len = ROUTES_HEAD_BYTES + routes_write_older(fleet, out + ROUTES_HEAD_BYTES);
+    if (bursts->samples > 0) {
+        len += routes_write_item(out + len, fleet->id, 0, 0);
     }
-    route = route ? route : routes_find_place(routes, offer.burst);
-    if (route) {
-        *route = offer;
-        gs_gossip_restart_greetings(fleet->gossip);
+    for (uint32_t i = 0; i < routes->count && len < GS_ROUTES_GREETING_BYTES; ++i) {
+        const gs_route_t *route = &routes->each[routes->next_listed++ % routes->count];
+        if (route->burst == bursts->call.number && route->teacher != GS_EVERYBODY) {
+            const bool needs = bursts->samples > 0 || routes_count_askers(fleet, route) > 0;
+            const bool asks = may_ask && needs && routes_is_distant(fleet, route);
+            len += routes_write_item(out + len, route->teacher, route->hops, asks ? routes_tag_of(route->via) : 0);
+        }
     }
+    return len;
 }
 
 void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
@@ -116,6 +242,11 @@ void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         return;
     }
     memcpy(&heard, data, sizeof heard);
+    const bool takes_broadcasts =
+        len >= ROUTES_HEAD_BYTES + ROUTES_ITEM_BYTES && gs_load_u16(data + ROUTES_HEAD_BYTES) == GS_EVERYBODY;
+    if (!takes_broadcasts && routes_takes_broadcasts(fleet)) {
+        gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS);
+    }
     if (gs_around_note_hearing(&fleet->around, from, heard & gs_roster_of(fleet->id))) {
         gs_owner_log(fleet,
                      "this board hears board #, but no board hears it; move it closer, check its antenna and supply, "
@@ -126,7 +257,7 @@ void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
-    const uint32_t burst = gs_bursts_of(fleet)->call.number;
+    gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
     uint64_t heard;
     if (len < ROUTES_HEAD_BYTES) {
         return;
@@ -135,14 +266,22 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
     for (size_t at = ROUTES_HEAD_BYTES; heard & gs_roster_of(fleet->id) && at + ROUTES_ITEM_BYTES <= len;
          at += ROUTES_ITEM_BYTES) {
         const uint16_t teacher = gs_load_u16(data + at);
-        const uint16_t hops = gs_load_u16(data + at + 2);
-        const bool is_shunned = teacher == from && gs_bursts_of(fleet)->routes.shunned & gs_roster_of(from);
-        if (teacher != fleet->id && hops < ROUTES_HOPS_MAX && !is_shunned) {
-            routes_consider(fleet,
-                            (gs_route_t){.burst = burst, .teacher = teacher, .via = from, .hops = (uint8_t)(hops + 1)});
+        const uint32_t word = gs_load_u16(data + at + 2);
+        const uint32_t hops = word & ROUTES_HOPS_MASK;
+        const bool asks = word >> ROUTES_HOPS_BITS == routes_tag_of(fleet->id);
+        const bool is_shunned = teacher == from && routes->shunned & gs_roster_of(from);
+        if (teacher != fleet->id && hops < GS_ROUTES_HOPS_MAX && !is_shunned) {
+            routes_consider(fleet, teacher, from, hops + 1);
+        }
+        gs_route_t *route = teacher <= GS_NODE_ID_MAX ? routes_find(routes, teacher) : NULL;
+        if (route) {
+            routes_note_asker(fleet, route, from, asks);
         }
     }
+    gs_routes_hear_directly(fleet, from);
 }
+
+/* --- the other teachers ----------------------------------------------------------------------------------------- */
 
 uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher)
 {
@@ -167,8 +306,20 @@ bool gs_routes_has_fresh(const gs_fleet_t *fleet, uint16_t teacher)
 static bool routes_is_to_teacher(const gs_burst_state_t *bursts, const gs_route_t *route)
 {
     const uint64_t members = bursts->call.roster & ~bursts->tallies.census.shared;
-    return route->teacher != ROUTES_OLDER &&
+    return route->teacher <= GS_NODE_ID_MAX &&
            (route->burst == bursts->call.number || members & gs_roster_of(route->teacher));
+}
+
+uint32_t gs_routes_farthest(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint32_t hops = 1;
+    for (const gs_route_t *route = bursts->routes.each; route < bursts->routes.each + bursts->routes.count; ++route) {
+        if (route->hops > hops && routes_is_to_teacher(bursts, route) && routes_is_distant(fleet, route)) {
+            hops = route->hops;
+        }
+    }
+    return hops;
 }
 
 /* Whether a board takes part in bursts, and can be sent frames even without a route. */
@@ -203,95 +354,3 @@ uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND
     return count;
 }
 
-/* --- passing frames on ------------------------------------------------------------------------------------------ */
-
-/* Send one part of a frame to the next board on its way. The part's round names the two ends. */
-static size_t routes_send_part(gs_fleet_t *fleet, gs_frame_t part, uint8_t hops_left, const uint8_t *data, size_t len)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    uint8_t *payload = bursts->radio.heard;
-    payload[0] = hops_left;
-    memcpy(payload + 1, data, len);
-    part.type = GS_MESSAGE_RELAYED;
-    part.src = fleet->id;
-    part.dst = gs_routes_next_hop(fleet, (uint16_t)(part.round >> 16));
-    part.payload = payload;
-    part.len = (uint32_t)(1 + len);
-    const size_t bytes = gs_wire_pack(&part, &fleet->key, bursts->radio.sealed);
-    fleet->port.send(fleet->port.ctx, bursts->radio.sealed, bytes);
-    return bytes;
-}
-
-/* A long frame does not fit into another one, so its end goes ahead as a short part. That is sent twice, since losing it
-   would waste the long one. */
-size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
-{
-    const uint16_t target = gs_load_u16(frame + 6);
-    if (gs_routes_hops(fleet, target) == 1) {
-        fleet->port.send(fleet->port.ctx, frame, len);
-        return len;
-    }
-    const size_t room = fleet->config->mtu - GS_RELAY_BYTES;
-    gs_frame_t part = {.round = fleet->id | (uint32_t)target << 16, .seq = ++fleet->published, .fragments = 1};
-    size_t bytes = 0;
-    if (len > room) {
-        part.fragments = 2;
-        part.fragment = 1;
-        bytes += routes_send_part(fleet, part, ROUTES_HOPS_MAX, frame + room, len - room);
-        bytes += routes_send_part(fleet, part, ROUTES_HOPS_MAX, frame + room, len - room);
-        part.fragment = 0;
-        len = room;
-    }
-    return bytes + routes_send_part(fleet, part, ROUTES_HOPS_MAX, frame, len);
-}
-
-static gs_tail_t *routes_find_tail(gs_routes_t *routes, const gs_frame_t *part)
-{
-    for (gs_tail_t *tail = routes->tails; tail < routes->tails + GS_ROUTES_TAILS; ++tail) {
-        if (tail->len > 0 && tail->seq == part->seq && tail->origin == (uint16_t)part->round) {
-            return tail;
-        }
-    }
-    return NULL;
-}
-
-/* Take a part that has reached its target. Returns the bytes of the frame in `out` once that is whole, and otherwise 0. */
-static size_t routes_assemble(gs_routes_t *routes, const gs_frame_t *part, uint8_t *out)
-{
-    const size_t len = part->len - 1;
-    gs_tail_t *tail = routes_find_tail(routes, part);
-    if (part->fragment > 0) {
-        if (!tail && len <= GS_RELAY_BYTES) {
-            tail = &routes->tails[routes->tails_taken++ % GS_ROUTES_TAILS];
-            *tail = (gs_tail_t){.seq = part->seq, .origin = (uint16_t)part->round, .len = (uint8_t)len};
-            memcpy(tail->bytes, part->payload + 1, len);
-        }
-        return 0;
-    }
-    memcpy(out, part->payload + 1, len);
-    if (part->fragments == 1) {
-        return len;
-    }
-    if (!tail) {
-        return 0;
-    }
-    memcpy(out + len, tail->bytes, tail->len);
-    return len + tail->len;
-}
-
-size_t gs_routes_hear_part(gs_fleet_t *fleet, const gs_frame_t *part)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (part->len < 2 || part->len - 1 > fleet->config->mtu - GS_RELAY_BYTES) {
-        return 0;
-    }
-    if (part->round >> 16 == fleet->id) {
-        return routes_assemble(&bursts->routes, part, bursts->radio.sealed);
-    }
-    const uint8_t hops_left = part->payload[0];
-    if (hops_left > 0 && hops_left <= ROUTES_HOPS_MAX) {
-        bursts->radio.sent_bytes +=
-            (uint32_t)routes_send_part(fleet, *part, (uint8_t)(hops_left - 1), part->payload + 1, part->len - 1);
-    }
-    return 0;
-}

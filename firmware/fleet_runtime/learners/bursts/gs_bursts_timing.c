@@ -7,24 +7,30 @@
 #include "gs_node_internal.h"
 
 #define TIMING_LEAD_MS 2000u /* from the call to the first round */
+#define TIMING_HOPS_HEARD 3u /* Transmissions that are farther away do not occupy a board's channel. */
+#define TIMING_TURNS_MIN 8u  /* that a teacher should get in a burst */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
-static bool timing_can_split(const gs_fleet_t *fleet)
+bool gs_timing_can_split(const gs_fleet_t *fleet)
 {
     const gs_config_t *config = fleet->config;
     return config->bursts.rounds == GS_BURST_DEFAULT_STEPS && fleet->fleet.round_new != GS_BURST_STATED_ROUNDS &&
            !config->bursts.has_means && !(config->lr_policy & GS_LR_ADALOSS) && config->rules.hash == 0;
 }
 
-static uint32_t timing_split_for(const gs_fleet_t *fleet, uint32_t samples)
-{
-    const uint32_t wanted = (samples + GS_BURST_SAMPLES_PER_SPLIT - 1) / GS_BURST_SAMPLES_PER_SPLIT;
-    return timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, GS_BURST_SPLIT_MAX) : 1;
-}
-
 static uint32_t timing_at_least(uint32_t value, uint32_t least)
 {
     return value > least ? value : least;
+}
+
+static uint32_t timing_split_for(const gs_fleet_t *fleet, uint32_t samples)
+{
+    uint16_t others[GS_AROUND_MAX];
+    const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
+    const uint32_t turns = gs_turns_speakers(fleet, teachers) * fleet->config->bursts.rounds;
+    const uint32_t wanted = timing_at_least((samples + GS_BURST_SAMPLES_PER_SPLIT - 1) / GS_BURST_SAMPLES_PER_SPLIT,
+                                            (TIMING_TURNS_MIN * teachers + turns - 1) / turns);
+    return gs_timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, GS_BURST_SPLIT_MAX) : 1;
 }
 
 static uint32_t timing_training_ms(const gs_config_t *config)
@@ -34,7 +40,7 @@ static uint32_t timing_training_ms(const gs_config_t *config)
     return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, GS_BURST_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
 }
 
-/* All teachers send their messages over one radio channel, once for each hop. */
+/* The speakers of a round send their messages over one radio channel, once for each hop. */
 uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
 {
     uint16_t teachers[GS_AROUND_MAX];
@@ -43,11 +49,15 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
         return 0;
     }
     uint32_t hops = 0;
-    for (uint32_t i = 0; i < others; ++i) {
-        hops += gs_routes_hops(fleet, teachers[i]);
+    if (gs_turns_are_broadcast(fleet, 1 + others)) {
+        hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TRIAL("HOPS", TIMING_HOPS_HEARD));
+    } else {
+        for (uint32_t i = 0; i < others; ++i) {
+            hops += gs_routes_hops(fleet, teachers[i]);
+        }
+        hops += hops / others;
     }
-    return gs_min_u32((hops + hops / others) * timing_at_least(fleet->config->bursts.air_ms, 1),
-                      GS_BURST_PERIOD_MS_MAX);
+    return gs_min_u32(hops * timing_at_least(fleet->config->bursts.air_ms, 1), GS_BURST_PERIOD_MS_MAX);
 }
 
 uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
@@ -58,7 +68,7 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const uint32_t air_ms = gs_timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
     const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
-                                      GS_BURST_SPLIT_MS_MAX / round_ms);
+                                      TRIAL("SPLITMS", GS_BURST_SPLIT_MS_MAX) / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
@@ -119,7 +129,7 @@ static bool timing_follows_messages(const gs_fleet_t *fleet)
 bool gs_timing_may_merge(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool is_waiting = timing_follows_messages(fleet) && fleet->node.state->fifo_count == 0;
+    const bool is_waiting = timing_follows_messages(fleet) && !bursts->turns.are_taken && fleet->node.state->fifo_count == 0;
     return gs_timing_has_reached_round(fleet, is_waiting ? bursts->round + bursts->split - 1 : bursts->round);
 }
 

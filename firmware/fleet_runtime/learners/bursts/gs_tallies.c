@@ -272,6 +272,7 @@ const gs_tally_t *gs_tallies_draft_next(gs_tallies_t *tallies, uint32_t label, u
 void gs_tallies_publish(gs_tallies_t *tallies)
 {
     tallies->draft->crc = tally_draft_crc(tallies);
+    gs_set_add(tallies->published, gs_tallies_draft_label(tallies));
     (void)gs_tallies_accept(tallies, true);
 }
 

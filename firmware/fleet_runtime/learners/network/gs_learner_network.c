@@ -125,7 +125,8 @@ bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     if (bytes[1] != GS_MESSAGE_RESUME && gs_fleet_hear_data(fleet, bytes, len)) {
         return true;
     }
-    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id || frame.fragment > 0) {
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.fragment > 0 ||
+        (frame.dst != fleet->id && (frame.dst != GS_EVERYBODY || frame.type == GS_MESSAGE_RESUME))) {
         return false;
     }
     if (frame.type == GS_MESSAGE_RESUME) {

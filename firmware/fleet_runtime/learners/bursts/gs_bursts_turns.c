@@ -1,0 +1,189 @@
+/* Which teachers train and broadcast in a round, while the others only merge what they overhear (SPEC.md 16.15).
+
+   The airtime of a round thus does not grow with the fleet. A small fleet's teachers all have a turn in each round.
+
+   Turns are drawn by systematic sampling (Madow, 1949). Each teacher has a stretch of a ring, which is longer if it has more
+   samples, and evenly spaced pointers choose the speakers. From round to round, the pointers advance by the golden ratio of
+   their spacing, so a teacher's turns are evenly spread too. Each board computes this alone. If two disagree about the
+   teachers, a round merely has a speaker more or less. */
+#include "gs_bursts.h"
+#include "gs_node_internal.h"
+#include "gs_own_rules.h"
+
+#define TURNS_GOLDEN 0x9e3779b9u /* 2^32 divided by the golden ratio */
+#define TURNS_LISTENING 0.05f    /* A listener's own weights count so much, which bounds the pull of a tiny teacher. */
+#define TURNS_ADDRESSED_MAX 8u   /* teachers that still learn well if all send in each round */
+
+/* --- whether there are turns ------------------------------------------------------------------------------------ */
+
+bool gs_turns_suit_policy(const gs_fleet_t *fleet)
+{
+    const uint32_t policy = fleet->config->policy;
+    if (gs_rules_are_policy(fleet->config)) {
+        const gs_rules_class_t *rules = &fleet->port.rules->policy;
+        return !rules->heard && !rules->needs_senders && !rules->forget_peers;
+    }
+    return policy == GS_POLICY_GIST || policy == GS_POLICY_DPSGD || policy == GS_POLICY_EPIDEMIC ||
+           policy == GS_POLICY_TOPK;
+}
+
+/* A frame for one board is better addressed to it. Other policies than Gist choose their receivers, which they can as
+   long as all teachers are each other's peers. */
+bool gs_turns_are_broadcast(const gs_fleet_t *fleet, uint32_t teachers)
+{
+    return teachers > (fleet->config->policy == GS_POLICY_GIST ? TRIAL("MIN", 2) : GS_AROUND_ALL) && gs_turns_suit_policy(fleet) &&
+           gs_routes_allow_broadcasts(fleet) && !gs_bursts_of(fleet)->is_substitute;
+}
+
+uint32_t gs_turns_speakers(const gs_fleet_t *fleet, uint32_t teachers)
+{
+    if (!gs_turns_are_broadcast(fleet, teachers)) {
+        return teachers;
+    }
+    /* Even a burst that cannot grow has about one turn for each teacher. */
+    const uint32_t rounds = fleet->config->bursts.rounds;
+    const uint32_t needed = gs_timing_can_split(fleet) ? 0 : (teachers + rounds - 1) / rounds;
+    return gs_min_u32(teachers, needed > TRIAL("S", GS_BURST_SPEAKERS) ? needed : TRIAL("S", GS_BURST_SPEAKERS));
+}
+
+void gs_turns_check_crowd(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint16_t others[GS_AROUND_MAX];
+    const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
+    if (bursts->has_warned_of_crowd || teachers <= TURNS_ADDRESSED_MAX || bursts->samples == 0) {
+        return;
+    }
+    bursts->has_warned_of_crowd = true;
+    if (teachers > GS_BURST_TEACHERS_MAX) {
+        gs_owner_log(fleet,
+                     "more than # boards have lessons, so bursts leave some out; teach fewer boards, `forget` some, or "
+                     "split the fleet",
+                     GS_BURST_TEACHERS_MAX, 0);
+    } else if (gs_routes_has_older(fleet, GS_OLDER_THAN_TURNS)) {
+        gs_owner_log(fleet,
+                     "# teachers learn slowly and less well, because a board with older firmware keeps them from "
+                     "taking turns; update all boards",
+                     teachers, 0);
+    } else if (!gs_turns_are_broadcast(fleet, teachers)) {
+        gs_owner_log(fleet,
+                     "# teachers learn slowly and less well, because fleet.links, the policy or the port keeps them "
+                     "from taking turns; teach at most # boards",
+                     teachers, TURNS_ADDRESSED_MAX);
+    } else {
+        bursts->has_warned_of_crowd = false;
+    }
+}
+
+/* --- the draw --------------------------------------------------------------------------------------------------- */
+
+/* The teachers in the order of the ring, and the lengths of their stretches. */
+typedef struct {
+    uint16_t ids[GS_AROUND_MAX + 1];
+    uint16_t lengths[GS_AROUND_MAX + 1];
+    uint32_t count;
+    uint32_t length; /* of the ring */
+} turns_ring_t;
+
+/* Each burst has another order, so that other teachers speak together. */
+static uint32_t turns_key_of(const gs_fleet_t *fleet, uint16_t teacher)
+{
+    return gs_around_place_of(teacher) * (2 * gs_bursts_of(fleet)->joined * TURNS_GOLDEN + 1);
+}
+
+static void turns_sort(const gs_fleet_t *fleet, turns_ring_t *ring)
+{
+    for (uint32_t i = 1; i < ring->count; ++i) {
+        const uint16_t id = ring->ids[i];
+        const uint32_t key = turns_key_of(fleet, id);
+        uint32_t place = i;
+        for (; place > 0 && turns_key_of(fleet, ring->ids[place - 1]) > key; --place) {
+            ring->ids[place] = ring->ids[place - 1];
+        }
+        ring->ids[place] = id;
+    }
+}
+
+static uint32_t turns_samples_of(const gs_fleet_t *fleet, uint16_t teacher)
+{
+    const gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    uint32_t samples = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        samples += gs_tallies_weight(tallies, gs_tallies_of(tallies, label, teacher));
+    }
+    return gs_min_u32(samples, UINT16_MAX / 4);
+}
+
+/* Two thirds of the ring go by samples, and one third is shared equally. A teacher whose tallies have found no room counts
+   as an average one. */
+static void turns_measure(const gs_fleet_t *fleet, turns_ring_t *ring)
+{
+    uint32_t samples = 0;
+    uint32_t counted = 0;
+    for (uint32_t i = 0; i < ring->count; ++i) {
+        ring->lengths[i] = (uint16_t)turns_samples_of(fleet, ring->ids[i]);
+        samples += ring->lengths[i];
+        counted += ring->lengths[i] > 0;
+    }
+    const uint32_t mean = counted ? samples / counted : 1;
+    ring->length = 0;
+    for (uint32_t i = 0; i < ring->count; ++i) {
+        ring->lengths[i] = (uint16_t)(2 * (ring->lengths[i] ? ring->lengths[i] : mean) + mean);
+        ring->length += ring->lengths[i];
+    }
+}
+
+/* Whether a pointer lies in a stretch. With all lengths multiplied by the speakers, pointers are one ring apart. */
+static bool turns_is_drawn(const turns_ring_t *ring, uint32_t round, uint32_t from, uint32_t length)
+{
+    const uint32_t pointer = (uint32_t)((uint64_t)(round * TURNS_GOLDEN) * ring->length >> 32);
+    return (pointer + ring->length - from % ring->length) % ring->length < length;
+}
+
+/* A board with corrections also speaks in every second round, unless so many do that the others' queues overflow. */
+static bool turns_has_extra(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return gs_corrections_are_pending(fleet) && (bursts->round + fleet->id) % TRIAL("EXTRA", 1) == 0 &&
+           bursts->turns.crowding <= 3 * fleet->config->fifo;
+}
+
+uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_turns_t *turns = &bursts->turns;
+    turns_ring_t ring;
+    ring.count = gs_routes_list_teachers(fleet, ring.ids);
+    ring.ids[ring.count++] = fleet->id;
+    const uint32_t speakers = gs_turns_speakers(fleet, ring.count);
+    *turns = (gs_turns_t){.are_broadcast = gs_turns_are_broadcast(fleet, ring.count),
+                          .are_taken = speakers < ring.count,
+                          .has_turn = true,
+                          .crowding = turns->crowding / 2 + turns->messages};
+    plan->flags |= turns->are_broadcast ? GS_PLAN_BROADCASTS : 0u;
+    if (!turns->are_taken) {
+        return UINT64_MAX;
+    }
+    turns_sort(fleet, &ring);
+    turns_measure(fleet, &ring);
+    uint64_t others = 0;
+    for (uint32_t i = 0, from = 0; i < ring.count; from += speakers * ring.lengths[i++]) {
+        const uint32_t length = gs_min_u32(speakers * ring.lengths[i], ring.length);
+        bool is_drawn = false;
+        for (uint32_t round = bursts->round - skipped; round <= bursts->round; ++round) {
+            is_drawn |= turns_is_drawn(&ring, round, from, length);
+        }
+        if (ring.ids[i] != fleet->id) {
+            others |= is_drawn ? gs_roster_of(ring.ids[i]) : 0;
+        } else if (is_drawn) { /* A teacher that speaks seldom counts more when it does. */
+            plan->evidence = plan->evidence * ((float)ring.length / (float)length);
+        } else {
+            turns->has_turn = turns_has_extra(fleet);
+        }
+    }
+    if (!turns->has_turn) {
+        plan->flags |= GS_PLAN_SILENT | GS_PLAN_ONLY_SHARES;
+        plan->evidence = TURNS_LISTENING * 0.01f * (float)TRIAL("LISTEN", 100);
+    }
+    return others;
+}
