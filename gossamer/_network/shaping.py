@@ -79,6 +79,11 @@ class LinkModel:
             return [frame]
         return self._fates([frame], [ROUTE.unpack_from(frame)])[0]
 
+    def fates_at(self, frame: bytes, sender: int, receivers: Sequence[int]) -> list[list[bytes]]:
+        """Return what arrives of a data frame at each receiver, by its link with the node that transmits it."""
+        _, _, round_, seq = ROUTE.unpack_from(frame)
+        return self._fates([frame] * len(receivers), [(sender, receiver, round_, seq) for receiver in receivers])
+
     def _send(self, link: tuple[int, int], frame: bytes, now_s: float) -> float:
         """Keep a link busy with one more frame; return when it is sent."""
         if link not in self._bits_per_s:

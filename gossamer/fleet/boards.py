@@ -6,11 +6,12 @@ import re
 import subprocess
 import time
 import zlib
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from operator import attrgetter
 from pathlib import Path
-from typing import Final, Self
+from typing import Final, NamedTuple, Self
 
 from gossamer._system import system
 from gossamer._util.keys import keep_out_of_git
@@ -24,9 +25,10 @@ from gossamer.fleet._devices.setup import DEVICE_FILE
 from gossamer.fleet._messages import TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._numbers import by_position
 from gossamer.fleet._trying.energy import Meter
-from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air, loses_packet
+from gossamer.fleet._trying.espnow import RadioModel, loses_packet
 from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
+from gossamer.fleet._trying.traffic import Work, is_data_broadcast, is_on_air
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.link.lines import NodeLog
@@ -97,6 +99,13 @@ def build_board(
         raise BuildError(error.what, str(app), build_remedy(error.what)) from error
 
 
+class _Sent(NamedTuple):
+    """A frame's header, and what the links let arrive of it at each board for which it is meant."""
+
+    head: Header
+    copies: dict[int, list[bytes]]
+
+
 class Air:
     """Run boards side by side and carry their frames: what is sent in a step arrives at the begin of the next.
 
@@ -104,6 +113,11 @@ class Air:
     data frame; where that is nothing, `lost` gets the board that sent it. `radio` follows the traffic; if its options
     have ESP-NOW switched on, the messages that it loses do not arrive either. `replies` is called with the time after
     each step, and returns the owner's frames for boards.
+
+    A data frame for EVERYBODY goes to all boards that hear the board that transmits it. `fate` is called once for each
+    of them, unless `fates_at` is set. That gets the frame and the firmware's numbers of the transmitter and of the
+    receivers, and also decides on frames that a board repeats for another. Towards `lost`, a broadcast counts by the
+    share of the boards in reach that miss it.
 
     If `is_timed` is set before the boards start, their flash pauses them, and training takes its modelled time. On
     ESP-NOW, a frame then arrives only after the step in which `radio` delivers it, and its sender's learning task waits
@@ -122,6 +136,7 @@ class Air:
         self.ms = 0
         self.owner: Callable[[int, bytes], object] = lambda ms, frame: None
         self.fate: Callable[[bytes], list[bytes]] = lambda frame: [frame]
+        self.fates_at: Callable[[bytes, int, Sequence[int]], list[list[bytes]]] | None = None
         self.lost: Callable[[int], None] = lambda board: None
         self.radio: RadioModel | None = None
         self.is_timed = False
@@ -135,9 +150,13 @@ class Air:
         self.step_ms = _SHARING_STEP_MS if self._shares_outputs else STEP_MS
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
         self._lively_until_ms = _LIVELY_MS
-        self._dropped: set[bytes] = set()  # by the radio, in the last step
+        self._dropped: set[tuple[int, bytes]] = set()  # The radio has lost these senders' frames in the last step.
+        self._missed: dict[
+            tuple[int, bytes], int
+        ] = {}  # Likewise broadcasts, with a bit for each board that missed one.
+        self._lost_shares: defaultdict[int, float] = defaultdict(float)  # By sender, what `lost` has not yet been told.
         self._senders: set[int] = set()  # The frames of these boards still wait for the channel.
-        self._duplicated: set[bytes] = set()  # These frames wait for the channel, and will arrive twice.
+        self._duplicated: set[tuple[int, int, bytes]] = set()  # These arrivals of the radio will happen twice.
         self._silenced: set[int] = set()  # These boards have their radios off.
         self._last_texts: list[Event] = []  # of a board that has failed
         self._logs = [NodeLog.of(folder / "nodes", board.number) for board in self.boards]
@@ -275,8 +294,9 @@ class Air:
             board.unsent_inputs.clear()
         said = self._collect(running)
         are_doubles = bool(running) and running[0] is not self.boards[running[0].number]  # They repeat frames.
-        fates: dict[bytes, list[bytes]] = {}
-        work = {number: self._work_of(told, fates) if told else [] for number, told in said.items()}
+        listening = {board.number: board for board in running}
+        sent = {number: self._sent_of(number, told, listening) for number, told in said.items() if told}
+        work = {number: _work_of(told, sent[number]) if told else [] for number, told in said.items()}
         if not are_doubles:
             self._model_work(work)
         events = []
@@ -285,14 +305,15 @@ class Air:
                 continue
             pieces = []
             has_reset = False
+            frames = iter(sent[board.number])
             for kind, data in said[board.number]:
                 if kind == _FRAME:
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
+                    fate = next(frames)
                     if board.number in self._silenced:
                         continue
-                    head = self._head_of(data)
-                    self._carry(board, head, data, fates[data], running, is_counted=not are_doubles)
-                    if head.dst == COORDINATOR:
+                    self._carry(board.number, data, fate, listening, is_counted=not are_doubles)
+                    if fate.head.dst == COORDINATOR:
                         owner(self.ms, data)
                 elif kind == _NOTE:
                     pieces.append((time_of(data), data[TIME_BYTES:]))
@@ -332,54 +353,59 @@ class Air:
         if self._timed_radio is None:
             dropped = radio.step(work)
             self._dropped = dropped if radio.options.is_on else set()
+            self._missed = {}
+            for miss in radio.misses if radio.options.is_on else ():
+                self._missed[miss.sender, miss.frame] = self._missed.get((miss.sender, miss.frame), 0) | miss.boards
             return
         for number in self._silenced.intersection(work):
             work[number] = [done._replace(arrives=False) for done in work[number]]
-        for frame in radio.step(work, self.ms):
-            if (head := self._head_of(frame)).type not in _OUTSIDE_ROUNDS:
-                self.lost(head.src)
+        for sender, frame in radio.step(work, self.ms):
+            self._count_lost(sender, frame, 1)
+        for miss in radio.misses:
+            self._count_lost(miss.sender, miss.frame, miss.share)
 
-    def _carry(
-        self,
-        source: Board,
-        head: Header,
-        frame: bytes,
-        copies: Sequence[bytes],
-        boards: Sequence[Board],
-        *,
-        is_counted: bool,
-    ) -> None:
+    def _count_lost(self, sender: int, frame: bytes, share: float) -> None:
+        if frame[_TYPE_AT] not in _OUTSIDE_ROUNDS:
+            self._lost_shares[sender] += share
+            if self._lost_shares[sender] >= 1:
+                self._lost_shares[sender] -= 1
+                self.lost(sender)
+
+    def _carry(self, sender: int, frame: bytes, sent: _Sent, boards: dict[int, Board], *, is_counted: bool) -> None:
         """Give the boards what arrives of a frame, unless it has to wait for the channel."""
-        if frame in self._dropped or (source.number, head.dst) in self.unheard:
-            copies = []
-        if not copies and is_counted and head.type not in _OUTSIDE_ROUNDS:
-            self.lost(source.number)
-        if self._timed_radio is not None and is_on_air(head) and frame in copies:
-            if len(copies) > 1:
-                self._duplicated.add(frame)
-            return
-        for copy in copies:
-            head = self._head_of(copy)
-            is_broadcast = head.type == MessageType.HELLO
-            for board in boards:
-                is_meant = is_broadcast or head.dst == board.number
-                is_heard = board is not source and (source.number, board.number) not in self.unheard
-                if is_meant and is_heard and not self._misses(board.number, copy):
-                    board.coming.append(copy)
+        head = sent.head
+        waits = self._timed_radio is not None and is_on_air(head)
+        is_dropped = (sender, frame) in self._dropped
+        missed_at = self._missed.get((sender, frame), 0)
+        lost = 0
+        for number, copies in sent.copies.items():
+            if not copies or is_dropped or missed_at >> number & 1:
+                lost += 1
+            elif waits and frame in copies:
+                if len(copies) > 1:
+                    self._duplicated.add((number, sender, frame))
+            elif number in boards and number != sender:
+                boards[number].coming += [copy for copy in copies if not self._misses(number, sender, copy)]
+        if lost and is_counted:
+            self._count_lost(sender, frame, lost / len(sent.copies))
 
-    def _misses(self, number: int, frame: bytes) -> bool:
-        return self.packet_loss > 0 and loses_packet(frame, number, self.packet_loss)
+    def _misses(self, number: int, sender: int, frame: bytes) -> bool:
+        if not self.packet_loss:
+            return False
+        repeater = None if self._head_of(frame).src == sender else sender
+        return loses_packet(frame, number, self.packet_loss, repeater)
 
     def _take_from_channel(self) -> None:
         if (radio := self._timed_radio) is None:
             return
         self._senders = radio.senders
-        for number, frame in radio.take_arrivals():
-            if self._misses(number, frame):
+        for arrival in radio.take_arrivals():
+            number, sender, frame = arrival
+            if self.packet_loss and self._misses(number, sender, frame):
                 continue
             self._hand(number, frame)
-            if frame in self._duplicated:
-                self._duplicated.remove(frame)
+            if self._duplicated and arrival in self._duplicated:
+                self._duplicated.remove(arrival)
                 self._hand(number, frame)
 
     def _collect(self, running: Sequence[Board]) -> dict[int, list[Message]]:
@@ -414,26 +440,53 @@ class Air:
     def _fate_of(self, frame: bytes) -> list[bytes]:
         return self.fate(frame) if frame[_TYPE_AT] >= DATA_TYPE_MIN else [frame]
 
-    def _work_of(self, said: Sequence[Message], fates: dict[bytes, list[bytes]]) -> list[Work]:
-        """List what keeps a board from its inbox, and add what arrives of each of its frames to `fates`.
+    def _sent_of(self, sender: int, said: Sequence[Message], boards: Iterable[int]) -> list[_Sent]:
+        """Draw what the links do to each of a board's frames."""
+        frames = [data for kind, data in said if kind == _FRAME]
+        if not frames:
+            return []
+        in_reach = [number for number in boards if number != sender and (sender, number) not in self.unheard]
+        return [self._draw_links(sender, frame, in_reach) for frame in frames]
 
-        The radio's model itself adds the journal's notes of received frames.
-        """
-        work = []
-        sends_ms = 0
-        for kind, data in said:
-            if kind not in _OF_WORK:
-                continue
-            if kind == _SENDS:
-                sends_ms = time_of(data)
-            elif kind == _FRAME:
-                fates[data] = self._fate_of(data)
-                work.append(Work(sends_ms, data, data in fates[data]))
-            elif kind == _BUSY:
-                work.append(Work(time_of(data), flash_us=Line.BUSY.unpack(data)[0]))
-            elif data[TIME_BYTES + 1] != Note.FRAME:
-                work.append(Work(time_of(data), piece_bytes=len(data) - TIME_BYTES))
-        return work
+    def _draw_links(self, sender: int, frame: bytes, in_reach: Sequence[int]) -> _Sent:
+        head = self._head_of(frame)
+        if is_data_broadcast(head):
+            return _Sent(head, dict(zip(in_reach, self._fates_at(frame, sender, in_reach), strict=True)))
+        is_repeated = head.src != sender and head.dst in in_reach and head.type >= DATA_TYPE_MIN
+        copies = self._fates_at(frame, sender, [head.dst])[0] if is_repeated else self._fate_of(frame)
+        if head.type == MessageType.HELLO:  # Its `dst` is the owner, but all boards listen.
+            return _Sent(head, dict.fromkeys([head.dst, *in_reach], copies))
+        return _Sent(head, {head.dst: [] if (sender, head.dst) in self.unheard else copies})
+
+    def _fates_at(self, frame: bytes, sender: int, receivers: Sequence[int]) -> list[list[bytes]]:
+        if self.fates_at is None:
+            return [self.fate(frame) for _ in receivers]
+        ids = self.ids or range(len(self.boards))
+        return self.fates_at(frame, ids[sender], [ids[number] for number in receivers])
+
+
+def _work_of(said: Sequence[Message], sent: Iterable[_Sent]) -> list[Work]:
+    """List what keeps a board from its inbox. The radio's model itself adds the journal's notes of received frames."""
+    work = []
+    sends_ms = 0
+    frames = iter(sent)
+    for kind, data in said:
+        if kind not in _OF_WORK:
+            continue
+        if kind == _SENDS:
+            sends_ms = time_of(data)
+        elif kind == _FRAME:
+            head, copies = next(frames)
+            if is_data_broadcast(head):
+                spoiled_at = sum(1 << number for number, arriving in copies.items() if data not in arriving)
+                work.append(Work(sends_ms, data, spoiled_at=spoiled_at))
+            else:
+                work.append(Work(sends_ms, data, data in copies[head.dst]))
+        elif kind == _BUSY:
+            work.append(Work(time_of(data), flash_us=Line.BUSY.unpack(data)[0]))
+        elif data[TIME_BYTES + 1] != Note.FRAME:
+            work.append(Work(time_of(data), piece_bytes=len(data) - TIME_BYTES))
+    return work
 
 
 def _frames_for(board: Board) -> list[Message]:

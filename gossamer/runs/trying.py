@@ -170,7 +170,9 @@ class Trying:
         air.packet_loss = self.fleet.own.trial.packet_loss
         air.meters = [Meter(over_esp_now=setup.radio is not None and setup.radio.options.is_on) for _ in self.traces]
         air.idle_step_ms = _SLOW_STEP_MS if self.fleet.own.front.definition.is_slow and not request.speed else 0
-        air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
+        links = LinkModel(watcher.recorder.experiment.plan())
+        air.fate = links.fate
+        air.fates_at = links.fates_at
         self._questions = Questions(self.fleet, air, Answerer(setup.image, data_key(setup.image, key), setup.teacher))
         needs_source = must_show_source(self.fleet, setup.app)
         self._audits = [DriverAudit(self.fleet, board, needs_source) for board in air.boards]
@@ -408,8 +410,9 @@ def _model_radio(
     options, link = read_radio_options(app), fleet.rules.link
     assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
+        has_slices = has_independent_frames(fleet.rules)
         return RadioModel(
-            options, boards, link.mtu_bytes, link.reassembly, unheard, has_independent_frames(fleet.rules), ids
+            options, boards, link.mtu_bytes, link.reassembly, unheard, has_slices, ids, fleet.rules.plan().seed
         )
     if options.is_on:
         raise RunError(f"link.mtu_bytes is {link.mtu_bytes}, too long for ESP-NOW", str(fleet.path), "lower it")

@@ -31,6 +31,7 @@ typedef struct {
     uint16_t offset;        /* of its number from its place among the boards */
     bool is_broken;         /* its flash */
     bool has_wrong_tags;    /* No board's cipher accepts what it seals. */
+    bool lacks_broadcasts;  /* Its port says so, from its next start on. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
     uint32_t counter;       /* of its last nonce */
@@ -190,9 +191,9 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
         greeting = copy_frame(greeting, bytes, len);
         ++heres;
     }
+    const bool is_broadcast = bytes[1] == GS_MESSAGE_HELLO || (is_data && gs_load_u16(bytes + 6) == GS_EVERYBODY);
     for (uint32_t to = 0; to < boards_count && bytes[1] != dropped_type; ++to) {
-        const bool is_meant =
-            bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == number_of(&boards[to]);
+        const bool is_meant = is_broadcast ? &boards[to] != from : gs_load_u16(bytes + 6) == number_of(&boards[to]);
         const bool is_too_far = to < 32 && from->unheard >> to & 1;
         if (!is_meant || is_too_far || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
             continue;
@@ -227,6 +228,7 @@ static void start(board_t *board, const char *path)
         .log = on_log,
         .aead = on_aead,
         .set_pin = on_set_pin,
+        .broadcasts = !board->lacks_broadcasts,
         .samples = {board, on_read, on_erase, on_program, samples_bytes},
         .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, checkpoints_bytes}};
     gs_store_u32(port.nonce, board->wipes);
@@ -548,6 +550,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->counter = b ? board->counter : 0;
     } else if (!strcmp(verb, "mistag")) {
         board->has_wrong_tags = b;
+    } else if (!strcmp(verb, "unicast")) {
+        board->lacks_broadcasts = b;
     } else if (!strcmp(verb, "cut")) {
         board->cut_in = b;
     } else if (!strcmp(verb, "group")) {

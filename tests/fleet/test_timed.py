@@ -37,7 +37,7 @@ def arrivals_ms(radio: RadioModel, work: dict[int, list[Work]], until_ms: int) -
     found = []
     for ms in range(until_ms):
         radio.step({board: [done for done in own if done.ms == ms] for board, own in work.items()}, ms)
-        found += [(ms, Header.of(frame).src) for _, frame in radio.take_arrivals()]
+        found += [(ms, Header.of(frame).src) for _, _, frame in radio.take_arrivals()]
     return found
 
 
@@ -48,7 +48,7 @@ def test_a_frame_arrives_after_its_airtime_and_holds_its_sender_until_then() -> 
     radio.step({0: [], 1: []}, 42)
     assert radio.take_arrivals() == []
     radio.step({0: [], 1: []}, 43)
-    assert [board for board, _ in radio.take_arrivals()] == [0] and radio.senders == set()
+    assert [board for board, _, _ in radio.take_arrivals()] == [0] and radio.senders == set()
 
 
 def test_a_later_sender_takes_turns_with_a_long_message() -> None:

@@ -99,13 +99,15 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
 {
     board_t *from = ctx;
     const uint16_t to = gs_load_u16(frame + 6);
-    if (frame[1] >= GS_DATA_TYPE_MIN && frame[1] != GS_MESSAGE_RESUME && frame[1] != GS_MESSAGE_TEACHERS) {
+    const bool is_broadcast = frame[1] == GS_MESSAGE_HELLO || (frame[1] >= GS_DATA_TYPE_MIN && to == GS_EVERYBODY);
+    const bool is_repeated = gs_load_u16(frame + 4) != from - boards;
+    if (!is_repeated && frame[1] >= GS_DATA_TYPE_MIN && frame[1] != GS_MESSAGE_RESUME && frame[1] != GS_MESSAGE_TEACHERS) {
         CHECK(gs_load_u32(frame + 12) > from->newest_seq);
         from->newest_seq = gs_load_u32(frame + 12);
     }
     for (uint32_t i = 0; i < BOARDS && now_ms / DAY_MS != SILENT_DAY; ++i) {
         board_t *board = &boards[i];
-        if (board != from && board->is_on && (to == i || frame[1] == GS_MESSAGE_HELLO) && draw(20) && board->count < WAITING) {
+        if (board != from && board->is_on && (to == i || is_broadcast) && draw(20) && board->count < WAITING) {
             frame_t *place = &board->waiting[board->count++];
             CHECK(len <= sizeof place->bytes);
             memcpy(place->bytes, frame, len);
@@ -141,6 +143,7 @@ static void switch_on(uint32_t number)
                             .now_ms = on_now_ms,
                             .send = on_send,
                             .on_round = on_round,
+                            .broadcasts = true,
                             .samples = region(board->flash[0]),
                             .checkpoints = region(board->flash[1])};
     gs_store_u32(port.nonce, ++board->starts << 8 | number);

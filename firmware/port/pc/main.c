@@ -510,7 +510,8 @@ bool gs_os_open(gs_os_board_t *board)
                                     .set_pin = on_set_pin,
                                     .on_step = gs_pauses_see_step,
                                     .samples = region(0, SAMPLES_BYTES),
-                                    .checkpoints = region(SAMPLES_BYTES, kept_bytes)};
+                                    .checkpoints = region(SAMPLES_BYTES, kept_bytes),
+                                    .broadcasts = true};
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */
     gs_store_u16(board->port.nonce + 4, 1);
     tell_call(GS_CALL_INIT, board->port.nonce, sizeof board->port.nonce);

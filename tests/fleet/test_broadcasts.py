@@ -1,0 +1,105 @@
+"""Broadcasts and repeated frames in the twin: who gets them, when they collide, and how they are counted."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
+from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, Work
+from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType
+from gossamer.spec.wire import Frame, pack_frame
+from tests.fleet.test_espnow import KEY, MTU, STALL, lost
+
+PACKET = 242  # The bytes of a frame that fill one packet.
+BROADCAST_S = 9.346e-3 * 2.896 / 3.210  # The turn of a full packet, as test_espnow.py derives it.
+HIDDEN = (1, 2), (2, 1)
+
+
+def frame(src: int, seq: int, dst: int = EVERYBODY, packets: int = 1, part: tuple[int, int] = (0, 1)) -> bytes:
+    payload = bytes(packets * PACKET - HEADER_BYTES - TAG_BYTES)
+    return pack_frame(Frame(MessageType.SEGMENT, src, dst, 0, seq, payload, *part), KEY)
+
+
+def stream(src: int, count: int, dst: int = EVERYBODY, packets: int = 1) -> list[Work]:
+    return [Work(0, frame(src, seq, dst, packets)) for seq in range(count)]
+
+
+def run(
+    *work: list[Work], unheard: tuple[tuple[int, int], ...] = (), inbox: int = 999, seed: int = 0
+) -> tuple[Counter[tuple[int, int]], RadioModel]:
+    """Return how many frames each pair of a receiver and a sender has carried, and the timed model."""
+    radio = RadioModel(RadioOptions(True, inbox, 4, Path("sdkconfig")), len(work), MTU, 2, unheard, seed=seed)
+    radio.step(dict(enumerate(work)), 10**9)
+    return Counter(arrival[:2] for arrival in radio.take_arrivals()), radio
+
+
+def test_a_broadcast_takes_the_channel_once_and_reaches_those_who_hear_its_transmitter() -> None:
+    """Board 1 repeats a frame of board 3, which board 0 does not hear."""
+    got, radio = run([], [Work(0, frame(3, 7), spoiled_at=1 << 4)], [], [], [], unheard=((3, 0), (1, 2)))
+    report = radio.report()
+    assert got == {(0, 1): 1, (3, 1): 1} and report.air_s == pytest.approx(BROADCAST_S, abs=2e-6)
+    assert (report.messages, report.broadcasts, report.collided, lost(report)) == (1, 1, 0, {})
+
+
+def test_two_repeaters_of_the_same_frame_are_reassembled_apart() -> None:
+    same = [Work(0, frame(3, 7, dst=0, packets=3))]
+    got, radio = run([], same, same, [], unheard=((3, 0),))
+    assert got == {(0, 1): 1, (0, 2): 1} and (radio.report().needed[OPEN_FRAMES], lost(radio.report())) == (2, {})
+
+
+def test_hidden_boards_send_at_once_and_lose_broadcasts_only_where_both_are_heard() -> None:
+    """Two signals of 2.536 ms begin within 5.896 ms, and miss each other with (1 - 2.536 / 5.896)² = 32.5 %."""
+    got, radio = run([], stream(1, 1000), stream(2, 1000), [], unheard=(*HIDDEN, (2, 3)))
+    report = radio.report(60_000)
+    assert got[3, 1] == 1000 and got[0, 1] == got[0, 2] == pytest.approx(325, abs=45)
+    assert report.longest_wait_s == pytest.approx(1000 * BROADCAST_S, rel=1e-3)
+    assert (report.air_s, report.load) == pytest.approx((2000 * BROADCAST_S, 1000 * BROADCAST_S / 60), rel=1e-3)
+    assert report.collided == round(1.5 * (1000 - got[0, 1])) and report.fix is None
+
+
+def test_addressed_packets_of_hidden_boards_cost_time_but_arrive() -> None:
+    got, radio = run([], stream(1, 100, dst=0), stream(2, 100, dst=0), unheard=HIDDEN)
+    assert got == {(0, 1): 100, (0, 2): 100} and 2 < radio.air_s / (200 * 9.346e-3) < 3.2
+    got, radio = run([], stream(1, 100, dst=0), stream(2, 100, dst=3), [], unheard=(*HIDDEN, (2, 0), (1, 3)))
+    assert got == {(0, 1): 100, (3, 2): 100} and radio.air_s == pytest.approx(200 * 9.346e-3, rel=1e-3)
+
+
+def test_a_board_between_two_busy_rooms_gets_its_turn() -> None:
+    late = [work._replace(ms=4) for work in stream(2, 50)]
+    radio = RadioModel(RadioOptions(True, 64, 4, Path("sdkconfig")), 4, MTU, 2, HIDDEN)
+    radio.step({0: [Work(5, frame(0, 1, dst=3))], 1: stream(1, 50), 2: late, 3: []}, 70)
+    assert (3, 0) in {arrival[:2] for arrival in radio.take_arrivals()}
+
+
+@pytest.mark.parametrize("senders", [2, 5])
+def test_boards_in_one_room_collide_as_in_bianchis_model(senders: int) -> None:
+    got, _ = run([], *(stream(src, 4000 // senders) for src in range(1, senders + 1)))
+    arrived = sum(got[0, src] for src in range(1, senders + 1)) / 4000
+    assert arrived == pytest.approx((1 - 2 / 33) ** (senders - 1), abs=0.025)
+
+
+def test_the_seed_decides_the_collisions_and_addressed_frames_have_none() -> None:
+    work = [], *(stream(src, 100) for src in (1, 2, 3))
+    assert run(*work, seed=1)[0] == run(*work, seed=1)[0] != run(*work, seed=2)[0]
+    got, radio = run([], *(stream(src, 100, dst=0) for src in (1, 2, 3)))
+    assert got.total() == 300 and radio.air_s == pytest.approx(300 * 9.346e-3, rel=1e-3)
+
+
+def test_no_buffer_is_blamed_for_collisions_or_for_the_link() -> None:
+    got, radio = run([], stream(1, 100, packets=2), stream(2, 100, packets=2), unheard=HIDDEN)
+    report = radio.report()
+    assert report.collided == 200 - got.total() > 100 and lost(report) == {} and report.needed[OPEN_FRAMES] == 2
+    halves = [Work(0, frame(1, 1, part=(0, 2)), spoiled_at=1), Work(0, frame(1, 2, part=(1, 2)))]
+    assert lost(run([], halves, [])[1].report()) == {}
+
+
+def test_a_broadcast_counts_as_lost_by_the_share_of_the_boards_whose_buffers_overflow() -> None:
+    """An inbox for 4 frames has 20 places, so one of four listeners misses 40 of 60 frames."""
+    got, radio = run([STALL], stream(1, 60), [], [], [], inbox=4)
+    report = radio.report()
+    assert (got[0, 1], got[2, 1], lost(report), report.needed[INBOX]) == (20, 60, {INBOX: 10}, 12)
+    halves = [[Work(0, frame(src, 1 + at, part=(at, 2))) for at in (0, 1)] for src in (1, 2, 3)]
+    assert lost(run([], *halves)[1].report()) == {REASSEMBLY: 1}
