@@ -238,12 +238,13 @@ class ScriptedAir(Air):
     """Boards that follow their scripts."""
 
     @classmethod
-    def over_esp_now(cls, fleet: Fleet, image: bytes, boards: int, work: Path) -> Self:
-        """Make boards with the default buffers, which sense nothing."""
+    def over_esp_now(cls, fleet: Fleet, image: bytes, boards: int, work: Path, ids: Sequence[int] = ()) -> Self:
+        """Make boards with the default buffers, which sense nothing. Without `ids`, they are numbered from 0."""
         air = cls(_program(), image, bytes(32), [trace_of("none", blank_rows(1, 1))] * boards, work)
         buffers = RadioOptions(True, declared(INBOX)[1], declared(OPEN_FRAMES)[1], work)
         link = fleet.rules.link
-        air.radio = RadioModel(buffers, boards, link.mtu_bytes, link.reassembly or 2, air.unheard)
+        air.radio = RadioModel(buffers, boards, link.mtu_bytes, link.reassembly or 2, air.unheard, ids=ids)
+        air.set_ids(ids)
         return air
 
     def write_scripts(self, steps: Sequence[Step], last_comes_s: int = 0) -> None:

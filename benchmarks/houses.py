@@ -82,6 +82,7 @@ class House:
         overrides: Sequence[str],
         rate_hz: int = 1,
         products_per_ms: dict[int, int] | None = None,
+        ids: Sequence[int] = (),
     ) -> None:
         features, classes = made.task.x.shape[1], len(made.classes)
         front = f'kind = "raw", channels = 1, rate_hz = {rate_hz}, window = {features}, step = {features}'
@@ -91,7 +92,7 @@ class House:
         self.made = made
         self.fleet = fleet
         self.image = image_of(fleet, {}) if fleet.rules.model.weights else build_fleet_image(fleet, scaling=unchanged)
-        self.air = _LossyAir.over_esp_now(fleet, self.image, made.boards, work)
+        self.air = _LossyAir.over_esp_now(fleet, self.image, made.boards, work, ids)
         self.air.is_timed = True
         self.air.products_per_ms = products_per_ms or {}
         self.air.idle_step_ms = 4 * STEP_MS
@@ -141,10 +142,11 @@ def open_house(
     overrides: Sequence[str],
     rate_hz: int = 1,
     products_per_ms: dict[int, int] | None = None,
+    ids: Sequence[int] = (),
 ) -> Iterator[House]:
     """Start the boards of a situation in a temporary folder."""
     with tempfile.TemporaryDirectory() as work:
-        house = House(made, learner, Path(work), overrides, rate_hz, products_per_ms)
+        house = House(made, learner, Path(work), overrides, rate_hz, products_per_ms, ids)
         house.air.write_scripts(made.steps)
         with house.air:
             yield house

@@ -429,7 +429,7 @@ void gs_rounds_begin(gs_fleet_t *fleet);
 /* Write the classes' means to the journal, unless its chapter has them. */
 void gs_rounds_note_means(gs_fleet_t *fleet);
 
-/* Between rounds: count tallies that have come during the first half of a burst as part of it. */
+/* Between rounds: count tallies that have come during a burst as part of it. */
 void gs_rounds_include_late_tallies(gs_fleet_t *fleet);
 
 /* --- gs_bursts_records.c ---------------------------------------------------------------------------------------- */

@@ -211,11 +211,27 @@ void gs_calls_follow(gs_fleet_t *fleet)
     }
 }
 
+/* In a crowd, a tally can reach one member only after the burst. If the result has it, the burst has not missed it. */
+static void calls_accept_late_tallies(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_inputs_t inputs = gs_calls_inputs(bursts);
+    gs_bursts_record_t record = bursts->stored;
+    if (bursts->phase == GS_BURST_RESTING && bursts->turns.are_taken && record.result.burst == bursts->joined &&
+        record.result.digest == inputs.digest && inputs.lessons == bursts->inputs.lessons &&
+        record.trained == gs_calls_checksum(fleet, bursts->inputs)) {
+        bursts->inputs = inputs;
+        record.trained = gs_calls_checksum(fleet, inputs);
+        gs_bursts_store(fleet, &record);
+    }
+}
+
 /* Once the result has all lessons, later ones are the news that decides the length of the next burst. */
 void gs_calls_note_learned(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_tallies_t *tallies = &bursts->tallies;
+    calls_accept_late_tallies(fleet);
     if (bursts->phase == GS_BURST_RESTING && bursts->stored.result.digest == tallies->census.digest &&
         !calls_is_left_out(fleet)) {
         gs_bursts_record_t record = bursts->stored;

@@ -5,7 +5,7 @@
 
 #define LISTS_PER_NOTICE 3u /* messages in answer to one notice */
 #define LISTS_ANSWERS 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
-#define LISTS_COPIES_MAX 3u /* of a teacher's broadcast; a small fleet gets one, since its repairs are cheap */
+#define LISTS_COPIES_MAX 4u /* of a teacher's broadcast; a small fleet gets one, since its repairs are cheap */
 #define LISTS_COPY_MS 200u  /* between them */
 #define LISTS_FLOW_MS 1500u /* While tallies come this often unasked, a crowd sends no lists, */
 #define LISTS_HOLD_MS 15000u /* but not for longer than this. */
