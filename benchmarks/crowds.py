@@ -1,0 +1,165 @@
+"""Measure how well many teachers learn a table together, in one room and behind walls.
+
+Run: python benchmarks/crowds.py DATA [--cases 3 16 rooms ...] [--tables wifi ...] [--seeds 3]
+
+The tables, the network and the twin are those of benchmarks/tables.py, and the boards have the scattered numbers of
+sketches. The same rows are dealt to the teachers of each case, and an untaught board is scored 75 s after the last
+lesson. `agreed` is the time from that lesson until the last board took the result that all boards end with.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import re
+import struct
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+from houses import House, open_house, random_house
+from tables import TABLES, Rows, Script, Table, read_table
+
+from gossamer.fleet import Line
+from gossamer.fleet._numbers import derived_ids
+from gossamer.fleet.folder import JOURNAL
+from gossamer.fleet.journal import read_journal
+from gossamer.spec.constants import BurstEvent, Note
+from gossamer.spec.messages import Metrics
+
+TAUGHT_S = 60  # Boards have met by then.
+SCORED_S = 75
+QUIET_S = 30  # The traffic of this last part of a run shows whether the fleet has come to rest.
+EXPECTED = re.compile("score:|sensor has been silent")  # These boards have none.
+Pairs = list[tuple[int, int]]
+
+
+def at_random(table: Table, teachers: int, seed: int) -> list[Rows]:
+    """Give each teacher an equal share of all classes."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    return [rows[board::teachers] for board in range(teachers)]
+
+
+def by_class(table: Table, teachers: int, seed: int) -> list[Rows]:
+    """Cut the rows into equal shares in the order of their classes, so that neighbours have the same one or two."""
+    random = np.random.default_rng(seed)
+    rows = random.permutation(table.pool)
+    places = random.permutation(int(table.labels.max()) + 1)[table.labels[rows]]
+    return [random.permutation(share) for share in np.array_split(rows[np.argsort(places, kind="stable")], teachers)]
+
+
+def unevenly(table: Table, teachers: int, seed: int) -> list[Rows]:
+    """Give two rows to each teacher, and the others to the first three."""
+    rows = np.random.default_rng(seed).permutation(table.pool)
+    few, many = rows[: 2 * (teachers - 3)], rows[2 * (teachers - 3) :]
+    return [*np.array_split(many, 3), *np.array_split(few, teachers - 3)]
+
+
+def two_rooms(boards: int) -> Pairs:
+    """Put half of the teachers into each room, and the untaught board into the door."""
+    half = boards // 2
+    return [(a, b) for a, b in itertools.combinations(range(boards), 2) if (a < half) == (b < half) or b == boards - 1]
+
+
+def corridor(reach: int) -> Callable[[int], Pairs]:
+    """Put the boards in a line, where each hears so many to either side. The untaught board is at one end."""
+    return lambda boards: [(a, b) for a, b in itertools.combinations(range(boards), 2) if b - a <= reach]
+
+
+class Case(NamedTuple):
+    """Who is taught what, and who hears whom."""
+
+    teachers: int
+    deal: Callable[[Table, int, int], list[Rows]] = at_random
+    walls: Callable[[int], Pairs] | None = None
+    untaught: int = 1
+    failing: int = 0  # So many teachers lose their power 20 s after the last lesson, which is during the burst.
+
+
+CASES = {
+    **{str(teachers): Case(teachers) for teachers in (3, 16, 32, 64)},
+    "32_by_class": Case(32, by_class),
+    "32_unevenly": Case(32, unevenly),
+    "32_failing": Case(32, failing=2),
+    "32_of_200": Case(32, untaught=168),
+    "room": Case(16, by_class),
+    "rooms": Case(16, by_class, two_rooms),
+    "corridor": Case(16, by_class, corridor(3)),
+    "chain": Case(16, by_class, corridor(1)),
+    "house": Case(16, by_class, lambda boards: random_house(0, boards)),
+}
+
+
+def _results_of(house: House) -> list[tuple[float, int, int]]:
+    """Return for each running board when it last took a result, of which burst, and the CRC of its weights."""
+    found = []
+    for board in (board for board in house.air.boards if board.process):
+        at_s, burst, crc = np.nan, 0, 0
+        for entry in read_journal(board.folder / JOURNAL).entries:
+            if entry.kind is Note.REPORT:
+                crc = int(Metrics.parse(entry.data).words["weights_crc"])
+            elif entry.kind is Note.BURST and entry.data[0] in (BurstEvent.FINISHED, BurstEvent.ADOPTED):
+                at_s, burst = entry.ms / 1000, struct.unpack_from("<I", entry.data, 4)[0]
+        found.append((at_s, burst, crc))
+    return found
+
+
+def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> dict[str, float]:
+    """Run one fleet, and return its figures."""
+    boards = case.teachers + case.untaught
+    script = Script(table, boards, seed, overrides)
+    for board, rows in enumerate(case.deal(table, case.teachers, seed)):
+        script.teach(board, rows, TAUGHT_S)
+    script.ask(boards - 1, table.tested, TAUGHT_S + SCORED_S)
+    ids = derived_ids(boards * (seed + 1))[-boards:]
+    with open_house(script.made, "hidden", script.overrides, ids=ids) as house:
+        assert house.air.radio is not None
+        if case.walls:
+            house.hear_only(case.walls(boards))
+        house.run_until(TAUGHT_S + 20)
+        for board in house.air.boards[: case.failing]:
+            house.air.stop(board)
+        house.run_until(TAUGHT_S + SCORED_S + 10)
+        air_s = house.air.radio.report().air_s
+        house.run_until(TAUGHT_S + SCORED_S + 10 + QUIET_S)
+        times_s, bursts, crcs = zip(*_results_of(house), strict=True)
+        return {
+            "untaught": house.percent()[boards - 1][0],
+            "agreed": np.max(times_s) - TAUGHT_S if len(set(crcs)) == 1 else np.inf,
+            "last burst": max(bursts),
+            "airtime": air_s,
+            "% load afterwards": 100 * (house.air.radio.report().air_s - air_s) / QUIET_S,
+            "warnings": sum(event.kind == Line.TEXT and not EXPECTED.search(event.text) for event in house.events),
+        }
+
+
+def _print(title: str, results: Sequence[dict[str, float]]) -> None:
+    means = ", ".join(f"{key} {np.mean([result[key] for result in results]):5.1f}" for key in results[0])
+    print(f"{title:24} {means}, latest {max(result['agreed'] for result in results):.0f}", flush=True)
+
+
+def main() -> None:
+    """Print a line for each case and table, and each case's means."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("data", type=Path, nargs="?")
+    parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
+    parser.add_argument("--tables", nargs="+", choices=TABLES, default=list(TABLES))
+    parser.add_argument("--seeds", type=int, default=3)
+    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
+    parser.add_argument("--validate", action="store_true", help="leave the test rows out, to choose settings")
+    given = parser.parse_args()
+    if given.data is None:
+        print("skipped: name the folder of tables")
+        return
+    tables = {name: read_table(given.data, name, given.validate) for name in given.tables}
+    for case in given.cases:
+        results: list[dict[str, float]] = []
+        for name, table in tables.items():
+            results += (play(table, CASES[case], seed, given.set) for seed in range(given.seeds))
+            _print(f"{case}, {name}", results[-given.seeds :])
+        _print(f"{case}, mean", results)
+
+
+if __name__ == "__main__":
+    main()
