@@ -4,7 +4,8 @@ Run: python benchmarks/crowds.py DATA [--cases 3 16 rooms ...] [--tables wifi ..
 
 The tables, the network and the twin are those of benchmarks/tables.py, and the boards have the scattered numbers of
 sketches. The same rows are dealt to the teachers of each case, and an untaught board is scored 75 s after the last
-lesson. `agreed` is the time from that lesson until the last board took the result that all boards end with.
+lesson, or 150 s with walls, failures or 200 boards. `agreed` is the time from that lesson until the last board took the
+result that all boards end with.
 """
 
 from __future__ import annotations
@@ -111,7 +112,8 @@ def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> 
     script = Script(table, boards, seed, overrides)
     for board, rows in enumerate(case.deal(table, case.teachers, seed)):
         script.teach(board, rows, TAUGHT_S)
-    script.ask(boards - 1, table.tested, TAUGHT_S + SCORED_S)
+    scored_s = TAUGHT_S + (2 * SCORED_S if case.walls or case.failing or boards > 100 else SCORED_S)
+    script.ask(boards - 1, table.tested, scored_s)
     ids = derived_ids(boards * (seed + 1))[-boards:]
     with open_house(script.made, "hidden", script.overrides, ids=ids) as house:
         assert house.air.radio is not None
@@ -120,9 +122,9 @@ def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> 
         house.run_until(TAUGHT_S + 20)
         for board in house.air.boards[: case.failing]:
             house.air.stop(board)
-        house.run_until(TAUGHT_S + SCORED_S + 10)
+        house.run_until(scored_s + 10)
         air_s = house.air.radio.report().air_s
-        house.run_until(TAUGHT_S + SCORED_S + 10 + QUIET_S)
+        house.run_until(scored_s + 10 + QUIET_S)
         times_s, bursts, crcs = zip(*_results_of(house), strict=True)
         return {
             "untaught": house.percent()[boards - 1][0],

@@ -253,6 +253,11 @@ void gs_gossip_greet(gs_gossip_t *gossip)
     gossip_greet_by(gossip, gossip_now(gossip));
 }
 
+void gs_gossip_greet_within(gs_gossip_t *gossip, uint32_t ms)
+{
+    gossip_greet_by(gossip, gossip_draw_time(gossip, gs_gossip_stretch(gossip, ms)));
+}
+
 void gs_gossip_restart_greetings(gs_gossip_t *gossip)
 {
     gossip->greeting.ticks = 0;

@@ -118,6 +118,9 @@ void gs_gossip_hear_digest(gs_gossip_t *gossip, gs_topic_number_t number, uint16
 /* Greet as soon as the budget allows it. */
 void gs_gossip_greet(gs_gossip_t *gossip);
 
+/* Greet again after half of this time, and before its end. In a crowd, the time is stretched. */
+void gs_gossip_greet_within(gs_gossip_t *gossip, uint32_t ms);
+
 /* The board has greeted by itself, which saves a greeting once their intervals have stopped growing. */
 void gs_gossip_count_greeting(gs_gossip_t *gossip);
 

@@ -32,6 +32,7 @@
 #include "gs_tallies.h"
 
 #include <stdlib.h>
+#include <stdio.h>
 #define TRIAL(name, usual) (getenv("T_" name) ? (unsigned)atoi(getenv("T_" name)) : (usual))
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u

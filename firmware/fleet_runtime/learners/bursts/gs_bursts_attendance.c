@@ -3,7 +3,7 @@
 #include "gs_node_internal.h"
 
 #define ATTENDANCE_SILENCE_MIN 3u /* rounds without a peer's weights, before it can count as missed */
-#define ATTENDANCE_TURNS_MIN 4u   /* likewise its turns, if teachers take turns */
+#define ATTENDANCE_TURNS_MIN 3u   /* likewise its turns if teachers take turns, and one for each hop */
 #define ATTENDANCE_MISSED_SHARE 8u /* A board that has missed one member in so many doubts the leader's result too. */
 
 /* Tell the node its peers. Returns the boards with which this one can exchange weights, directly or through those peers. */
@@ -43,6 +43,8 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_attendance_t *attendance = &bursts->attendance;
     const uint32_t third = gs_min_u32((gs_timing_rounds(fleet) + 2) / 3, UINT8_MAX);
+    const uint32_t turns_min = ATTENDANCE_TURNS_MIN + gs_routes_farthest(fleet); /* Each hop loses frames. */
+    const bool can_catch_up = bursts->turns.are_taken && 2 * bursts->round <= gs_timing_rounds(fleet);
     const uint64_t unreached = bursts->call.roster & ~reached;
     const uint64_t served = bursts->turns.are_broadcast ? reached & ~gs_roster_of(fleet->id) : attendance->served;
     const uint64_t awaited = served | unreached;
@@ -50,9 +52,12 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
         if (!(awaited & gs_roster_of(board))) {
             continue;
         }
+        if (can_catch_up && attendance->silences[board] == 0) {
+            attendance->missed &= ~gs_roster_of(board);
+        }
         attendance->silences[board] = (uint8_t)gs_min_u32(attendance->silences[board] + rounds, UINT8_MAX);
         const bool had_turns = !bursts->turns.are_taken || unreached & gs_roster_of(board) ||
-                               attendance->turns[board] >= ATTENDANCE_TURNS_MIN;
+                               attendance->turns[board] >= turns_min;
         if (had_turns && attendance->silences[board] >= third && attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
             attendance->missed |= gs_roster_of(board);
         }

@@ -185,8 +185,13 @@ static uint32_t outlines_list_lacking(gs_fleet_t *fleet, uint32_t label, uint32_
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t teachers = fleet->config->bursts.teachers;
     uint32_t place = outlines_find_free(fleet, label, 0);
+    uint32_t first = bursts->outlines.requests;
+    for (uint32_t slot = 0; slot < teachers; ++slot) { /* Among many teachers, the asked one must not be left out. */
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, slot);
+        first = tally->board == bursts->outlines.source && outlines_is_lacking(fleet, label, tally) ? slot : first;
+    }
     for (uint32_t i = 0; i < teachers && items < items_max; ++i) {
-        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, (i + bursts->outlines.requests) % teachers);
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, (first + i) % teachers);
         const gs_outline_t *held = outlines_find(fleet, label, tally->board);
         if (outlines_is_lacking(fleet, label, tally) && (held || place < outlines_rehearsal(fleet)->places)) {
             const outlines_item_t item = {held ? held->version : 0, tally->board, (uint16_t)label};

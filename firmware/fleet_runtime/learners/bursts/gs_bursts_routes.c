@@ -15,6 +15,7 @@
 #define ROUTES_HOPS_BITS 6u  /* Firmware up to 0.15.0 ignores an item that has a higher bit. */
 #define ROUTES_HOPS_MASK ((1u << ROUTES_HOPS_BITS) - 1)
 #define ROUTES_TAGS (UINT16_MAX >> ROUTES_HOPS_BITS)
+#define ROUTES_ASK_MS 3000u /* between two requests for repeats, during a burst */
 #define ROUTES_NONE ROUTES_HOPS_MASK /* as hops */
 #define ROUTES_MAX_ALONG_LINKS 31u   /* as in firmware up to 0.15.0, with which boards must agree */
 
@@ -219,6 +220,7 @@ size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
     gs_routes_t *routes = &bursts->routes;
     const uint64_t heard = gs_around_roster(&fleet->around);
     const bool may_ask = gs_routes_allow_broadcasts(fleet);
+    bool has_asked = false;
     memcpy(out, &heard, sizeof heard);
     size_t len = ROUTES_HEAD_BYTES + routes_write_older(fleet, out + ROUTES_HEAD_BYTES);
     if (bursts->samples > 0) {
@@ -230,7 +232,11 @@ size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
             const bool needs = bursts->samples > 0 || routes_count_askers(fleet, route) > 0;
             const bool asks = may_ask && needs && routes_is_distant(fleet, route);
             len += routes_write_item(out + len, route->teacher, route->hops, asks ? routes_tag_of(route->via) : 0);
+            has_asked |= asks;
         }
+    }
+    if (has_asked && bursts->call.is_on) { /* Nothing confirms a request, and hidden senders spoil many greetings. */
+        gs_gossip_greet_within(fleet->gossip, ROUTES_ASK_MS);
     }
     return len;
 }

@@ -7,7 +7,8 @@
 #include "gs_node_internal.h"
 
 #define TIMING_LEAD_MS 2000u /* from the call to the first round */
-#define TIMING_HOPS_HEARD 3u /* Transmissions that are farther away do not occupy a board's channel. */
+#define TIMING_HOPS_PLANNED 2u /* Further ones overlap in time, and a broadcast leaves part of its planned airtime. */
+#define TIMING_HOPS_FAR 6u /* Beyond so many, much is lost and late, and a burst gets twice the time. */
 #define TIMING_TURNS_MIN 8u  /* that a teacher should get in a burst */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
@@ -50,7 +51,7 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
     }
     uint32_t hops = 0;
     if (gs_turns_are_broadcast(fleet, 1 + others)) {
-        hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TRIAL("HOPS", TIMING_HOPS_HEARD));
+        hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TIMING_HOPS_PLANNED);
     } else {
         for (uint32_t i = 0; i < others; ++i) {
             hops += gs_routes_hops(fleet, teachers[i]);
@@ -67,8 +68,10 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const uint32_t news = bursts->tallies.changed;
     const uint32_t air_ms = gs_timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
+    const bool is_far = gs_routes_allow_broadcasts(fleet) && gs_routes_farthest(fleet) > TIMING_HOPS_FAR;
+    const uint32_t longest_ms = (is_far ? 2 : 1) * TRIAL("SPLITMS", GS_BURST_SPLIT_MS_MAX);
     const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
-                                      TRIAL("SPLITMS", GS_BURST_SPLIT_MS_MAX) / round_ms);
+                                      longest_ms / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
