@@ -57,12 +57,10 @@ class Miss(NamedTuple):
 def receiver_library() -> tuple[Any, Any]:
     """Return cffi's interface and the library of firmware/port/pc/model. Raises BuildError."""
     model, portable = FIRMWARE / "port/pc/model", NODE_COMPONENT / "portable"
-    shared = [
-        FIRMWARE / name for name in ("fleet_runtime/store/gs_log.c", "port/bare/gs_flash.c", "node/base/gs_crc.c")
-    ]
+    shared = [FIRMWARE / name for name in ("fleet_runtime/store/gs_log.c", "port/bare/gs_flash.c")]
     folders = [portable, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/bare"))]
     sources = [model / "gs_receiver.c", portable / "gs_radio.c", *shared]
-    flags = ("-O1", *(f"-I{folder}" for folder in folders))
+    flags = ("-O2", *(f"-I{folder}" for folder in folders))
     return shared_library("receiver", sources, declarations(model / "gs_receiver.h"), flags)
 
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "gs_crc.h"
 #include "gs_radio.h"
 #include "gs_timed_journal.h"
 
@@ -12,6 +13,14 @@ struct gs_receiver {
 };
 
 static const uint8_t zeros[GS_RADIO_FRAME_BYTES_MAX]; /* only lengths matter here */
+
+/* The journal stores nothing, and its checksums would take a third of the time of a crowd's model. */
+uint32_t gs_crc32(uint32_t crc, const void *data, size_t len)
+{
+    (void)data;
+    (void)len;
+    return crc;
+}
 
 gs_receiver_t *gs_receiver_new(uint32_t mtu, uint32_t open_frames)
 {
