@@ -67,6 +67,14 @@ def test_the_inbox_keeps_up_with_the_radio_and_late_readings_are_gaps(tmp_path: 
     run_checks("radio_inbox.c", tmp_path, RADIO, *sources)
 
 
+def test_the_radios_twenty_peers_serve_a_crowd(tmp_path: Path) -> None:
+    run_checks("radio_peers.c", tmp_path, RADIO, "src/gs_inbox.c", "src/gs_refuse.c", "portable/gs_radio.c")
+
+
+def test_an_esphome_board_takes_frames_for_itself_and_for_everybody(tmp_path: Path) -> None:
+    run_checks("esphome_frames.c", tmp_path, {})
+
+
 def test_a_board_copes_with_a_silent_or_restrictive_broker_and_with_bursts(tmp_path: Path) -> None:
     run_checks("topics.c", tmp_path, {}, "src/gs_inbox.c")
 

@@ -5,6 +5,9 @@
 static struct esp_mqtt_client {
     uint32_t published;
     char last[300];
+    char unretained[200]; /* the topics of such messages */
+    char filters[300];
+    int requests;
 } broker;
 static bool is_reading; /* the learning task takes one item per millisecond */
 static uint32_t taken;
@@ -70,13 +73,19 @@ esp_mqtt_client_handle_t gs_client_start(const gs_settings_t *settings, uint32_t
 
 int esp_mqtt_client_subscribe_multiple(esp_mqtt_client_handle_t to, const esp_mqtt_topic_t *topics, int size)
 {
-    return to && topics ? size : -1;
+    for (int i = 0; i < size; ++i) {
+        snprintf(strchr(to->filters, 0), 40, "%s ", topics[i].filter);
+    }
+    return ++to->requests;
 }
 
 int esp_mqtt_client_publish(esp_mqtt_client_handle_t to, const char *topic, const char *data, int len, int qos,
                             int retain)
 {
-    CHECK(topic && data && len && !qos && retain);
+    CHECK(topic && data && len && !qos);
+    if (!retain) {
+        snprintf(strchr(to->unretained, 0), 40, "%s ", topic);
+    }
     snprintf(to->last, sizeof to->last, "%.*s", len, data);
     return (int)++to->published;
 }
@@ -102,6 +111,7 @@ static uint32_t published(void)
     broker.published = 0;
     gs_topics_send(here, sizeof here);
     gs_topics_show(&(gs_status_t){0}, 0);
+    CHECK(!*broker.unretained);
     return broker.published;
 }
 
@@ -149,6 +159,42 @@ static void check_requests(const gs_settings_t *settings)
     CHECK(strstr(broker.last, "\"resembles\":0,\"level\":-35,\"band\":[26,32]}") != NULL);
 }
 
+static bool is_broadcast_on(const char *topics)
+{
+    uint8_t frame[GS_HEADER_BYTES] = {GS_WIRE_VERSION, GS_MESSAGE_SEGMENT, 0, 0, 9, 0, 0xFE, 0xFF}; /* of board 9 */
+    gs_topics_send(frame, sizeof frame);
+    const bool is_so = strcmp(broker.unretained, topics) == 0;
+    *broker.unretained = 0;
+    return is_so;
+}
+
+static void answer_request(int number, bool is_denied)
+{
+    esp_mqtt_error_codes_t error = {.error_type = is_denied ? MQTT_ERROR_TYPE_SUBSCRIBE_FAILED : 0};
+    on_event(NULL, NULL, MQTT_EVENT_SUBSCRIBED, &(esp_mqtt_event_t){.msg_id = number, .error_handle = &error});
+}
+
+static void check_broadcasts(void)
+{
+    static const char both[] = "gossamer/f/to/all/from/3 gossamer/f/here/3 ";
+    gs_item_t item;
+    *broker.filters = 0;
+    happen(MQTT_EVENT_CONNECTED);
+    CHECK(!strcmp(broker.filters, "gossamer/f/to/all/from/+ gossamer/f/to/3/from/+ gossamer/f/here/+ gossamer/f/do/3 "));
+    answer_request(broker.requests - 1, true);
+    answer_request(broker.requests, false);
+    CHECK(!strstr(logged, "denies") && gs_inbox_take(&item, 0) && item.kind == GS_ITEM_CONNECTED);
+
+    arrive("gossamer/f/to/all/from/33", 90);
+    CHECK(gs_inbox_take(&item, 0) && item.kind == GS_ITEM_MESSAGE && item.len == 90);
+    gs_inbox_free(item.bytes);
+    CHECK(is_broadcast_on(both));
+    arrive("gossamer/f/to/all/from/3", 90);
+    CHECK(!gs_inbox_take(&item, 0) && is_broadcast_on("gossamer/f/to/all/from/3 "));
+    happen(MQTT_EVENT_CONNECTED); /* The broker may have another access list now. */
+    CHECK(is_broadcast_on(both));
+}
+
 int main(void)
 {
     static const gs_settings_t settings = {.run = "f"};
@@ -163,6 +209,8 @@ int main(void)
     happen(MQTT_EVENT_DISCONNECTED);
     CHECK(published() == 0);
     happen(MQTT_EVENT_CONNECTED);
+
+    check_broadcasts();
 
     arrive("gossamer/f/here/4", 0);
     CHECK(gs_inbox_take(&item, 0) && item.kind == GS_ITEM_GONE && item.len == 4);

@@ -90,7 +90,7 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
     const uint16_t to = gs_load_u16(frame + FRAME_DST_AT);
     (void)ctx;
     if (to != GS_COORDINATOR) {
-        gs_host_send(to, frame, len, type == GS_MESSAGE_LEDGER && has_sealed_sample);
+        gs_host_send(to == GS_EVERYBODY ? -1 : to, frame, len, type == GS_MESSAGE_LEDGER && has_sealed_sample);
     } else if (type == GS_MESSAGE_HELLO) {
         gs_host_send(-1, frame, len, false);
     }
@@ -120,7 +120,8 @@ const char *gs_browser_start(uint16_t id, const uint8_t *key, const uint8_t *non
                             .rules = &no_rules,
                             .backbone = &gs_backbone,
                             .aead = on_aead,
-                            .set_pin = on_set_pin};
+                            .set_pin = on_set_pin,
+                            .broadcasts = true};
     uint32_t bad_word = 0;
     memcpy(port.nonce, nonce, GS_NONCE_BYTES);
     const size_t bytes = gs_fleet_bytes_of(id, image, image_len, &bad_word);

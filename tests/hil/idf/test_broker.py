@@ -121,7 +121,8 @@ def test_in_a_fleet_only_home_assistant_teaches_and_no_board_speaks_for_another(
     refused = [("2", "here/1"), ("2", "tell/1"), ("2", "state/1"), ("2", "to/1/from/0"), ("2", "label/1")]
     refused += [("2", "do/1"), ("watcher", "label/1"), ("homeassistant", "here/1"), ("homeassistant", "do/1")]
     allowed = [("2", "to/1/from/2"), ("2", "to/0/from/2"), ("2", "tell/2"), ("2", "state/2")]
-    allowed += [("homeassistant", "label/1"), ("coordinator", "do/1"), ("2", "here/2")]
+    refused.append(("2", "to/all/from/0"))
+    allowed += [("homeassistant", "label/1"), ("coordinator", "do/1"), ("2", "to/all/from/2"), ("2", "here/2")]
     with ExitStack() as stack:
         users = ("coordinator", "watcher", "homeassistant", "1", "2")
         clients = {user: stack.enter_context(broker.client(user)) for user in users}
@@ -130,8 +131,9 @@ def test_in_a_fleet_only_home_assistant_teaches_and_no_board_speaks_for_another(
                 client.publish(f"gossamer/a/{topic}", topic, 1).wait_for_publish(2)
         until(lambda: all("here/2" in heard for _, heard in clients.values()))
     assert clients["coordinator"][1] == [topic for _, topic in allowed]
-    assert clients["1"][1] == ["to/1/from/2", "label/1", "do/1", "here/2"]
-    assert (clients["homeassistant"][1], clients["watcher"][1]) == (["state/2", "here/2"], ["here/2"])
+    assert clients["1"][1] == ["to/1/from/2", "label/1", "do/1", "to/all/from/2", "here/2"]
+    for_all = ["to/all/from/2", "here/2"]
+    assert (clients["homeassistant"][1], clients["watcher"][1]) == (["state/2", *for_all], for_all)
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")  # paho leaves a refused socket open

@@ -170,7 +170,8 @@ static void on_suback(esp_mqtt_client_handle_t client, const uint8_t *body, size
             error.error_type = MQTT_ERROR_TYPE_SUBSCRIBE_FAILED;
         }
     }
-    tell(client, (esp_mqtt_event_t){.event_id = MQTT_EVENT_SUBSCRIBED, .error_handle = &error});
+    const int id = body[0] << 8 | body[1];
+    tell(client, (esp_mqtt_event_t){.event_id = MQTT_EVENT_SUBSCRIBED, .msg_id = id, .error_handle = &error});
 }
 
 /* Read one packet; false: the line is gone. */

@@ -23,11 +23,14 @@
 /* NULL while there is no connection: the client holds its lock during every attempt to connect, and publishing would wait. */
 static _Atomic(esp_mqtt_client_handle_t) client;
 static atomic_bool awaits_echo;
+static atomic_bool hears_broadcasts; /* The broker has returned one of this board's since it connected. */
 static const char *fleet;
 static uint16_t own;
 static char here_topic[TOPIC_BYTES];
 static char all_topic[TOPIC_BYTES];
 static char in_topic[TOPIC_BYTES];
+static char broadcast_topic[TOPIC_BYTES];  /* of this board */
+static char broadcasts_topic[TOPIC_BYTES]; /* of all boards */
 static char do_topic[TOPIC_BYTES];
 static char label_topic[TOPIC_BYTES]; /* empty: the board takes none */
 
@@ -35,6 +38,12 @@ static char label_topic[TOPIC_BYTES]; /* empty: the board takes none */
 
 /* The message that comes, perhaps in several pieces; NULL: it is dropped. */
 static uint8_t *coming;
+static int broadcasts_request; /* The number of the subscription to broadcasts. */
+
+static bool has_topic(const esp_mqtt_event_t *event, const char *topic)
+{
+    return *topic && (size_t)event->topic_len == strlen(topic) && memcmp(event->topic, topic, strlen(topic)) == 0;
+}
 
 /* The board whose HERE a topic has; GS_COORDINATOR: it is another topic. */
 static uint16_t board_of(const esp_mqtt_event_t *event)
@@ -119,8 +128,9 @@ static void begin_message(const esp_mqtt_event_t *event)
     if (board == own) {
         atomic_store(&awaits_echo, false);
     }
-    if (*label_topic && (size_t)event->topic_len == strlen(label_topic) &&
-        memcmp(event->topic, label_topic, strlen(label_topic)) == 0) {
+    if (has_topic(event, broadcast_topic)) {
+        atomic_store(&hears_broadcasts, true);
+    } else if (has_topic(event, label_topic)) {
         take_label(event);
     } else if (event->total_data_len == 0 && board == own) {
         announce_again(); /* the will of an earlier connection, or another client, has said that this board left */
@@ -160,16 +170,23 @@ static void on_event(void *arg, esp_event_base_t base, int32_t id, void *data)
     const esp_mqtt_event_t *event = data;
     const esp_mqtt_topic_t topics[] = {
         {.filter = in_topic}, {.filter = all_topic}, {.filter = do_topic}, {.filter = label_topic}};
+    const esp_mqtt_topic_t broadcasts = {.filter = broadcasts_topic};
     (void)arg;
     (void)base;
     switch ((esp_mqtt_event_id_t)id) {
     case MQTT_EVENT_CONNECTED:
         ESP_LOGI("gossamer", "broker: connected");
         atomic_store(&awaits_echo, false);
+        atomic_store(&hears_broadcasts, false);
         atomic_store(&client, event->client);
+        /* This request is separate, because a board also works where the broker denies it. */
+        broadcasts_request = esp_mqtt_client_subscribe_multiple(event->client, &broadcasts, 1);
         (void)esp_mqtt_client_subscribe_multiple(event->client, topics, *label_topic ? 4 : 3);
         break;
     case MQTT_EVENT_SUBSCRIBED:
+        if (event->msg_id == broadcasts_request) {
+            break;
+        }
         if (event->error_handle->error_type == MQTT_ERROR_TYPE_SUBSCRIBE_FAILED) {
             ESP_LOGE("gossamer", "broker: the access list denies the subscription; allow this user %s %s %s %s",
                      in_topic, all_topic, do_topic, label_topic);
@@ -211,6 +228,8 @@ void gs_topics_open(const gs_settings_t *settings, uint16_t board, uint32_t mtu,
     }
     (void)snprintf(all_topic, sizeof all_topic, "gossamer/%s/here/+", fleet);
     (void)snprintf(in_topic, sizeof in_topic, "gossamer/%s/to/%u/from/+", fleet, (unsigned)board);
+    name_topic(broadcast_topic, "to/all/from");
+    (void)snprintf(broadcasts_topic, sizeof broadcasts_topic, "gossamer/%s/to/all/from/+", fleet);
     gs_network_join(settings);
     const uint32_t told_bytes = GS_HEADER_BYTES + GS_PIECE_BYTES + GS_TAG_BYTES;
     const int buffer_bytes = (int)((mtu > told_bytes ? mtu : told_bytes) + TOPIC_BYTES) + GS_CLIENT_HEAD_BYTES;
@@ -230,12 +249,27 @@ static void check_echo(void)
     }
 }
 
+/* Access lists from before there were broadcasts let boards write their topic, but not read it, and Mosquitto does not say
+   so. All boards may read `here_topic`, but so does Home Assistant, which is spared the frames where that is possible. */
+static void broadcast(esp_mqtt_client_handle_t open, const uint8_t *frame, size_t len)
+{
+    const bool needs_detour = !atomic_load(&hears_broadcasts);
+    (void)esp_mqtt_client_publish(open, broadcast_topic, (const char *)frame, (int)len, 0, false);
+    if (needs_detour) {
+        (void)esp_mqtt_client_publish(open, here_topic, (const char *)frame, (int)len, 0, false);
+    }
+}
+
 void gs_topics_send(const uint8_t *frame, size_t len)
 {
     char topic[TOPIC_BYTES];
     const uint16_t to = gs_load_u16(frame + 6);
     const esp_mqtt_client_handle_t open = atomic_load(&client);
     if (!open) {
+        return;
+    }
+    if (to == GS_EVERYBODY) {
+        broadcast(open, frame, len);
         return;
     }
     const bool is_here = frame[1] == GS_MESSAGE_HELLO;

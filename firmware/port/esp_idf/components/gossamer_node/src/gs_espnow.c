@@ -9,6 +9,7 @@
 #include "esp_now.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
+#include "gs_bytes.h"
 #include "gs_options.h"
 #include "gs_radio.h"
 #include "gs_refuse.h"
@@ -17,20 +18,29 @@
 
 #define SENT_MS 200u                            /* that one message may take */
 #define FAILURES_TOLD 2u                        /* A single failure may be a moment without buffers. */
-#define KNOWN (ESP_NOW_MAX_TOTAL_PEER_NUM - 1u) /* one place is everybody's */
+#define PEERS (ESP_NOW_MAX_TOTAL_PEER_NUM - 1u) /* one place is everybody's */
+#define HEARD 128u
+#define SOURCE_AT 4u /* in the header of a fragment */
 
 typedef struct {
-    bool is_used;
     uint16_t node;
     uint8_t mac[ESP_NOW_ETH_ALEN];
-} known_t;
+} address_t;
+
+/* A list whose most recently used address comes first. */
+typedef struct {
+    address_t *addresses;
+    uint32_t count;
+} addresses_t;
 
 static const uint8_t everybody[ESP_NOW_ETH_ALEN] = {0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF};
 
 static gs_radio_place_t places[CONFIG_GOSSAMER_RADIO_FRAMES];
 static gs_radio_t radio;
-static known_t known[KNOWN];
-static uint32_t next_known;
+static address_t heard_room[HEARD];
+static address_t peer_room[PEERS];
+static addresses_t heard; /* the nodes whose frames were true */
+static addresses_t peers; /* those that frames were sent to, and that the driver therefore knows */
 static uint16_t own;
 static uint16_t number;
 static TaskHandle_t node_task;
@@ -68,14 +78,18 @@ static void on_sent(const uint8_t *info, esp_now_send_status_t status)
 
 /* --- in the node's task ----------------------------------------------------------------------------------------- */
 
-static void add_peer(const uint8_t mac[ESP_NOW_ETH_ALEN])
+static bool add_peer(const uint8_t mac[ESP_NOW_ETH_ALEN])
 {
+    static bool has_told;
     esp_now_peer_info_t peer = {.ifidx = WIFI_IF_STA}; /* channel 0: the one that the radio is on */
     memcpy(peer.peer_addr, mac, ESP_NOW_ETH_ALEN);
     const esp_err_t err = esp_now_add_peer(&peer);
-    if (err != ESP_OK && err != ESP_ERR_ESPNOW_EXIST) {
+    const bool is_added = err == ESP_OK || err == ESP_ERR_ESPNOW_EXIST;
+    if (!is_added && !has_told) {
+        has_told = true;
         ESP_LOGW("gossamer", "ESP-NOW: a peer cannot be added: %s", esp_err_to_name(err));
     }
+    return is_added;
 }
 
 void gs_espnow_open(uint16_t node, uint32_t mtu)
@@ -88,22 +102,69 @@ void gs_espnow_open(uint16_t node, uint32_t mtu)
         gs_refuse("there is not enough memory for frames over ESP-NOW", "choose fewer GOSSAMER_RADIO_FRAMES");
     }
     gs_radio_init(&radio, places, bytes, mtu, CONFIG_GOSSAMER_RADIO_FRAMES);
+    heard.addresses = heard_room;
+    peers.addresses = peer_room;
     own = node;
     node_task = xTaskGetCurrentTaskHandle();
     gs_require(esp_now_init(), "ESP-NOW cannot be started");
     gs_require(esp_now_register_recv_cb(on_receive), "ESP-NOW: receiving");
     gs_require(esp_now_register_send_cb(on_sent), "ESP-NOW: sending");
-    add_peer(everybody);
+    (void)add_peer(everybody);
 }
 
-static const known_t *find(uint16_t node)
+/* Return the place of a node, or the length of the list. */
+static uint32_t place_of(const addresses_t *list, uint16_t node)
 {
-    for (uint32_t i = 0; i < KNOWN; ++i) {
-        if (known[i].is_used && known[i].node == node) {
-            return &known[i];
+    uint32_t at = 0;
+    while (at < list->count && list->addresses[at].node != node) {
+        ++at;
+    }
+    return at;
+}
+
+static void remove_at(addresses_t *list, uint32_t at)
+{
+    --list->count;
+    memmove(list->addresses + at, list->addresses + at + 1, (list->count - at) * sizeof(address_t));
+}
+
+static void put_first(addresses_t *list, address_t address)
+{
+    memmove(list->addresses + 1, list->addresses, list->count * sizeof address);
+    list->addresses[0] = address;
+    ++list->count;
+}
+
+static void drop_peer(uint32_t at)
+{
+    (void)esp_now_del_peer(peers.addresses[at].mac);
+    remove_at(&peers, at);
+}
+
+/* Return the address to send to, which is everybody's if the node's is unknown or the driver does not take it. The driver
+   only needs peers for sending, so its few places go to the nodes that were addressed last. */
+static const uint8_t *address_for(uint16_t node)
+{
+    address_t address;
+    uint32_t at = place_of(&peers, node);
+    if (at < peers.count) {
+        address = peers.addresses[at];
+        remove_at(&peers, at);
+    } else {
+        at = place_of(&heard, node);
+        if (at == heard.count) {
+            return everybody;
+        }
+        address = heard.addresses[at];
+        if (peers.count == PEERS) {
+            drop_peer(PEERS - 1);
+        }
+        if (!add_peer(address.mac)) {
+            return everybody;
         }
     }
-    return NULL;
+    put_first(&peers, address);
+    return peers.addresses[0].mac;
 }
 
 /* Report once that the radio itself keeps failing. */
@@ -121,10 +182,10 @@ static void note_outcome(esp_err_t err)
     }
 }
 
-static esp_err_t send_message(const known_t *peer, const uint8_t *message, size_t len)
+static esp_err_t send_message(const uint8_t *mac, const uint8_t *message, size_t len)
 {
     (void)ulTaskNotifyTake(pdTRUE, 0); /* A notice may have come too late to be waited for. */
-    const esp_err_t err = esp_now_send(peer ? peer->mac : everybody, message, len);
+    const esp_err_t err = esp_now_send(mac, message, len);
     if (err != ESP_OK) {
         return err;
     }
@@ -132,18 +193,18 @@ static esp_err_t send_message(const known_t *peer, const uint8_t *message, size_
         return ESP_ERR_TIMEOUT;
     }
     /* A peer that does not acknowledge may just be gone, but a broadcast needs no acknowledgement. */
-    return was_delivered || peer ? ESP_OK : ESP_FAIL;
+    return was_delivered || mac != everybody ? ESP_OK : ESP_FAIL;
 }
 
 void gs_espnow_send(uint16_t to, const uint8_t *frame, size_t len)
 {
     uint8_t message[GS_RADIO_MESSAGE_BYTES];
-    const known_t *peer = find(to);
+    const uint8_t *mac = address_for(to);
     const uint32_t fragments = gs_radio_fragments(len);
     ++number;
     for (uint32_t at = 0; at < fragments; ++at) {
         const size_t count = gs_radio_cut(message, own, number, frame, len, at);
-        const esp_err_t err = send_message(peer, message, count);
+        const esp_err_t err = send_message(mac, message, count);
         note_outcome(err);
         if (err != ESP_OK) {
             return; /* The other fragments are useless without this one. */
@@ -158,17 +219,27 @@ const uint8_t *gs_espnow_take(const gs_item_t *item, size_t *len)
 
 void gs_espnow_trust(const gs_item_t *item, uint16_t from)
 {
-    const known_t *before = find(from);
-    if (before && memcmp(before->mac, item->mac, sizeof before->mac) == 0) {
-        return;
+    address_t address = {.node = from};
+    if (gs_load_u16(item->bytes + SOURCE_AT) != from) {
+        return; /* Another node has repeated the frame, and this is that node's address. */
     }
-    known_t *place = before ? &known[before - known] : &known[next_known++ % KNOWN];
-    if (place->is_used) {
-        (void)esp_now_del_peer(place->mac);
+    memcpy(address.mac, item->mac, sizeof address.mac);
+    /* A board may have got another number, or a number another board. */
+    for (uint32_t at = peers.count; at-- > 0;) {
+        const bool has_mac = memcmp(peers.addresses[at].mac, address.mac, sizeof address.mac) == 0;
+        if (has_mac != (peers.addresses[at].node == from)) {
+            drop_peer(at);
+        }
     }
-    *place = (known_t){.is_used = true, .node = from};
-    memcpy(place->mac, item->mac, sizeof place->mac);
-    add_peer(place->mac);
+    for (uint32_t at = heard.count; at-- > 0;) {
+        if (heard.addresses[at].node == from || memcmp(heard.addresses[at].mac, address.mac, sizeof address.mac) == 0) {
+            remove_at(&heard, at);
+        }
+    }
+    if (heard.count == HEARD) {
+        --heard.count;
+    }
+    put_first(&heard, address);
 }
 
 #endif

@@ -1,7 +1,14 @@
 /* Data frames from node to node over ESP-NOW, past access point and broker; the coordinator has its own way.
 
    The first frames to a node are broadcast. Once a frame of it was taken, whose tag says that it is true, its address is
-   known, and frames to it are acknowledged and repeated by the radio. All is called in the node's task. */
+   known, and frames to it are acknowledged and repeated by the radio. Frames for GS_EVERYBODY are always broadcast, which
+   the radio neither acknowledges nor repeats.
+
+   The driver holds 20 peers, of which the broadcast address is one, but it receives from anybody. So the addresses of the
+   128 nodes that were heard last are kept here, and a node becomes a peer only when a frame is sent to it.
+   All is called in the node's task.
+
+   Source: ESP-IDF, docs/en/api-reference/network/esp_now.rst and esp_now.h. */
 #ifndef GS_ESPNOW_H
 #define GS_ESPNOW_H
 

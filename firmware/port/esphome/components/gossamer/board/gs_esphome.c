@@ -65,7 +65,8 @@ const char *gs_esphome_open(const gs_esphome_config_t *config)
                             .note = given.has_journal ? on_note : NULL,
                             .show_trigger = on_trigger,
                             .backbone = given.backbone,
-                            .aead = gs_psa_aead};
+                            .aead = gs_psa_aead,
+                            .broadcasts = true};
     memcpy(port.nonce, given.nonce, sizeof port.nonce);
     if (!gs_region_open(given.files, GS_REGION_SAMPLES, &port.samples) || (given.has_journal && !open_journal())) {
         return GS_REGION_MISSING;
@@ -149,7 +150,7 @@ void gs_esphome_hear(const uint8_t *packet, size_t len)
         return;
     }
     const uint16_t to = gs_load_u16(packet + 6);
-    if (to == given.id || (to == GS_COORDINATOR && packet[1] == GS_MESSAGE_HELLO)) {
+    if (to == given.id || to == GS_EVERYBODY || (to == GS_COORDINATOR && packet[1] == GS_MESSAGE_HELLO)) {
         (void)gs_fleet_on_frame(&fleet, packet, len);
     }
 }
