@@ -35,7 +35,14 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.fleet._building.row_tables import row_scaling
     from gossamer.fleet._building.rules import rules_sources, rules_text
-    from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
+    from gossamer.fleet._building.sdkconfig import (
+        INBOX,
+        OPEN_FRAMES,
+        RADIO,
+        RadioOptions,
+        read_radio_options,
+        sketch_radio_options,
+    )
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
     from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
     from gossamer.fleet._building.windows import BACKGROUND_TIMES, Labels, Windows
@@ -86,6 +93,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._trying.narration import Narrator
     from gossamer.fleet._trying.notices import notice_rows, teach_run
     from gossamer.fleet._trying.playing import idle_trace, read_played, true_spans
+    from gossamer.fleet._trying.results_wait import Results, postponed
     from gossamer.fleet._trying.review_file import write_review
     from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
     from gossamer.fleet._trying.scoring import Answers, explain_troubles, follows_reports, has_events, judge_boards

@@ -59,6 +59,7 @@ class Score:
     confusion: Confusion = field(default_factory=Confusion, compare=False, repr=False)  # for the report
     notices: Notices | None = field(default=None, kw_only=True)  # of a board that follows a slow sensor's states
     is_synthetic: bool = field(default=False, kw_only=True)  # The board heard synthetic voices.
+    lacks_result: bool = field(default=False, kw_only=True)  # It was tested without the result of the last burst.
 
 
 def judge(

@@ -13,7 +13,7 @@ from typing import Final
 from gossamer._results.recorded import RecordWriteError
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.fleet._broker.burst_log import BurstLog
+from gossamer.fleet._broker.burst_log import BurstLog, parse_burst_note
 from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
 from gossamer.fleet._broker.questions import Counts
 from gossamer.fleet._broker.status import NORMAL_MS, WRITE_EVERY_S, Status, Statuses
@@ -44,6 +44,8 @@ class Watcher:
         self.say: Callable[[int, str], None] = lambda board, text: None
         self.on_lesson: Callable[[int, int, int], None] = lambda board, outcome, label: None
         self.on_burst: Callable[[int, str], None] = lambda board, text: self.say(board, text)
+        # This gets the board, the time, the `BurstEvent` and the burst's number.
+        self.on_burst_event: Callable[[int, int, int, int], None] = lambda board, ms, event, number: None
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
         self.troubles: dict[int, int] = {}  # by board, the bits of all that it has reported
@@ -93,6 +95,7 @@ class Watcher:
                     known = f", {right} of {asked} held-out samples right" if asked else ""
                     self.say(board, f"round {done + 1}{known}")
             elif entry.kind is Note.BURST and self._bursts:
+                self.on_burst_event(board, ms, *parse_burst_note(entry.data)[:2])
                 if line := self._bursts.add_note(board, ms, _time_text(ms), entry.data):
                     self.on_burst(board, line)
             elif entry.kind is Note.STATUS:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import errno
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,6 +26,7 @@ from gossamer.fleet import (
     RadioModel,
     RadioReport,
     Recordings,
+    Results,
     Strain,
     Teacher,
     cautions,
@@ -48,10 +49,12 @@ from gossamer.fleet import (
     must_show_source,
     needs_numbers,
     pack_device,
+    postponed,
     read_radio_options,
     read_recordings,
     rules_sources,
     settle_bits,
+    sketch_radio_options,
     takes_rows,
     teach_run,
     write_guesses,
@@ -81,6 +84,8 @@ _SYNTHETIC: Final = (
 )
 SURE: Final = 0.8  # This is the default of `--sure`.
 _SLOW_STEP_MS: Final = 10_000  # a slow sensor's traces last for days
+_LOOK_MS: Final = 1000  # Boards that lack their results are looked at this often. Test rows begin so long after a look.
+_WAIT_MS_MAX: Final = 600_000  # The test rows are postponed by this at most.
 _NOT_COMPARED: Final = (
     "warning: the application does not build for this PC (`gossamer fleet try` says why), so the chip's answers are "
     "not compared with the PC's; note that callbacks of esp_timer and FreeRTOS timers do not follow the traces' time"
@@ -177,6 +182,30 @@ class Trying:
         needs_source = must_show_source(self.fleet, setup.app)
         self._audits = [DriverAudit(self.fleet, board, needs_source) for board in air.boards]
         air.after_step = self._follow_drivers
+        self._missing_results: dict[int, str] = {}  # By board, why it was tested without the last result.
+
+    def await_results(self, end_ms: int) -> Generator[Event, None, int]:
+        """Run up to the test rows of tables, and postpone those until the boards have the result of their last burst.
+
+        Returns the delay in ms. Other fleets, and runs that end before their tests, do not run. Raises RunError.
+        """
+        planned = self.traces
+        due_ms = planned[0].tested_from_ms
+        if not (self.fleet.bursts and planned[0].is_by_row and due_ms and due_ms < end_ms):
+            return 0
+        results = Results(planned, self.fleet.own.trial.groups(len(planned)))
+        self._watcher.on_burst_event = results.see
+        yield from self.run(due_ms - _LOOK_MS)
+        delay_ms = 0
+        if results.are_awaited(self.air.ms):
+            self._follower.play([postponed(trace, _WAIT_MS_MAX) for trace in planned])
+            while delay_ms < _WAIT_MS_MAX and results.are_awaited(self.air.ms):
+                delay_ms += _LOOK_MS
+                yield from self.run(self.air.ms + _LOOK_MS)
+            self.traces = [postponed(trace, delay_ms) for trace in planned]
+            self._follower.play(self.traces)
+        self._missing_results = results.missing()
+        return delay_ms
 
     def run(self, until_ms: int) -> Iterator[Event]:
         """Go on until a time, and yield what the boards do. Raises RunError."""
@@ -216,6 +245,9 @@ class Trying:
         events = self._follower.answers
         scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
         for board, score in enumerate(scores):
+            if board in self._missing_results:
+                score.lacks_result = True
+                score.notes += (self._missing_results[board],)
             score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
             if board in self._follower.ignoring_region:
                 score.notes += (_IGNORED_REGION,)
@@ -248,17 +280,24 @@ def try_boards(
 ) -> Tried:
     """Run one board per trace, and score them. Raises GossamerError.
 
-    `on_start` is given the time at which the run will end, and `tell` what the boards do, as they do it.
+    `on_start` is given the time at which the run will end, again if the test rows had to wait for the boards' results.
+    `tell` is given what the boards do, as they do it.
     """
     with open_try(request, say) as trying:
         end_ms = 1000 * request.seconds if request.seconds else _end_of_traces_ms(trying)
-        on_start(end_ms)
-        for event in trying.run(end_ms):
+        for event in _run_to_end(trying, end_ms, on_start):
             tell(event, trying.fleet)
         tried = trying.score()
         for board in trying.air.boards:
             board.await_callbacks(trying.air.ms)
         return tried
+
+
+def _run_to_end(trying: Trying, end_ms: int, on_start: Callable[[int], None]) -> Iterator[Event]:
+    on_start(end_ms)
+    if delay_ms := (yield from trying.await_results(end_ms)):
+        on_start(end_ms + delay_ms)
+    yield from trying.run(end_ms + delay_ms)
 
 
 def _end_of_traces_ms(trying: Trying) -> int:
@@ -351,6 +390,11 @@ def _is_of_sketch(fleet: Fleet) -> bool:
     return bool(fleet.own.features) or fleet.own.traces.scored_from_s is not None
 
 
+def _has_sketch_radio(fleet: Fleet, app: Path) -> bool:
+    """Tell whether this is a timed trial of a sketch, which always uses ESP-NOW. Questions may need a broker."""
+    return _is_of_sketch(fleet) and app == IDLE_APP and fleet.own.trial.timed and fleet.own.ask is None
+
+
 def _derives_numbers(fleet: Fleet, app: Path) -> bool:
     """Tell whether this is a sketch's fleet, which has no application, and its file names no board."""
     return _is_of_sketch(fleet) and app == IDLE_APP and not needs_numbers(fleet)
@@ -410,6 +454,7 @@ def _model_radio(
     options, link = read_radio_options(app), fleet.rules.link
     assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
+        options = sketch_radio_options() if _has_sketch_radio(fleet, app) else options
         has_slices = has_independent_frames(fleet.rules)
         return RadioModel(
             options, boards, link.mtu_bytes, link.reassembly, unheard, has_slices, ids, fleet.rules.plan().seed

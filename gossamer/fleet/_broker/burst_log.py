@@ -13,8 +13,13 @@ from gossamer.report import Burst, BurstPart, read_bursts, size, write_bursts
 from gossamer.spec.constants import BurstEvent
 from gossamer.spec.messages import Metrics
 
-_NOTE: Final = struct.Struct("<III")  # The event, the burst's number, and the bytes sent since the board's start.
+_NOTE: Final = struct.Struct("<III")
 _BURSTS_KEPT: Final = 50
+
+
+def parse_burst_note(note: bytes) -> tuple[int, int, int]:
+    """Return the event of a note BURST, the burst's number, and the bytes that the board has sent since its start."""
+    return _NOTE.unpack_from(note.ljust(_NOTE.size, b"\0"))
 
 
 class BurstLog:
@@ -42,7 +47,7 @@ class BurstLog:
 
     def add_note(self, board: int, ms: int, when: str, note: bytes) -> str | None:
         """Take the note BURST. Return a line for a board's first means, and for its first result of each burst."""
-        event, number, counter = _NOTE.unpack_from(note.ljust(_NOTE.size, b"\0"))
+        event, number, counter = parse_burst_note(note)
         if event == BurstEvent.MEANS:
             is_first = board not in self._means
             self._means[board].setdefault(number, (ms, counter))

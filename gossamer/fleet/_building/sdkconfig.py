@@ -15,6 +15,7 @@ INBOX: Final = "GOSSAMER_INBOX"
 OPEN_FRAMES: Final = "GOSSAMER_RADIO_FRAMES"
 RADIO: Final = "GOSSAMER_RADIO"
 NODE_COMPONENT: Final = FIRMWARE / "port/esp_idf/components/gossamer_node"
+_SKETCH_SETTINGS: Final = FIRMWARE / "port/arduino/fleet/gs_sketch_build.h"
 _SETTING: Final = re.compile(r"CONFIG_(\w+)=(.*)|# CONFIG_(\w+) is not set")
 
 
@@ -26,6 +27,7 @@ class RadioOptions:
     inbox: int
     open_frames: int
     file: Path
+    is_fixed: bool = False  # The sizes are those of the Arduino library, which a sketch cannot change.
 
 
 def declared(option: str) -> tuple[range, int]:
@@ -66,6 +68,12 @@ def _project_of(app: Path) -> Path:
 def project_settings(app: Path) -> dict[str, tuple[str, str]]:
     """Return the settings of the project around an application, as `read_settings` does."""
     return _read_settings(_project_of(app))
+
+
+def sketch_radio_options() -> RadioOptions:
+    """Return the options with which the Arduino library is compiled."""
+    sizes = dict(re.findall(r"#define CONFIG_(\w+) (\d+)", _SKETCH_SETTINGS.read_text("utf-8")))
+    return RadioOptions(True, int(sizes[INBOX]), int(sizes[OPEN_FRAMES]), _SKETCH_SETTINGS, is_fixed=True)
 
 
 def read_radio_options(app: Path) -> RadioOptions:

@@ -74,6 +74,8 @@ class RadioReport:
             return None
         raised = {name: size for name, size in self.needed.items() if size > self.sizes[name]}
         limits = {INBOX: declared(INBOX)[0][-1], OPEN_FRAMES: declared(OPEN_FRAMES)[0][-1], REASSEMBLY: _REASSEMBLY_MAX}
+        if self.options.is_fixed:
+            limits |= {INBOX: self.options.inbox, OPEN_FRAMES: self.options.open_frames}
         if not raised or any(size > limits[name] for name, size in raised.items()):
             return "send less: choose a smaller model, fewer policy.bits or fewer fleet.peers"
         steps = [f"reassembly = {raised.pop(REASSEMBLY)} under [link]"] if REASSEMBLY in raised else []

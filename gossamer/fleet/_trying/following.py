@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -12,6 +12,7 @@ from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.narration import BURST_EVENT
 from gossamer.fleet._trying.scoring import Answers, count_lessons
 from gossamer.fleet.boards import Air, Event
+from gossamer.fleet.trace import Trace
 from gossamer.fleet.watch import Watcher
 from gossamer.report import TRACE_ENDED
 
@@ -27,19 +28,29 @@ class Follower:
         self.answers = [Answers() for _ in air.boards]
         self.ignoring_region: set[int] = set()  # The boards whose program does not crop its pictures.
         self._fleet, self._air, self._watcher = fleet, air, watcher
-        margin_ms = _MARGIN_MS + 1000 * fleet.own.front.step // fleet.own.front.rate_hz
-        ends = [
-            (int(board.trace.ms[::-1][board.trace.is_read[::-1].argmax()]) + margin_ms, board.number)
-            for board in air.boards
-            if board.trace.is_read.any()
-        ]
-        self._ends = deque(sorted(ends))
+        self._ends = self._trace_ends()
         # A note arrives before the events of its step, which may hold the label that it is about.
         self._notes: deque[tuple[int, int, int, int]] = deque()
         watcher.statuses.is_tried = True
         watcher.on_lesson = lambda board, outcome, label: self._notes.append((air.ms, board, outcome, label))
         self._burst_events: deque[Event] = deque()
         watcher.on_burst = lambda board, text: self._burst_events.append(Event(board, BURST_EVENT, air.ms, (text,)))
+
+    def play(self, traces: Sequence[Trace]) -> None:
+        """Let the boards sense other traces from now on, before theirs have ended."""
+        for board, trace in zip(self._air.boards, traces, strict=True):
+            self._air.play(board, trace)
+        self._ends = self._trace_ends()
+
+    def _trace_ends(self) -> deque[tuple[int, int]]:
+        front = self._fleet.own.front
+        margin_ms = _MARGIN_MS + 1000 * front.step // front.rate_hz
+        ends = [
+            (int(board.trace.ms[::-1][board.trace.is_read[::-1].argmax()]) + margin_ms, board.number)
+            for board in self._air.boards
+            if board.trace.is_read.any()
+        ]
+        return deque(sorted(ends))
 
     def hear(self, ms: int, frame: bytes) -> None:
         """Pass a frame to the watcher, which must know by then whose trace has ended."""

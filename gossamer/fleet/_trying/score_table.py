@@ -10,6 +10,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._trying.baseline import count_commonest, is_like_constant
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
+from gossamer.fleet._trying.results_wait import NO_RESULT
 from gossamer.fleet._trying.scoring import SHORT_TRACE, count_unknown, follows_reports, has_events
 from gossamer.fleet.score import Score
 
@@ -43,7 +44,8 @@ def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     if fleet.own.unknown_below and any(score.accuracy >= 0 for score in scores):
         lines.append('"held-out" is the accuracy that on_round reports, before fleet.unknown_below rejects any answer')
     for text in dict.fromkeys(text for score in scores for text in score.notes):
-        lines.append(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (called at once)
+        who = _boards(scores, lambda score: text in score.notes)  # noqa: B023 (called at once)
+        lines.append(f"warning: {who}: {text}" if text.startswith(NO_RESULT) else f"{who}: {text}")
     return lines
 
 
@@ -116,7 +118,7 @@ def unit_of(fleet: Fleet) -> str:
 
 
 def _has_many_unknown(score: Score) -> bool:
-    return count_unknown(score) >= max(2, _MANY_UNKNOWN * score.windows)
+    return not score.lacks_result and count_unknown(score) >= max(2, _MANY_UNKNOWN * score.windows)
 
 
 def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
@@ -142,12 +144,16 @@ def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
 
 def _constant_warning(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     """Warn of boards that gain nothing over the constant answer, in a fleet that is scored by its windows."""
-    affected = list(filter(is_like_constant, scores))
+
+    def is_affected(score: Score) -> bool:
+        return not score.lacks_result and is_like_constant(score)
+
+    affected = list(filter(is_affected, scores))
     if not affected or fleet.learner.learns_normal or has_events(fleet):
         return
     share = share_text(sum(map(count_commonest, affected)), sum(score.windows for score in affected))
     yield (
-        f"warning: {_boards(scores, is_like_constant)} did no better than the constant answer ({share}), beyond "
+        f"warning: {_boards(scores, is_affected)} did no better than the constant answer ({share}), beyond "
         f"chance; check that the {unit_of(fleet)} tell the classes apart, and teach more of each class"
     )
 
