@@ -1,6 +1,6 @@
 /* All transports of ESPHome give every frame to all boards, so gs_esphome.c picks those that are meant. */
 #include "../../firmware/port/esphome/components/gossamer/board/gs_esphome.c"
-#include "../core/check.h"
+#include "../check.h"
 
 static bool was_taken;
 

@@ -20,13 +20,18 @@ from gossamer.cli import _fleet_owner, main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.image import data_key
 from gossamer.fleet.journal import read_journal
+from gossamer.fleet.owner import Owner
 from gossamer.fleet.partitions import places_of, table_of
 from gossamer.fleet.replay import replay
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from gossamer.record import read_run
-from gossamer.spec.constants import Note
+from gossamer.spec.constants import HEADER_BYTES, BurstEvent, MessageType, Note
+from gossamer.spec.messages import Metrics
+from gossamer.spec.wire import Header
+from tests.fleet.releasing import needs_mbedtls
 from tests.fleet.sensors import write_fleet
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import FLEET_FOLDERS, NODE, RADIO, SERIAL, WARNINGS, build, command
@@ -82,12 +87,17 @@ def test_a_board_copes_with_a_silent_or_restrictive_broker_and_with_bursts(tmp_p
 class Home:
     """Hold a board that teaches and one that is told nothing; both ask what they know five times a second."""
 
-    def __init__(self, folder: Path, changes: dict[str, str], stack: ExitStack) -> None:
+    def __init__(self, folder: Path, changes: dict[str, str], stack: ExitStack, has_bursts: bool = False) -> None:
         self.built = folder / "out"
         sets = ["--set=fleet.round_every_s=1", "--set=fleet.journal=broker", "--set=fleet.home=teach"]
+        cipher = []
+        if has_bursts:
+            sets = ["--set=model.bursts=true", "--set=model.burst_rounds=4"]
+            cipher = ["-DGS_HAS_PSA", "-lmbedcrypto"]
         assert main(["fleet", "build", str(write_fleet(folder / "fleet", 20, ())), "-o", str(self.built), *sets]) == 0
         image, key = (self.built / "experiment.bin").read_bytes(), bytes.fromhex((self.built / "fleet.key").read_text())
-        program = build(folder, changes, Path(__file__).with_name("features.c"))
+        self.data_key = data_key(image, key)
+        program = build(folder, changes, Path(__file__).with_name("features.c"), *cipher)
         self.boards = [Board(folder, program, number, image, key, table_of(4)) for number in range(2)]
         for board in self.boards:
             stack.callback(board.cut)
@@ -171,6 +181,56 @@ def test_a_fleet_works_at_the_example_broker_and_learns_while_that_is_silent(bro
             owner.publish("here/0", b"")
             until(lambda: owner.take(1) == ("here/0", b""))
             assert (owner.take(30) or ("", b""))[1], "the board says again that it is there"
+
+
+@needs_mosquitto
+@needs_mbedtls
+@pytest.mark.realtime
+@pytest.mark.parametrize("is_allowed", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_teachers_broadcast_at_the_example_broker_even_with_its_former_access_list(
+    is_allowed: bool,
+    broker: Broker,  # noqa: F811
+    tmp_path: Path,
+) -> None:
+    if not is_allowed:
+        acl = broker.folder / "acl"
+        acl.write_text(acl.read_text().replace("pattern read gossamer/+/to/all/from/+", ""))
+        os.kill(broker.pid, signal.SIGHUP)
+    address = Address.parse(f"mqtts://coordinator@127.0.0.1:{broker.port}")
+    with ExitStack() as stack:
+        home = Home(tmp_path, {}, stack, has_bursts=True)
+        owner = stack.enter_context(closing(Client(address, "shaker", "test", probe_bytes=None)))
+        owner.subscribe("#")
+        for board in home.boards:
+            user, uri = str(board.node), f"mqtt://127.0.0.1:{broker.plain_port}"
+            board.tell(
+                wifi_ssid="a network", broker_uri=uri, run="shaker", mqtt_user=user, mqtt_pass=broker.secret(user)
+            )
+            board.start({"TEACHES": "1"})
+        routes = follow_burst(owner, home)
+    topics = ["to/all/from/0", "to/all/from/1", *([] if is_allowed else ["here/0", "here/1"])]
+    assert routes == {(topic, 65534) for topic in topics}
+    assert not any("into reach" in board.said for board in home.boards)
+
+
+def follow_burst(client: Client, home: Home) -> set[tuple[str, int]]:
+    """Wait until both boards have the same result, and return the topic and `dst` of all frames with weights."""
+    owner = Owner(home.data_key)
+    routes = set()
+    crcs = {}
+    finished: set[int] = set()
+    while len(finished) < 2 or crcs[0] != crcs[1]:
+        topic, frame = client.take(30) or pytest.fail("the boards fall silent without a common result")
+        if len(frame) >= HEADER_BYTES and (head := Header.of(frame)).type == MessageType.SEGMENT:
+            routes.add((topic, head.dst))
+        if (heard := owner.hear(0, frame)) is None:
+            continue
+        for entry in heard.told:
+            if entry.kind is Note.REPORT:
+                crcs[heard.board] = Metrics.parse(entry.data).tensor_crcs
+            elif entry.kind is Note.BURST and entry.data[0] in (BurstEvent.FINISHED, BurstEvent.ADOPTED):
+                finished.add(heard.board)
+    return routes
 
 
 def fetch(meet: list[str], out: Path, capfd: pytest.CaptureFixture[str]) -> None:
