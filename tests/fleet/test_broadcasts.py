@@ -3,15 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
+from gossamer._network.shaping import LinkModel
+from gossamer.experiment import load_fleet
 from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
+from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, Work
+from gossamer.fleet._trying.playing import idle_trace
+from gossamer.fleet.boards import Air, Board, Message
+from gossamer.fleet.image import build_fleet_image
 from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.test_espnow import KEY, MTU, STALL, lost
+from tests.fleet.test_rows import WITH_RANGES, write_fleet
 
 PACKET = 242  # The bytes of a frame that fill one packet.
 BROADCAST_S = 9.346e-3 * 2.896 / 3.210  # The turn of a full packet, as test_espnow.py derives it.
@@ -103,3 +111,76 @@ def test_a_broadcast_counts_as_lost_by_the_share_of_the_boards_whose_buffers_ove
     assert (got[0, 1], got[2, 1], lost(report), report.needed[INBOX]) == (20, 60, {INBOX: 10}, 12)
     halves = [[Work(0, frame(src, 1 + at, part=(at, 2))) for at in (0, 1)] for src in (1, 2, 3)]
     assert lost(run([], *halves)[1].report()) == {REASSEMBLY: 1}
+
+
+class ScriptedAir(Air):
+    """Five boards without programs, which send what a test gives them."""
+
+    def __init__(self, folder: Path, is_timed: bool, inbox: int = 64) -> None:
+        fleet = write_fleet(folder, WITH_RANGES)
+        super().__init__(Path(), build_fleet_image(fleet), bytes(32), [idle_trace("", fleet)] * 5, folder / "run")
+        self.set_ids([50, 51, 52, 53, 54])
+        self.is_timed = is_timed
+        self.radio = RadioModel(RadioOptions(True, inbox, 4, folder), 5, MTU, 2, self.unheard, ids=self.ids)
+        self.losers: list[int] = []
+        self.lost = self.losers.append
+        self._script: dict[int, list[bytes]] = {}
+        for board in self.boards:
+            board.say = lambda messages: None
+
+    def carry(self, script: dict[int, list[bytes]]) -> list[int]:
+        """Let boards send these frames at once, and return how many each board gets."""
+        self._script = script
+        self.ms += 10_000
+        self._let_go(self.boards, lambda board: [], self.owner)
+        return [len(board.coming) for board in self.boards]
+
+    def _hand(self, number: int, frame: bytes) -> None:
+        self.boards[number].coming.append(frame)
+
+    def _collect(self, running: Sequence[Board]) -> dict[int, list[Message]]:
+        return {number: [(Line.FRAME.code, data) for data in self._script.get(number, [])] for number in range(5)}
+
+
+@pytest.mark.parametrize("is_timed", [False, True])
+def test_the_air_draws_a_broadcast_for_each_board_that_hears_its_transmitter(is_timed: bool, tmp_path: Path) -> None:
+    air = ScriptedAir(tmp_path, is_timed)
+    air.unheard.update([(1, 4), (3, 0)])
+    copies = iter([1, 0, 2] * 7)  # For the boards 0, 2 and 3.
+    air.fate = lambda frame: [frame] * next(copies)
+    assert air.carry({1: [frame(53, seq) for seq in range(7)]}) == [7, 0, 0, 14, 0]
+    assert air.losers == [1, 1]  # A third of seven frames.
+
+    asked = []
+    air.fates_at = lambda frame, sender, receivers: asked.append((sender, receivers)) or [[frame]] * len(receivers)
+    air.fate = lambda frame: []
+    assert air.carry({1: [frame(53, 8), frame(53, 9, dst=50), frame(51, 1, dst=50)]}) == [2, 0, 1, 1, 0]
+    assert asked == [(51, [50, 52, 53]), (51, [50])]
+
+
+def test_an_untimed_broadcast_that_overflows_one_inbox_still_reaches_the_others(tmp_path: Path) -> None:
+    """Board 0 does not read while it sends 50 packets, and its inbox holds 20 of the 44 that come meanwhile."""
+    air = ScriptedAir(tmp_path, is_timed=False, inbox=4)
+    script = {0: [frame(50, seq, dst=9) for seq in range(50)], 1: [frame(51, seq) for seq in range(44)]}
+    assert air.carry(script) == [20, 0, 44, 44, 44] and air.losers == [1] * 6
+
+
+def test_collisions_and_lost_packets_are_those_of_the_transmitter(tmp_path: Path) -> None:
+    air = ScriptedAir(tmp_path, is_timed=True)
+    air.unheard.update([*HIDDEN, (1, 3), (1, 4), (2, 3), (2, 4)])
+    same = [frame(54, seq) for seq in range(200)]
+    got = air.carry({1: same, 2: same})[0]
+    assert got < 200 and Counter(air.losers) == {1: 200 - got // 2, 2: 200 - got // 2}
+    air.packet_loss = 0.5
+    arrived = []
+    for repeater in 1, 2:
+        air.carry({repeater: same})
+        arrived.append(set(air.boards[0].coming))
+    assert len(arrived[0] | arrived[1]) == pytest.approx(150, abs=18)
+
+
+def test_link_loss_is_drawn_for_each_link_of_the_transmitter(tmp_path: Path) -> None:
+    links = LinkModel(load_fleet(write_fleet(tmp_path, WITH_RANGES).path, ["link.loss=0.25"]).rules.plan())
+    first, second = ([bool(got) for got in links.fates_at(frame(9, 1), sender, range(10, 810))] for sender in (1, 2))
+    assert sum(first) == pytest.approx(600, abs=40)
+    assert sum(a or b for a, b in zip(first, second, strict=True)) == pytest.approx(750, abs=22)

@@ -85,20 +85,27 @@ def test_a_board_copes_with_a_silent_or_restrictive_broker_and_with_bursts(tmp_p
 
 
 class Home:
-    """Hold a board that teaches and one that is told nothing; both ask what they know five times a second."""
+    """Hold a board that teaches and one that is told nothing; both ask what they know five times a second.
+
+    A fleet with bursts has three boards, which its test starts itself.
+    """
 
     def __init__(self, folder: Path, changes: dict[str, str], stack: ExitStack, has_bursts: bool = False) -> None:
         self.built = folder / "out"
         sets = ["--set=fleet.round_every_s=1", "--set=fleet.journal=broker", "--set=fleet.home=teach"]
         cipher = []
+        count = 3 if has_bursts else 2  # Two teachers would address each other.
         if has_bursts:
             sets = ["--set=model.bursts=true", "--set=model.burst_rounds=4"]
             cipher = ["-DGS_HAS_PSA", "-lmbedcrypto"]
-        assert main(["fleet", "build", str(write_fleet(folder / "fleet", 20, ())), "-o", str(self.built), *sets]) == 0
+        assert (
+            main(["fleet", "build", str(write_fleet(folder / "fleet", 20, (), count)), "-o", str(self.built), *sets])
+            == 0
+        )
         image, key = (self.built / "experiment.bin").read_bytes(), bytes.fromhex((self.built / "fleet.key").read_text())
         self.data_key = data_key(image, key)
         program = build(folder, changes, Path(__file__).with_name("features.c"), *cipher)
-        self.boards = [Board(folder, program, number, image, key, table_of(4)) for number in range(2)]
+        self.boards = [Board(folder, program, number, image, key, table_of(4)) for number in range(count)]
         for board in self.boards:
             stack.callback(board.cut)
 
@@ -208,18 +215,18 @@ def test_teachers_broadcast_at_the_example_broker_even_with_its_former_access_li
             )
             board.start({"TEACHES": "1"})
         routes = follow_burst(owner, home)
-    topics = ["to/all/from/0", "to/all/from/1", *([] if is_allowed else ["here/0", "here/1"])]
-    assert routes == {(topic, 65534) for topic in topics}
+    kinds = ["to/all/from"] if is_allowed else ["to/all/from", "here"]
+    assert routes == {(f"{kind}/{board}", 65534) for kind in kinds for board in range(3)}
     assert not any("into reach" in board.said for board in home.boards)
 
 
 def follow_burst(client: Client, home: Home) -> set[tuple[str, int]]:
-    """Wait until both boards have the same result, and return the topic and `dst` of all frames with weights."""
+    """Wait until all boards have the same result, and return the topic and `dst` of all frames with weights."""
     owner = Owner(home.data_key)
     routes = set()
     crcs = {}
     finished: set[int] = set()
-    while len(finished) < 2 or crcs[0] != crcs[1]:
+    while len(finished) < len(home.boards) or len(set(crcs.values())) > 1:
         topic, frame = client.take(30) or pytest.fail("the boards fall silent without a common result")
         if len(frame) >= HEADER_BYTES and (head := Header.of(frame)).type == MessageType.SEGMENT:
             routes.add((topic, head.dst))
@@ -227,7 +234,7 @@ def follow_burst(client: Client, home: Home) -> set[tuple[str, int]]:
             continue
         for entry in heard.told:
             if entry.kind is Note.REPORT:
-                crcs[heard.board] = Metrics.parse(entry.data).tensor_crcs
+                crcs[heard.board] = tuple(Metrics.parse(entry.data).tensor_crcs)
             elif entry.kind is Note.BURST and entry.data[0] in (BurstEvent.FINISHED, BurstEvent.ADOPTED):
                 finished.add(heard.board)
     return routes
