@@ -108,7 +108,7 @@ def _report_radio(radio: RadioReport) -> dict[str, Any]:
     for name, count in radio.lost.items():
         if count:
             print(f"  {count}: {_CAUSES[name]} ({name} is {radio.sizes[name]}, the peak was {radio.needed[name]})")
-    if lost:
+    if radio.fix:
         print(f"  fix: {radio.fix}")
     if lost and not is_on:
         print(f"  the results above are without this loss, because the project does not set CONFIG_{RADIO}=y")

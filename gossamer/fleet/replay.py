@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import zlib
 from collections import defaultdict
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.fleet._releases.editions import Editions
@@ -12,10 +13,12 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32, given_rows_of
 from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, NoJournalError, read_journal
 from gossamer.fleet.twin import KEY, SolvingTwin, Twin, tensor_crcs
-from gossamer.spec.constants import Note
+from gossamer.spec.constants import EVERYBODY, MessageType, Note
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Header, pack_frame, parse_frame
+
+_REPEATED: Final = 1 << 31  # In the word `round` of a SEGMENT; this is GS_BURST_REPEATED.
 
 
 @dataclass(frozen=True, order=True)
@@ -70,6 +73,17 @@ def replay(folder: FleetFolder) -> list[Replayed]:
             "no journal has a complete round after the start of a chapter", str(folder.path), "record for longer"
         )
     return [life.found for life in lives]
+
+
+def _fingerprint(data: bytes) -> tuple[Header, int]:
+    """Return the header and CRC of a frame, without what the radio changes in a broadcast.
+
+    Its word `round` holds the burst's number there, and a board that repeats it may address it to a single board.
+    """
+    head = Header.of(data)
+    if head.type == MessageType.SEGMENT and (head.dst == EVERYBODY or head.round & _REPEATED):
+        data = pack_frame(replace(parse_frame(data, None), dst=EVERYBODY, round=0), KEY)
+    return Header.of(data), zlib.crc32(data)
 
 
 class _Life:
@@ -131,7 +145,7 @@ class _Life:
                 return self._compare(Metrics.parse(data))
             if kind is Note.FRAME:
                 data = pack_frame(parse_frame(data, None), KEY)
-                self._taken.append((ms, self._round, Header.of(data), zlib.crc32(data)))
+                self._taken.append((ms, self._round, *_fingerprint(data)))
                 self.found.frames += 1
         except (FrameError, MalformedError):
             return None  # the board could not read it either
@@ -161,7 +175,8 @@ class _Life:
             if ours != theirs:
                 return name
         for frame in self._made:  # only now: those of a round that differs would accuse the boards that took them
-            self._sent[Header.of(frame)].add(zlib.crc32(frame))
+            head, crc = _fingerprint(frame)
+            self._sent[head].add(crc)
         self._made.clear()
         self._round = report.words["round"] + 1
         self.found.rounds += 1

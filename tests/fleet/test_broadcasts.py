@@ -15,11 +15,15 @@ from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, Work
 from gossamer.fleet._trying.playing import idle_trace
 from gossamer.fleet.boards import Air, Board, Message
+from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image
-from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType
-from gossamer.spec.wire import Frame, pack_frame
+from gossamer.fleet.replay import replay
+from gossamer.runs.trying import SURE, TryRequest, try_boards
+from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType, Note
+from gossamer.spec.wire import Frame, Header, pack_frame
+from tests.fleet.sensors import notes_of
 from tests.fleet.test_espnow import KEY, MTU, STALL, lost
-from tests.fleet.test_rows import WITH_RANGES, write_fleet
+from tests.fleet.test_rows import LIMITED, WITH_RANGES, rows_at, write_fleet
 
 PACKET = 242  # The bytes of a frame that fill one packet.
 BROADCAST_S = 9.346e-3 * 2.896 / 3.210  # The turn of a full packet, as test_espnow.py derives it.
@@ -184,3 +188,14 @@ def test_link_loss_is_drawn_for_each_link_of_the_transmitter(tmp_path: Path) -> 
     first, second = ([bool(got) for got in links.fates_at(frame(9, 1), sender, range(10, 810))] for sender in (1, 2))
     assert sum(first) == pytest.approx(600, abs=40)
     assert sum(a or b for a, b in zip(first, second, strict=True)) == pytest.approx(750, abs=22)
+
+
+@pytest.mark.long
+def test_a_replay_confirms_broadcasts_even_if_they_were_repeated(tmp_path: Path) -> None:
+    fleet = write_fleet(tmp_path, LIMITED, a=rows_at(0), b=rows_at(1), c=rows_at(2), test=rows_at(0))
+    sets = ["fleet.trial={timed=true,reach=[[0,1],[1,2],[2,3]]}"]
+    out = tmp_path / "run"
+    try_boards(TryRequest(fleet.path, sets, None, None, None, None, out, SURE), print, lambda event, fleet: None)
+    folder = FleetFolder.read(out)
+    assert folder.id_of(2) in {Header.of(data).src for data in notes_of(out / "0", Note.FRAME)}
+    assert all(board.difference is None and board.confirmed == board.frames > 20 for board in replay(folder)[:3])

@@ -78,6 +78,7 @@ def test_a_sketch_is_not_told_to_change_buffers_that_are_fixed() -> None:
     sizes = {INBOX: 12, OPEN_FRAMES: 4, REASSEMBLY: 2}
     report = RadioReport(options, 9, {INBOX: 1}, sizes, sizes | {INBOX: 13}, 1.0)
     assert mentions(str(report.fix), "smaller model")
+    assert replace(report, messages=51).fix is None
     assert replace(report, needed=sizes | {REASSEMBLY: 3}).fix == "set reassembly = 3 under [link]"
 
 

@@ -43,6 +43,7 @@ _LOAD_S: Final = 60  # The channel's load is averaged over so long.
 _LOAD_S_MIN: Final = 10  # In a shorter run, it is averaged over the run, but at least over so long.
 _WAITING_BYTES_MAX: Final = 32 << 20
 _WORK_BYTES: Final = 200  # This is about the memory of a `Work`, apart from its frame.
+_HARMLESS_SHARE: Final = 0.02  # A sketch is not told to send less in order to save fewer messages than this.
 _ROUNDING: Final = 1e-6  # A sum of shares may exceed a whole number by this much.
 # The loops over all frames use these, because an attribute of an enumeration is slow to look up.
 _SEGMENT: Final = MessageType.SEGMENT.value
@@ -69,12 +70,14 @@ class RadioReport:
 
     @property
     def fix(self) -> str | None:
-        """Say how to prevent the losses, if there are any."""
+        """Say how to prevent the losses, if there are any that are worth it."""
         if not any(self.lost.values()):
             return None
         raised = {name: size for name, size in self.needed.items() if size > self.sizes[name]}
         limits = {INBOX: declared(INBOX)[0][-1], OPEN_FRAMES: declared(OPEN_FRAMES)[0][-1], REASSEMBLY: _REASSEMBLY_MAX}
         if self.options.is_fixed:
+            if REASSEMBLY not in raised and sum(self.lost.values()) < _HARMLESS_SHARE * self.messages:
+                return None
             limits |= {INBOX: self.options.inbox, OPEN_FRAMES: self.options.open_frames}
         if not raised or any(size > limits[name] for name, size in raised.items()):
             return "send less: choose a smaller model, fewer policy.bits or fewer fleet.peers"
