@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -77,6 +78,14 @@ def test_addressed_packets_of_hidden_boards_cost_time_but_arrive() -> None:
     assert got == {(0, 1): 100, (0, 2): 100} and 2 < radio.air_s / (200 * 9.346e-3) < 3.2
     got, radio = run([], stream(1, 100, dst=0), stream(2, 100, dst=3), [], unheard=(*HIDDEN, (2, 0), (1, 3)))
     assert got == {(0, 1): 100, (3, 2): 100} and radio.air_s == pytest.approx(200 * 9.346e-3, rel=1e-3)
+
+
+def test_an_addressed_packet_is_sent_eight_times_at_most() -> None:
+    """Among 30 boards that do not hear each other, nearly every attempt overlaps with another."""
+    walls = list(permutations(range(1, 31), 2))
+    radio = RadioModel(RadioOptions(True, 64, 4, Path("sdkconfig")), 31, MTU, 2, walls)
+    radio.step({0: [], **{src: stream(src, 1, dst=0) for src in range(1, 31)}}, 500)
+    assert len(radio.take_arrivals()) == 30 and 7.8 < radio.air_s / (30 * 9.346e-3) < 8.001
 
 
 def test_a_board_between_two_busy_rooms_gets_its_turn() -> None:
