@@ -106,6 +106,11 @@ class Program:
         return _hash(meant + "".join(f" {name}" for name in self.metrics))
 
     @property
+    def tells_peers_apart(self) -> bool:
+        """Whether the class asks which peer a message is from, or keeps something for each peer."""
+        return bool("heard" in self.entries or self.needs["needs_senders"] or by_peers(self.read))
+
+    @property
     def learns(self) -> bool:
         """Whether the class takes part in learning, by changing weights or by reading gradients or messages."""
         return bool(self._blamed or self.entries & {"see_gradient", "merge"} or "own values" in self.uses)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from gossamer.experiment import Fleet
 from gossamer.spec.constants import (
@@ -16,10 +16,14 @@ from gossamer.spec.constants import (
     BURST_SAMPLES_PER_SPLIT,
     BURST_SHARING_ROUNDS,
     BURST_SOLO_MS,
+    BURST_SPEAKERS,
     BURST_SPLIT_MAX,
     BURST_SPLIT_MS_MAX,
     BURST_STATED_ROUNDS,
+    BURST_TURNS_MIN,
 )
+
+_ALL_PEERS: Final = 5  # So many teachers are all each other's peers.
 
 
 class BurstLength(NamedTuple):
@@ -39,6 +43,31 @@ def round_new_word(fleet: Fleet) -> int:
     return fleet.own.round_new
 
 
+def _has_fixed_rounds(fleet: Fleet) -> bool:
+    bursts = fleet.bursts
+    assert bursts is not None
+    return bool(bursts.states_rounds or bursts.has_means or fleet.rule_file or "adaloss" in fleet.rules.schedule.policy)
+
+
+def obstacle_to_turns(fleet: Fleet) -> str | None:
+    """Name the option that keeps teachers from taking turns, if there is one (SPEC.md 16.15)."""
+    policy = fleet.rules.policy
+    if fleet.own.pairs:
+        return "fleet.links"
+    if (program := policy.program) is not None:
+        return "a rule that tells its peers apart" if program.tells_peers_apart else None
+    return None if policy.name in ("gist", "dpsgd", "epidemic", "topk") else f"the policy {policy.name}"
+
+
+def speakers(fleet: Fleet, teachers: int) -> int:
+    """Return how many of so many teachers send in each round."""
+    assert fleet.bursts is not None
+    if obstacle_to_turns(fleet) or (fleet.rules.policy.name != "gist" and teachers <= _ALL_PEERS):
+        return teachers
+    needed = math.ceil(teachers / fleet.bursts.rounds) if _has_fixed_rounds(fleet) else 0
+    return min(teachers, max(needed, BURST_SPEAKERS))
+
+
 def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> BurstLength:
     """Return the first burst of teachers that hear each other, and have so many samples in all.
 
@@ -46,16 +75,18 @@ def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Burs
     """
     bursts, rules = fleet.bursts, fleet.rules
     assert bursts is not None
-    all_air_ms = teachers * air_ms if teachers > 1 else 0
+    sending = speakers(fleet, teachers)
+    all_air_ms = sending * air_ms if teachers > 1 else 0
     weights = sum(place.stop - place.start for _, place in rules.network.tensors[::2])
     training_ms = weights * rules.train.batch * rules.train.local_steps // BURST_PRODUCTS_PER_MS
     round_ms = max(all_air_ms, training_ms, BURST_ROUND_MS_MIN)
-    is_fixed = bursts.states_rounds or bursts.has_means or fleet.rule_file or "adaloss" in rules.schedule.policy
-    wanted = 1 if is_fixed else math.ceil(samples / BURST_SAMPLES_PER_SPLIT)
+    is_fixed = _has_fixed_rounds(fleet)
+    for_turns = math.ceil(BURST_TURNS_MIN * teachers / (sending * bursts.rounds)) if teachers else 1
+    wanted = 1 if is_fixed else max(math.ceil(samples / BURST_SAMPLES_PER_SPLIT), for_turns)
     split = max(1, min(wanted, BURST_SPLIT_MAX, BURST_SPLIT_MS_MAX // round_ms))
     period_ms = max(split * round_ms if split > 1 else all_air_ms, BURST_PERIOD_MS if teachers > 1 else BURST_SOLO_MS)
     if rules.model.weights and not is_fixed:  # Given weights add rounds, as far as those fit the caller's period.
-        wanted = math.ceil((samples + BURST_GIVEN_SAMPLES) / BURST_SAMPLES_PER_SPLIT)
+        wanted = max(math.ceil((samples + BURST_GIVEN_SAMPLES) / BURST_SAMPLES_PER_SPLIT), for_turns)
         split = max(1, min(wanted, BURST_SPLIT_MAX, period_ms // round_ms))
     steps = bursts.rounds + BURST_SHARING_ROUNDS
     return BurstLength(steps * split - BURST_SHARING_ROUNDS // 2 * (split + 1), steps * split, steps * period_ms)

@@ -10,10 +10,11 @@ from typing import Final
 from gossamer._network import Channel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, RadioSection
+from gossamer.fleet._building.burst_length import obstacle_to_turns, speakers
 from gossamer.fleet._building.outlines import lacks_room_for_outlines
 from gossamer.fleet._building.wear import round_messages
 from gossamer.spec import Roles
-from gossamer.spec.constants import BURST_SHARING_ROUNDS, HEADER_BYTES, SEAL_BYTES, TAG_BYTES, Block
+from gossamer.spec.constants import BURST_ADDRESSED_MAX, BURST_TEACHERS_MAX, BURST_SHARING_ROUNDS, HEADER_BYTES, SEAL_BYTES, TAG_BYTES, Block
 from gossamer.spec.image import pack_block
 
 _FRAGMENT_BYTES: Final = 240  # of a frame, in one ESP-NOW packet
@@ -51,6 +52,19 @@ def check_roles(fleet: Fleet, roles: Roles) -> None:
         )
 
 
+def _crowd_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
+    if boards > BURST_ADDRESSED_MAX and fleet.rules.policy.name != "local" and (obstacle := obstacle_to_turns(fleet)):
+        yield (
+            f"warning: with {obstacle}, teachers cannot take turns, so more than {BURST_ADDRESSED_MAX} of them learn "
+            f"slowly and less well; remove it, or teach only some of the {boards} boards"
+        )
+    elif boards > BURST_TEACHERS_MAX:
+        yield (
+            f"warning: at most {BURST_TEACHERS_MAX} teachers take part in a burst, so teach only so many of the "
+            f"{boards} boards, or split the fleet; the others still get the result"
+        )
+
+
 def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
     """Yield the hint for a network without bursts, and the warnings for one with them."""
     if (bursts := fleet.bursts) is None:
@@ -60,7 +74,8 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
                 "idle; they keep their samples, and bursts = false hides this hint"
             )
         return
-    if (burst_s := (bursts.rounds + BURST_SHARING_ROUNDS) * boards * air_ms(fleet) / 1000) > _SLOW_S:
+    yield from _crowd_cautions(fleet, boards)
+    if (burst_s := (bursts.rounds + BURST_SHARING_ROUNDS) * speakers(fleet, boards) * air_ms(fleet) / 1000) > _SLOW_S:
         yield (
             f"warning: if all {boards} boards are taught, a burst takes {burst_s / 60:.0f} minutes, because its rounds "
             f"wait for ESP-NOW's airtime; {_SEND_LESS}"

@@ -31,9 +31,6 @@
 #include "gs_spacing.h"
 #include "gs_tallies.h"
 
-#include <stdlib.h>
-#include <stdio.h>
-#define TRIAL(name, usual) (getenv("T_" name) ? (unsigned)atoi(getenv("T_" name)) : (usual))
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
@@ -242,9 +239,9 @@ typedef struct {
 typedef struct {
     bool are_broadcast;
     bool are_taken;    /* There are more teachers than turns. */
-    bool has_turn;     /* This board trains and sends. */
-    uint32_t messages; /* that it has overheard since the round began */
-    uint32_t crowding; /* the same, of the last rounds */
+    uint32_t burst; /* to which the next two belong */
+    uint32_t backoff; /* A board with corrections leaves out so many rounds for each extra turn. */
+    uint64_t heard; /* the roster of the teachers that were heard since the round began */
 } gs_turns_t;
 
 /* Whose weights a member has gone without in its present burst. All sets are rosters. */

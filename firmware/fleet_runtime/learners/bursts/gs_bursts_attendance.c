@@ -102,15 +102,6 @@ uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
     return has_heard_well && gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES) ? 0 : bursts->attendance.missed & bursts->call.roster;
 }
 
-static uint32_t attendance_count(uint64_t roster)
-{
-    uint32_t count = 0;
-    for (; roster; roster &= roster - 1) {
-        ++count;
-    }
-    return count;
-}
-
 /* In a crowd, some pair of teachers always has a bad link. Only the leader's weights become the result, so the others ask
    for a repeat only if they were cut off from many. */
 bool gs_attendance_wants_repeat(const gs_fleet_t *fleet)
@@ -118,7 +109,7 @@ bool gs_attendance_wants_repeat(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint64_t missed = gs_attendance_missed(fleet);
     return missed && (!bursts->turns.are_taken || bursts->rank == bursts->call.leader ||
-                      ATTENDANCE_MISSED_SHARE * attendance_count(missed) >= attendance_count(bursts->call.roster));
+                      ATTENDANCE_MISSED_SHARE * gs_roster_count(missed) >= gs_roster_count(bursts->call.roster));
 }
 
 /* A teacher whose bit of the roster another one shares must also have been heard of during this burst. */

@@ -55,7 +55,6 @@ static void broadcasts_repeat(gs_fleet_t *fleet, gs_frame_t frame)
         frame.round |= GS_BURST_REPEATED;
         const size_t len = gs_wire_pack(&frame, &fleet->key, radio->message);
         fleet->port.send(fleet->port.ctx, radio->message, len);
-        if (TRIAL("TWICE", 0) && frame.dst != GS_EVERYBODY) fleet->port.send(fleet->port.ctx, radio->message, len);
         radio->sent_bytes += (uint32_t)len;
     }
 }

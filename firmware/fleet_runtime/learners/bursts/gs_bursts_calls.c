@@ -75,7 +75,6 @@ static void calls_call(gs_fleet_t *fleet, bool is_substitute)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_news_disturb(fleet);
-    if (TRIAL("DBG", 0)) fprintf(stderr, "CALL %u t=%u n=%u trained=%d digest=%d roster=%d same=%d missed=%llx rank=%x res=%x leader=%x\n", fleet->id, gs_fleet_now(fleet), bursts->call.number, bursts->stored.trained == gs_calls_checksum(fleet, gs_calls_inputs(bursts)), bursts->stored.result.digest == bursts->tallies.census.digest, !!(bursts->stored.result.roster & gs_roster_of(fleet->id)), gs_calls_has_same_inputs(bursts), (unsigned long long)bursts->routes.shunned, bursts->rank, bursts->stored.result.rank, bursts->call.leader);
     bursts->is_substitute = is_substitute;
     bursts->call = (gs_call_t){.number = bursts->call.number + 1,
                                .called_ms = gs_fleet_now(fleet),

@@ -358,7 +358,7 @@ static bool radio_hear_weights(gs_fleet_t *fleet, const gs_frame_t *frame)
     }
     if (frame->fragment + 1 == frame->fragments) {
         gs_attendance_count_present(&bursts->attendance, frame->src);
-        ++bursts->turns.messages;
+        bursts->turns.heard |= gs_roster_of(frame->src);
     }
     return true;
 }

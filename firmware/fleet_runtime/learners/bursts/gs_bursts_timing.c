@@ -9,7 +9,6 @@
 #define TIMING_LEAD_MS 2000u /* from the call to the first round */
 #define TIMING_HOPS_PLANNED 2u /* Further ones overlap in time, and a broadcast leaves part of its planned airtime. */
 #define TIMING_HOPS_FAR 6u /* Beyond so many, much is lost and late, and a burst gets twice the time. */
-#define TIMING_TURNS_MIN 8u  /* that a teacher should get in a burst */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
 bool gs_timing_can_split(const gs_fleet_t *fleet)
@@ -30,7 +29,7 @@ static uint32_t timing_split_for(const gs_fleet_t *fleet, uint32_t samples)
     const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
     const uint32_t turns = gs_turns_speakers(fleet, teachers) * fleet->config->bursts.rounds;
     const uint32_t wanted = timing_at_least((samples + GS_BURST_SAMPLES_PER_SPLIT - 1) / GS_BURST_SAMPLES_PER_SPLIT,
-                                            (TIMING_TURNS_MIN * teachers + turns - 1) / turns);
+                                            (GS_BURST_TURNS_MIN * teachers + turns - 1) / turns);
     return gs_timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, GS_BURST_SPLIT_MAX) : 1;
 }
 
@@ -69,7 +68,7 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const uint32_t air_ms = gs_timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
     const bool is_far = gs_routes_allow_broadcasts(fleet) && gs_routes_farthest(fleet) > TIMING_HOPS_FAR;
-    const uint32_t longest_ms = (is_far ? 2 : 1) * TRIAL("SPLITMS", GS_BURST_SPLIT_MS_MAX);
+    const uint32_t longest_ms = (is_far ? 2 : 1) * GS_BURST_SPLIT_MS_MAX;
     const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
                                       longest_ms / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,

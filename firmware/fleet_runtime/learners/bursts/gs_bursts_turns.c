@@ -12,7 +12,7 @@
 
 #define TURNS_GOLDEN 0x9e3779b9u /* 2^32 divided by the golden ratio */
 #define TURNS_LISTENING 0.05f    /* A listener's own weights count so much, which bounds the pull of a tiny teacher. */
-#define TURNS_ADDRESSED_MAX 8u   /* teachers that still learn well if all send in each round */
+#define TURNS_LISTENING_FAR 0.2f /* Across several hops, a listener hears only some speakers, and has to average over rounds. */
 
 /* --- whether there are turns ------------------------------------------------------------------------------------ */
 
@@ -31,7 +31,7 @@ bool gs_turns_suit_policy(const gs_fleet_t *fleet)
    long as all teachers are each other's peers. */
 bool gs_turns_are_broadcast(const gs_fleet_t *fleet, uint32_t teachers)
 {
-    return teachers > (fleet->config->policy == GS_POLICY_GIST ? TRIAL("MIN", 2) : GS_AROUND_ALL) && gs_turns_suit_policy(fleet) &&
+    return teachers > (fleet->config->policy == GS_POLICY_GIST ? 2 : GS_AROUND_ALL) && gs_turns_suit_policy(fleet) &&
            gs_routes_allow_broadcasts(fleet) && !gs_bursts_of(fleet)->is_substitute;
 }
 
@@ -43,7 +43,7 @@ uint32_t gs_turns_speakers(const gs_fleet_t *fleet, uint32_t teachers)
     /* Even a burst that cannot grow has about one turn for each teacher. */
     const uint32_t rounds = fleet->config->bursts.rounds;
     const uint32_t needed = gs_timing_can_split(fleet) ? 0 : (teachers + rounds - 1) / rounds;
-    return gs_min_u32(teachers, needed > TRIAL("S", GS_BURST_SPEAKERS) ? needed : TRIAL("S", GS_BURST_SPEAKERS));
+    return gs_min_u32(teachers, needed > GS_BURST_SPEAKERS ? needed : GS_BURST_SPEAKERS);
 }
 
 void gs_turns_check_crowd(gs_fleet_t *fleet)
@@ -51,7 +51,7 @@ void gs_turns_check_crowd(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     uint16_t others[GS_AROUND_MAX];
     const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
-    if (bursts->has_warned_of_crowd || teachers <= TURNS_ADDRESSED_MAX || bursts->samples == 0) {
+    if (bursts->has_warned_of_crowd || teachers <= GS_BURST_ADDRESSED_MAX || bursts->samples == 0) {
         return;
     }
     bursts->has_warned_of_crowd = true;
@@ -69,7 +69,7 @@ void gs_turns_check_crowd(gs_fleet_t *fleet)
         gs_owner_log(fleet,
                      "# teachers learn slowly and less well, because fleet.links, the policy or the port keeps them "
                      "from taking turns; teach at most # boards",
-                     teachers, TURNS_ADDRESSED_MAX);
+                     teachers, GS_BURST_ADDRESSED_MAX);
     } else {
         bursts->has_warned_of_crowd = false;
     }
@@ -140,12 +140,27 @@ static bool turns_is_drawn(const turns_ring_t *ring, uint32_t round, uint32_t fr
     return (pointer + ring->length - from % ring->length) % ring->length < length;
 }
 
-/* A board with corrections also speaks in every second round, unless so many do that the others' queues overflow. */
+/* A board with corrections wants to speak in every round. Since all teachers may have some, it starts with a small chance of
+   an extra turn, raises that after a quiet round, and halves it after a crowded one. */
+static void turns_adapt_backoff(gs_burst_state_t *bursts, uint32_t teachers, uint32_t speakers)
+{
+    gs_turns_t *turns = &bursts->turns;
+    if (turns->burst != bursts->joined) {
+        turns->burst = bursts->joined;
+        turns->backoff = teachers / 2;
+    } else if (gs_roster_count(turns->heard) > 2 * speakers) {
+        turns->backoff = gs_min_u32(2 * turns->backoff + 1, 2 * teachers);
+    } else {
+        turns->backoff -= (turns->backoff + 3) / 4;
+    }
+    turns->heard = 0;
+}
+
 static bool turns_has_extra(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return gs_corrections_are_pending(fleet) && (bursts->round + fleet->id) % TRIAL("EXTRA", 1) == 0 &&
-           bursts->turns.crowding <= 3 * fleet->config->fifo;
+    const uint32_t draw = (gs_around_place_of(fleet->id) + bursts->round) * TURNS_GOLDEN;
+    return gs_corrections_are_pending(fleet) && draw <= UINT32_MAX / (1 + bursts->turns.backoff);
 }
 
 uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
@@ -156,10 +171,9 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
     ring.count = gs_routes_list_teachers(fleet, ring.ids);
     ring.ids[ring.count++] = fleet->id;
     const uint32_t speakers = gs_turns_speakers(fleet, ring.count);
-    *turns = (gs_turns_t){.are_broadcast = gs_turns_are_broadcast(fleet, ring.count),
-                          .are_taken = speakers < ring.count,
-                          .has_turn = true,
-                          .crowding = turns->crowding / 2 + turns->messages};
+    turns->are_broadcast = gs_turns_are_broadcast(fleet, ring.count);
+    turns->are_taken = speakers < ring.count;
+    turns_adapt_backoff(bursts, ring.count, speakers);
     plan->flags |= turns->are_broadcast ? GS_PLAN_BROADCASTS : 0u;
     if (!turns->are_taken) {
         return UINT64_MAX;
@@ -167,6 +181,7 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
     turns_sort(fleet, &ring);
     turns_measure(fleet, &ring);
     uint64_t others = 0;
+    bool has_turn = true;
     for (uint32_t i = 0, from = 0; i < ring.count; from += speakers * ring.lengths[i++]) {
         const uint32_t length = gs_min_u32(speakers * ring.lengths[i], ring.length);
         bool is_drawn = false;
@@ -178,12 +193,12 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
         } else if (is_drawn) { /* A teacher that speaks seldom counts more when it does. */
             plan->evidence = plan->evidence * ((float)ring.length / (float)length);
         } else {
-            turns->has_turn = turns_has_extra(fleet);
+            has_turn = turns_has_extra(fleet);
         }
     }
-    if (!turns->has_turn) {
+    if (!has_turn) {
         plan->flags |= GS_PLAN_SILENT | GS_PLAN_ONLY_SHARES;
-        plan->evidence = TURNS_LISTENING * 0.01f * (float)TRIAL("LISTEN", 100);
+        plan->evidence = gs_routes_farthest(fleet) > 2 ? TURNS_LISTENING_FAR : TURNS_LISTENING;
     }
     return others;
 }

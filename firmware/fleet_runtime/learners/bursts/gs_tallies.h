@@ -63,6 +63,15 @@ static inline uint64_t gs_roster_of(uint16_t board)
     return (uint64_t)1 << board % 64;
 }
 
+static inline uint32_t gs_roster_count(uint64_t roster)
+{
+    uint32_t count = 0;
+    for (; roster; roster &= roster - 1) {
+        ++count;
+    }
+    return count;
+}
+
 size_t gs_tally_bytes(const gs_config_t *config, const gs_learning_t *learning);
 size_t gs_tallies_bytes(const gs_config_t *config, const gs_learning_t *learning);
 
