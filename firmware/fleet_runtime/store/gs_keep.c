@@ -517,6 +517,18 @@ static uint32_t place_of(const gs_keep_t *keep, uint32_t class, uint32_t at)
     }
 }
 
+/* The class has samples. */
+static uint32_t oldest_place_of(const gs_keep_t *keep, uint32_t label)
+{
+    uint32_t oldest = place_of(keep, label, 0);
+    for (uint32_t place = oldest; place < keep->count; ++place) {
+        if (keep->labels[place] == label && keep->numbers[place] < keep->numbers[oldest]) {
+            oldest = place;
+        }
+    }
+    return oldest;
+}
+
 static uint32_t largest_class(const gs_keep_t *keep)
 {
     uint32_t largest = 0;
@@ -567,6 +579,9 @@ static uint32_t choose_place(const gs_keep_t *keep, const gs_sample_t *sample, b
             return keep->count;
         }
         from = largest_class(keep);
+        if (keep->config->bursts.rounds) {
+            return spare_persons(keep, oldest_place_of(keep, from), is_answer);
+        }
     }
     const uint32_t drawn = place_of(keep, from, gs_rng_below(gs_rng_at(rng, 1), count_of(keep, from)));
     return from == any ? drawn : spare_persons(keep, drawn, is_answer);
@@ -583,8 +598,11 @@ static bool is_trained(const gs_keep_t *keep, uint8_t label)
     return false;
 }
 
-static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_answer, gs_err_t *err)
+typedef enum { PUT_LESSON, PUT_CORRECTION, PUT_ANSWER } put_kind_t;
+
+static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, put_kind_t kind, gs_err_t *err)
 {
+    const bool is_answer = kind == PUT_ANSWER;
     uint32_t place = 0;
     while (place < keep->count && keep->numbers[place] != sample->number) {
         ++place;
@@ -618,6 +636,9 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
     const uint8_t stored = is_new ? sample->label : keep->labels[place];
     keep->labels[place] = sample->label;
     keep->quiet[place] = source;
+    if (kind == PUT_CORRECTION) {
+        keep->held_out[place] = 0;
+    }
     pack_sample(keep, place);
     keep->labels[place] = stored; /* until a correction is written, the log has to move the old record along */
     *err = gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
@@ -628,12 +649,17 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
 
 uint32_t gs_keep_put(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err)
 {
-    return put_sample(keep, sample, false, err);
+    return put_sample(keep, sample, PUT_LESSON, err);
+}
+
+uint32_t gs_keep_put_correction(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err)
+{
+    return put_sample(keep, sample, PUT_CORRECTION, err);
 }
 
 uint32_t gs_keep_put_answer(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err)
 {
-    return put_sample(keep, sample, true, err);
+    return put_sample(keep, sample, PUT_ANSWER, err);
 }
 
 gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *sample)

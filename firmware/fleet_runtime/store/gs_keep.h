@@ -1,8 +1,8 @@
 /* The samples that a board keeps, balanced by class, in memory and in flash (SPEC.md 15.4).
 
-   A new sample takes a free place or, where there is none, that of a random sample of the largest class. What nobody named
-   (`quiet`) has at most two places for each sample that somebody did. Whether a sample is held out of training is decided
-   once, by its number.
+   A new sample takes a free place or, where there is none, that of a sample of the largest class: the oldest one in a
+   fleet with bursts, and otherwise a random one. What nobody named (`quiet`) has at most two places for each sample that
+   somebody did. Whether a sample is held out of training is decided by its number, unless it corrects a mistake.
 
    Samples outlive a change of image (SPEC.md 15.10) without being rewritten. In flash a sample has the id of its class, which
    stays with the class's name; in memory it has the label that the present image gives that name. Every step of a change is one
@@ -111,6 +111,9 @@ gs_err_t gs_keep_write_stamp(gs_keep_t *keep);
 
 /* Keep a sample, or correct its label. Returns its place. GS_ERR_CHECKPOINT in *err: not in flash. */
 uint32_t gs_keep_put(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err);
+
+/* Likewise for a sample that must be trained on, so it is not held out. */
+uint32_t gs_keep_put_correction(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err);
 
 /* Likewise for a sample that a model has labelled. It is never held out, and never takes the place of one that a person
    named: if the store is full of those, the result is `count`, and nothing is kept. */

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #define GS_CLASS_SET_BYTES 32u
+#define GS_PLAN_CORRECTIONS_MAX 16u
 
 enum {
     GS_PLAN_TEACHES = 1,         /* The node trains, even on one class. Otherwise it listens. */
@@ -36,7 +37,20 @@ typedef struct {
     uint32_t local_steps; /* in place of the image's */
     float gain;           /* a factor on the schedule's rate */
     float decay;          /* of the weights */
+    /* The others are missing from the journal unless the round has corrections (SPEC.md 16.16). */
+    uint16_t corrections;
+    uint16_t pressed;                            /* The first so many take turns in the last place of the batches. */
+    uint16_t corrected[GS_PLAN_CORRECTIONS_MAX]; /* the places of their samples, which stand in for all equal ones */
 } gs_plan_t;
+
+/* The plan must have room for another one. */
+static inline void gs_plan_add_correction(gs_plan_t *plan, uint16_t place, bool is_pressed)
+{
+    uint16_t *last = &plan->corrected[plan->corrections++];
+    uint16_t *chosen = is_pressed ? &plan->corrected[plan->pressed++] : last;
+    *last = *chosen;
+    *chosen = place;
+}
 
 /* `plan` may be NULL. */
 static inline bool gs_plan_has(const gs_plan_t *plan, uint32_t flag)

@@ -173,6 +173,17 @@ static bool can_rehearse(const gs_replay_t *replay, const gs_plan_t *plan)
     return replay->coach.rehearsal.absent && plan->attendance >= 0.0f && plan->attendance <= 1.0f;
 }
 
+static bool can_correct(const gs_replay_t *replay, const gs_round_note_t *note)
+{
+    const gs_plan_t *plan = &note->plan;
+    bool is_sound =
+        replay->coach.rows && plan->corrections <= GS_PLAN_CORRECTIONS_MAX && plan->pressed <= plan->corrections;
+    for (uint32_t i = 0; is_sound && i < plan->corrections; ++i) {
+        is_sound = plan->corrected[i] < note->samples;
+    }
+    return is_sound;
+}
+
 /* The note lacks the outlines if the round uses none. */
 static bool take_absent(const gs_replay_t *replay, const uint8_t *data, size_t len)
 {
@@ -186,7 +197,8 @@ static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
 {
     gs_node_t *node = &replay->node;
     gs_round_note_t note = {0};
-    if (len != sizeof note && len != GS_ROUND_NOTE_PLAIN_BYTES && len != offsetof(gs_round_note_t, plan)) {
+    if (len != sizeof note && len != GS_ROUND_NOTE_ADAPTIVE_BYTES && len != GS_ROUND_NOTE_PLAIN_BYTES &&
+        len != offsetof(gs_round_note_t, plan)) {
         return false;
     }
     memcpy(&note, data, len);
@@ -194,7 +206,7 @@ static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
         return false;
     }
     if (len >= GS_ROUND_NOTE_PLAIN_BYTES) {
-        if (note.plan.local_steps > UINT16_MAX ||
+        if (note.plan.local_steps > UINT16_MAX || (len == sizeof note && !can_correct(replay, &note)) ||
             (gs_rehearsal_is_planned(&note.plan) && !can_rehearse(replay, &note.plan))) {
             return false;
         }

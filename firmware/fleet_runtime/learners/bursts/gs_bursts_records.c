@@ -84,6 +84,8 @@ void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, s
         (void)gs_tallies_accept(&bursts->tallies, false);
     } else if (kind == GS_RECORD_OUTLINE) {
         gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
+    } else if (kind == GS_RECORD_CORRECTIONS && len == sizeof bursts->corrections.stored) {
+        memcpy(&bursts->corrections.stored, data, len);
     }
 }
 
@@ -92,6 +94,9 @@ bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     if (kind == GS_RECORD_BURSTS) {
         return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
+    }
+    if (kind == GS_RECORD_CORRECTIONS) {
+        return len == sizeof bursts->corrections.stored && memcmp(&bursts->corrections.stored, data, len) == 0;
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);

@@ -16,10 +16,15 @@ size_t gs_coach_noted_bytes(const gs_config_t *config)
     return config->bursts.has_means ? config->model.classes * (sizeof(uint32_t) + config->row_bytes) : 0;
 }
 
+static size_t coach_rows_bytes(const gs_config_t *config)
+{
+    return config->bursts.rounds ? (sizeof(uint16_t) * config->batch + 3) / 4 * 4 : 0;
+}
+
 size_t gs_coach_bytes(const gs_config_t *config)
 {
     return config->bursts.has_means ? 2 * sizeof(float) * config->row_bytes + gs_coach_noted_bytes(config)
-                                    : gs_rehearsal_bytes(config);
+                                    : coach_rows_bytes(config) + gs_rehearsal_bytes(config);
 }
 
 void gs_coach_open(gs_coach_t *coach, const gs_config_t *config, void *memory)
@@ -30,8 +35,11 @@ void gs_coach_open(gs_coach_t *coach, const gs_config_t *config, void *memory)
         coach->residual = coach->centre + config->row_bytes;
         coach->counts = (uint32_t *)(void *)(coach->residual + config->row_bytes);
         coach->means = (uint8_t *)(coach->counts + config->model.classes);
-    } else if (gs_rehearsal_bytes(config)) {
-        gs_rehearsal_open(&coach->rehearsal, config, memory);
+    } else if (config->bursts.rounds) {
+        coach->rows = memory;
+    }
+    if (gs_rehearsal_bytes(config)) {
+        gs_rehearsal_open(&coach->rehearsal, config, (uint8_t *)memory + coach_rows_bytes(config));
     }
 }
 
@@ -202,12 +210,47 @@ static void coach_adapt_gradient(const gs_plan_t *plan, const float *w, uint32_t
     }
 }
 
+/* Return the correction that has the same features as a sample, or else that sample. */
+static uint16_t coach_overrule(const gs_coach_t *coach, uint16_t row)
+{
+    const uint8_t *features = coach->node->samples.features;
+    const size_t width = coach->config->row_bytes;
+    for (uint32_t i = 0; i < coach->plan.corrections; ++i) {
+        if (memcmp(features + row * width, features + coach->plan.corrected[i] * width, width) == 0) {
+            return coach->plan.corrected[i];
+        }
+    }
+    return row;
+}
+
+/* Return a batch with the plan's corrections. Stand-ins take the first places, so a pressed one takes the last. Rules that
+   set their own targets have done so for the samples that were drawn, so their batches stay. */
+static gs_batch_t coach_correct_batch(const gs_coach_t *coach, const gs_batch_t *drawn)
+{
+    const gs_plan_t *plan = &coach->plan;
+    gs_batch_t batch = *drawn;
+    if (plan->corrections == 0 || drawn->soft) {
+        return batch;
+    }
+    for (uint32_t s = 0; s < batch.count; ++s) {
+        coach->rows[s] = coach_overrule(coach, (uint16_t)gs_batch_row(drawn, s));
+    }
+    const uint32_t interval = batch.count > 1 ? 1 : 2; /* Batches of one must leave room for the other samples. */
+    const uint32_t step = coach->node->cursor;
+    if (plan->pressed > 0 && step % interval == 0) {
+        coach->rows[batch.count - 1] = plan->corrected[(coach->node->round + step / interval) % plan->pressed];
+    }
+    batch.rows = coach->rows;
+    return batch;
+}
+
 /* The node passes its own weights and gradient. */
-static float coach_planned_gradient(const gs_plan_t *plan, const float *w, const gs_batch_t *batch, float *gradient)
+static float coach_planned_gradient(const gs_plan_t *plan, const float *w, const gs_batch_t *drawn, float *gradient)
 {
     const gs_coach_t *coach = (const gs_coach_t *)(const void *)plan;
-    const float loss = gs_rehearsal_is_planned(plan) ? gs_rehearsal_gradient(&coach->rehearsal, coach->node, batch)
-                                                     : gs_node_task_gradient(coach->node, batch);
+    const gs_batch_t batch = coach_correct_batch(coach, drawn);
+    const float loss = gs_rehearsal_is_planned(plan) ? gs_rehearsal_gradient(&coach->rehearsal, coach->node, &batch)
+                                                     : gs_node_task_gradient(coach->node, &batch);
     if (plan->local_steps > 0) {
         coach_adapt_gradient(plan, w, coach->config->model.parameters, gradient);
     }
@@ -219,7 +262,8 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
     coach->plan = *plan;
     coach->node = node;
     node->config.model.plan = &coach->plan;
-    node->objective = gs_rehearsal_is_planned(plan) || plan->local_steps > 0 ? coach_planned_gradient : NULL;
+    const bool changes_steps = gs_rehearsal_is_planned(plan) || plan->local_steps > 0 || plan->corrections > 0;
+    node->objective = changes_steps ? coach_planned_gradient : NULL;
     if (gs_plan_has(plan, GS_PLAN_REHEARSES) && gs_plan_has(plan, GS_PLAN_TEACHES) && plan->attendance <= 0.0f) {
         gs_rehearsal_borrow_sample(&coach->rehearsal, node);
     }

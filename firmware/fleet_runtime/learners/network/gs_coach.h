@@ -12,13 +12,24 @@ typedef struct {
     gs_plan_t plan;
 } gs_round_note_t;
 
-#define GS_ROUND_NOTE_PLAIN_BYTES offsetof(gs_round_note_t, plan.local_steps) /* without adaptive training */
+#define GS_ROUND_NOTE_PLAIN_BYTES offsetof(gs_round_note_t, plan.local_steps)    /* without adaptive training */
+#define GS_ROUND_NOTE_ADAPTIVE_BYTES offsetof(gs_round_note_t, plan.corrections) /* without corrections */
+
+/* Return how much of the note the journal needs. */
+static inline size_t gs_round_note_bytes(const gs_plan_t *plan)
+{
+    if (plan->corrections > 0) {
+        return sizeof(gs_round_note_t);
+    }
+    return plan->local_steps > 0 ? GS_ROUND_NOTE_ADAPTIVE_BYTES : GS_ROUND_NOTE_PLAIN_BYTES;
+}
 
 typedef struct {
     gs_plan_t plan; /* It comes first, so that the objective finds the coach from it. */
     const gs_config_t *config;
     gs_node_t *node;
     gs_rehearsal_t rehearsal; /* only without means */
+    uint16_t *rows;           /* likewise; [batch]: a batch with the plan's corrections */
     /* The others exist only with means. The last two are adjacent, and form the note MEANS. */
     float *centre;    /* [features]: the mean of all samples, in the steps of a feature's byte */
     float *residual;  /* [features] */

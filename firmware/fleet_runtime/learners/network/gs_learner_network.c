@@ -303,9 +303,13 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
 
 static void store_samples(gs_fleet_t *fleet, const gs_wish_t *wish, gs_sample_t sample)
 {
+    const bool corrects = fleet->config->bursts.rounds && gs_corrections_see_wish(fleet, wish, sample.features);
+    uint32_t (*const put)(gs_keep_t *, const gs_sample_t *, gs_err_t *) = wish->is_answer ? gs_keep_put_answer
+                                                                          : corrects      ? gs_keep_put_correction
+                                                                                          : gs_keep_put;
     for (uint32_t copy = 0; copy <= wish->copies; ++copy) {
         gs_err_t err;
-        const uint32_t place = (wish->is_answer ? gs_keep_put_answer : gs_keep_put)(&fleet->keep, &sample, &err);
+        const uint32_t place = put(&fleet->keep, &sample, &err);
         gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
         if (place < fleet->keep.count) {
             gs_notes_add_sample(fleet, place);
@@ -313,6 +317,14 @@ static void store_samples(gs_fleet_t *fleet, const gs_wish_t *wish, gs_sample_t 
         ++sample.number;
         sample.features += fleet->config->row_bytes;
     }
+}
+
+void gs_network_relabel_sample(gs_fleet_t *fleet, uint32_t place, uint8_t label)
+{
+    gs_err_t err;
+    (void)gs_keep_put(&fleet->keep, &(gs_sample_t){.number = fleet->keep.numbers[place], .label = label}, &err);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+    gs_notes_add_sample(fleet, place);
 }
 
 void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place)
@@ -370,7 +382,7 @@ bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan)
         return false;
     }
     const gs_round_note_t note = {fleet->round, keep->count, *plan};
-    gs_notes_add(fleet, GS_NOTE_ROUND, &note, plan->local_steps > 0 ? sizeof note : GS_ROUND_NOTE_PLAIN_BYTES);
+    gs_notes_add(fleet, GS_NOTE_ROUND, &note, gs_round_note_bytes(plan));
     gs_coach_prepare(&gs_network_of(fleet)->coach, &fleet->node, plan);
     fleet->is_stepping = gs_fleet_tell(fleet, GS_MESSAGE_ROUND, NULL, 0) == GS_OK;
     fleet->stage = fleet->is_stepping ? LEARNING : RESTING;

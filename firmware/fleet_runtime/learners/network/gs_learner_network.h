@@ -12,7 +12,8 @@ enum {
     GS_RECORD_TALLY,
     GS_RECORD_BURSTS,
     GS_RECORD_ORDER,
-    GS_RECORD_OUTLINE
+    GS_RECORD_OUTLINE,
+    GS_RECORD_CORRECTIONS
 };
 
 /* All of these are called in the learning task, and only `carry` and `meet` may be NULL. */
@@ -101,6 +102,9 @@ void gs_network_adopt(gs_fleet_t *fleet, const float *weights);
 /* Remove this board's samples of a class, or the one at a place. */
 void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label);
 void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place);
+
+/* Give the sample at a place another label, which counts as a person's. */
+void gs_network_relabel_sample(gs_fleet_t *fleet, uint32_t place, uint8_t label);
 
 /* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
 void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);
