@@ -54,15 +54,15 @@ class Board:
 
 
 class Life:
-    """Run one seed. `story` lists the events so far, for the report of a failure."""
+    """Run one seed. `story` lists the events so far, for the report of a failure. A crowd has so many boards."""
 
-    def __init__(self, folder: Path, learner: str, seed: int) -> None:
+    def __init__(self, folder: Path, learner: str, seed: int, crowd: int = 0) -> None:
         self.draw, self.folder = random.Random(seed), folder
         self.house = House(folder, learner)
         self.is_shared, self.has_classes = learner == "examples", learner != "anomaly"
         self.keep, self.updates = self.draw.choice([200, 200, 200, 12]), 0
         self.release = self._build(CLASSES)
-        self.boards = [Board(self.release) for _ in range(self.draw.choice([2, 3, 3, 4, 7]))]
+        self.boards = [Board(self.release) for _ in range(crowd or self.draw.choice([2, 3, 3, 4, 7]))]
         self.numbers = range(len(self.boards))
         self.reach = [set(self.numbers) - {number} for number in self.numbers]
         if learner != "network":  # Periodic rounds need `links` where boards do not all hear each other.
@@ -103,6 +103,7 @@ class Life:
             self.flash_right: 6,
             self.update: 1,
             self.settle: 1,
+            self.correct: 6 if self.house.learner == "bursts" else 0,
         }
         for _ in range(steps):
             (event,), number = self.draw.choices(list(events), list(events.values())), self.draw.choice(self.numbers)
@@ -115,12 +116,12 @@ class Life:
 
     # --- events ---
 
-    def teach(self, number: int) -> None:
+    def teach(self, number: int, looks_wrong: bool = False) -> None:
         board = self.boards[number]
         if not board.is_on:
             return
         label = self.draw.randrange(len(board.image.classes)) if self.has_classes else 0
-        features = self.house.make(label)
+        features = self.house.make(label + 1 if looks_wrong else label)
         lesson = Lesson(number, {board.image.classes[label]}, board.is_being_forgotten or board.image.gain != 1)
         if self.has_classes and board.image.gain == 1 and self.draw.random() < 0.25:  # after a wrong label
             self.house.show(number, features)
@@ -138,6 +139,10 @@ class Life:
             lesson.names = {board.image.classes[label]}
         else:
             lesson.may_go = True  # the power went while it was written
+
+    def correct(self, number: int) -> None:
+        """A lesson that looks like another class is a correction, for which the flash has a further record."""
+        self.teach(number, looks_wrong=True)
 
     def teach_after_restarts(self, number: int) -> None:
         """Each of these lessons begins a source, so that a long life has to merge them."""

@@ -12,14 +12,23 @@ from tests.fleet.sharing import BURSTS, LEARNERS
 pytestmark = pytest.mark.long
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 11))])
-@pytest.mark.parametrize("learner", LEARNERS | BURSTS)
-def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
-    life = Life(tmp_path, learner, seed)
+def live(life: Life, steps: int) -> None:
     try:
-        life.live(200)
+        life.live(steps)
     except AssertionError as error:
         error.add_note(f"{len(life.boards)} boards that reach {life.reach}, keep {life.keep}: {', '.join(life.story)}")
         raise
     finally:
         life.house.close()
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 11))])
+@pytest.mark.parametrize("learner", LEARNERS | BURSTS)
+def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
+    live(Life(tmp_path, learner, seed), 200)
+
+
+@pytest.mark.parametrize("boards", [8, *(pytest.param(n, marks=pytest.mark.slow) for n in (11, 16))])
+def test_the_life_of_a_crowd(boards: int, tmp_path: Path) -> None:
+    """Each board teaches by the end, when all must have the same result."""
+    live(Life(tmp_path, "bursts", seed=boards, crowd=boards), 60)

@@ -29,6 +29,25 @@ class Life:
         board = self.anyone()
         self.school.teach(board, self.school.mistakes(board, 3))
 
+    def correct_once(self):
+        """However many lessons the fleet has, all boards obey a single one."""
+        school, board = self.school, self.anyone()
+        rows = school.mistakes(board, 1)
+        school.teach(board, rows)
+        school.settle()
+        for other in school.running():
+            assert list(school.answers(other, school.table.rows[rows])) == list(school.table.labels[rows])
+
+    def teach_everyone(self):
+        """Each board gets a few rows of all classes, and they are no corrections."""
+        for board in self.school.running():
+            self.school.teach(board, self.school.pick(25))
+
+    def fill_all_stores(self):
+        """The last board stays untaught."""
+        for board in self.school.running()[:-1]:
+            self.school.teach(board, self.school.pick(KEEP))
+
     def unplug_teacher(self):
         running = self.school.running()
         if len(running) > 2:
@@ -99,7 +118,7 @@ class Life:
         """The lessons that count are those which the store has kept."""
         school, board = self.school, self.school.running()[0]
         rows = range(len(school.table.labels))
-        for _ in range(6 * KEEP // 80):  # Lessons replace random samples, so it takes this many to replace all.
+        for _ in range(2 * KEEP // 80):  # A small class takes longer to renew its samples.
             school.teach(board, school.pick(80))
             school.unused = self.draw.sample(rows, len(rows))
         kept = {features for _, features in school.house.samples(board)[0]}
@@ -158,6 +177,18 @@ def test_a_life_that_begins_with(opening, name, classes, seed, tmp_path):
     table = table_of(name, by_range=seed % 2 == 1)
     with School(tmp_path, table, 6, seed, classes=classes, options=[f"fleet.keep={KEEP}"]) as school:
         Life(school).live(OPENINGS[opening], 3)
+
+
+@seeds(1, 4)
+def test_a_full_fleet_obeys_single_corrections(seed, tmp_path):
+    with School(tmp_path, table_of("digits"), BOARDS, seed, options=[f"fleet.keep={KEEP}"]) as school:
+        Life(school).live(["fill_all_stores", "correct_once", "restart", "correct_once", "correct_once"], 2)
+
+
+@pytest.mark.parametrize("teachers", [8, *(pytest.param(count, marks=pytest.mark.slow) for count in (12, 16))])
+def test_the_answers_of_a_crowd(teachers, tmp_path):
+    with School(tmp_path, table_of("digits"), teachers, seed=teachers, classes=range(8)) as school:
+        Life(school).live(["teach_everyone", "correct_once", "unplug_teacher"], 2)
 
 
 def test_a_life_that_begins_with_given_weights(tmp_path):
