@@ -8,7 +8,9 @@ import pytest
 
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.replay import replay
+from gossamer.fleet.twin import Twin
 from gossamer.spec.constants import Note
 from tests.fleet.school import GivenSchool, School, table_of
 from tests.fleet.sensors import notes_of, parts_of, write_fleet
@@ -218,3 +220,16 @@ def test_a_journal_with_corrections_replays(tmp_path):
     replayed = replay(FleetFolder.read(tmp_path / "run"))
     assert [board.difference for board in replayed] == [None] * 2
     assert np.array_equal(replayed[0].weights, replayed[1].weights)
+
+
+@pytest.mark.parametrize(
+    ("count", "pressed", "place", "is_sound"),
+    [(16, 16, 1, True), (17, 0, 1, False), (1, 2, 1, False), (1, 1, 2, False)],
+)
+def test_a_replay_refuses_corrections_that_cannot_be(count, pressed, place, is_sound, house):
+    image = build_fleet_image(house.fleet, scaling=np.ones((2, 12), np.float32))
+    twin = Twin(image, house.fleet.rules.network, [])
+    assert twin.follow(Note.CHAPTER, bytes(20))
+    teaches, samples = 1, 2
+    note = struct.pack("<4xII64x18H", samples, teaches, count, pressed, *[place] * 16)
+    assert twin.follow(Note.ROUND, note) == is_sound
