@@ -17,7 +17,18 @@ from gossamer.rules import _c_class
 from gossamer.rules._checks import check
 from gossamer.rules._file import read_file, read_text
 from gossamer.rules._imported import imported_numbers
-from gossamer.rules._layout import HOMES, arrays, count, home_bytes, metrics, needs, option_words, sets_steps_at, uses
+from gossamer.rules._layout import (
+    HOMES,
+    arrays,
+    by_peers,
+    count,
+    home_bytes,
+    metrics,
+    needs,
+    option_words,
+    sets_steps_at,
+    uses,
+)
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python_form import python_form
 from gossamer.rules._read_class import ReadClass, fits, has_own, problem_at, read_class

@@ -202,7 +202,8 @@ void gs_topic_hear(gs_topic_t *topic, uint16_t board, bool agrees)
 void gs_topic_overhear(gs_topic_t *topic, uint16_t board)
 {
     gs_topic_hear(topic, board, true);
-    if (topic->witnesses_count == GS_GOSSIP_WITNESSES || gossip_lists(topic->witnesses, topic->witnesses_count, board)) {
+    if (topic->witnesses_count == GS_GOSSIP_WITNESSES ||
+        gossip_lists(topic->witnesses, topic->witnesses_count, board)) {
         return;
     }
     topic->witnesses[topic->witnesses_count++] = board;

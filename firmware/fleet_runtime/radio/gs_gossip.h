@@ -70,8 +70,8 @@ typedef struct {
     void *owner;
     uint32_t digest;
     uint32_t checked_ms;
-    uint32_t checks;     /* so far; they go to the contacts in turn */
-    uint32_t doubted_ms; /* when a board was last told because of a doubt */
+    uint32_t checks;                         /* so far; they go to the contacts in turn */
+    uint32_t doubted_ms;                     /* when a board was last told because of a doubt */
     uint16_t witnesses[GS_GOSSIP_WITNESSES]; /* boards that were overheard to agree since the last change */
     uint16_t witnesses_count;
     uint32_t count;

@@ -14,7 +14,15 @@ from gossamer.fleet._building.burst_length import obstacle_to_turns, speakers
 from gossamer.fleet._building.outlines import lacks_room_for_outlines
 from gossamer.fleet._building.wear import round_messages
 from gossamer.spec import Roles
-from gossamer.spec.constants import BURST_ADDRESSED_MAX, BURST_TEACHERS_MAX, BURST_SHARING_ROUNDS, HEADER_BYTES, SEAL_BYTES, TAG_BYTES, Block
+from gossamer.spec.constants import (
+    BURST_ADDRESSED_MAX,
+    BURST_SHARING_ROUNDS,
+    BURST_TEACHERS_MAX,
+    HEADER_BYTES,
+    SEAL_BYTES,
+    TAG_BYTES,
+    Block,
+)
 from gossamer.spec.image import pack_block
 
 _FRAGMENT_BYTES: Final = 240  # of a frame, in one ESP-NOW packet

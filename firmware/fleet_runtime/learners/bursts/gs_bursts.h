@@ -151,11 +151,11 @@ typedef struct {
     uint32_t next_label; /* whose tallies are compared first */
     uint32_t listed[16]; /* the digests that it has lately sent lists for */
     uint32_t listed_ms;
-    uint32_t announced_ms; /* when this board last broadcast its own tallies, or found new ones */
-    uint32_t copies_left;  /* of that broadcast */
+    uint32_t announced_ms;                 /* when this board last broadcast its own tallies, or found new ones */
+    uint32_t copies_left;                  /* of that broadcast */
     uint8_t announced[GS_CLASS_SET_BYTES]; /* the classes that it has */
-    uint32_t overheard_ms; /* when another board's new tally last came unasked */
-    uint32_t flow_ms;      /* when the first of those came after a pause */
+    uint32_t overheard_ms;                 /* when another board's new tally last came unasked */
+    uint32_t flow_ms;                      /* when the first of those came after a pause */
     uint32_t sent_bytes;
 } gs_bursts_radio_t;
 
@@ -238,10 +238,10 @@ typedef struct {
 /* How the teachers share the present round. */
 typedef struct {
     bool are_broadcast;
-    bool are_taken;    /* There are more teachers than turns. */
-    uint32_t burst; /* to which the next two belong */
+    bool are_taken;   /* There are more teachers than turns. */
+    uint32_t burst;   /* to which the next two belong */
     uint32_t backoff; /* A board with corrections leaves out so many rounds for each extra turn. */
-    uint64_t heard; /* the roster of the teachers that were heard since the round began */
+    uint64_t heard;   /* the roster of the teachers that were heard since the round began */
 } gs_turns_t;
 
 /* Whose weights a member has gone without in its present burst. All sets are rosters. */

@@ -2,8 +2,8 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define ATTENDANCE_SILENCE_MIN 3u /* rounds without a peer's weights, before it can count as missed */
-#define ATTENDANCE_TURNS_MIN 3u   /* likewise its turns if teachers take turns, and one for each hop */
+#define ATTENDANCE_SILENCE_MIN 3u  /* rounds without a peer's weights, before it can count as missed */
+#define ATTENDANCE_TURNS_MIN 3u    /* likewise its turns if teachers take turns, and one for each hop */
 #define ATTENDANCE_MISSED_SHARE 8u /* A board that has missed one member in so many doubts the leader's result too. */
 
 /* Tell the node its peers. Returns the boards with which this one can exchange weights, directly or through those peers. */
@@ -56,9 +56,10 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
             attendance->missed &= ~gs_roster_of(board);
         }
         attendance->silences[board] = (uint8_t)gs_min_u32(attendance->silences[board] + rounds, UINT8_MAX);
-        const bool had_turns = !bursts->turns.are_taken || unreached & gs_roster_of(board) ||
-                               attendance->turns[board] >= turns_min;
-        if (had_turns && attendance->silences[board] >= third && attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
+        const bool had_turns =
+            !bursts->turns.are_taken || unreached & gs_roster_of(board) || attendance->turns[board] >= turns_min;
+        if (had_turns && attendance->silences[board] >= third &&
+            attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
             attendance->missed |= gs_roster_of(board);
         }
     }
@@ -99,7 +100,9 @@ uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
-    return has_heard_well && gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES) ? 0 : bursts->attendance.missed & bursts->call.roster;
+    return has_heard_well && gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES)
+               ? 0
+               : bursts->attendance.missed & bursts->call.roster;
 }
 
 /* In a crowd, some pair of teachers always has a bad link. Only the leader's weights become the result, so the others ask
@@ -121,5 +124,6 @@ bool gs_attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally, 
         return tally->is_local;
     }
     return tally->mark != GS_TALLY_INHERITED && members & bit &&
-           (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board) || gs_broadcasts_has_heard(fleet, tally->board));
+           (!(bursts->tallies.census.shared & bit) || gs_routes_has_fresh(fleet, tally->board) ||
+            gs_broadcasts_has_heard(fleet, tally->board));
 }

@@ -5,8 +5,9 @@
 #include "gs_crc.h"
 #include "gs_math.h"
 
-#define HANDOVER_HEAD_BYTES 12u /* u8 kind, u8 1 in a request for a broadcast, u16 bytes of a piece, u32 CRC of the weights, u32 piece */
-#define HANDOVER_WINDOW 6u      /* pieces per request: half of a board's default inbox */
+#define HANDOVER_HEAD_BYTES \
+    12u /* u8 kind, u8 1 in a request for a broadcast, u16 bytes of a piece, u32 CRC of the weights, u32 piece */
+#define HANDOVER_WINDOW 6u /* pieces per request: half of a board's default inbox */
 #define HANDOVER_WAIT_MS 750u
 #define HANDOVER_HOLD_MS 300u /* at least, before a board asks for what it might overhear */
 #define HANDOVER_TRIES 6u
@@ -208,7 +209,8 @@ static void handover_ask(gs_fleet_t *fleet, gs_handover_t *handover)
         gs_store_u32(handover_begin_message(fleet, GS_BURST_WANT, piece_bytes, handover->result.crc, handover->first),
                      wanted);
         /* After a try without an answer, the pieces are addressed, so that the radio retries. */
-        gs_bursts_of(fleet)->radio.message[1] = handover->tries == 0 && !handover->is_small && gs_bursts_are_overheard(fleet);
+        gs_bursts_of(fleet)->radio.message[1] =
+            handover->tries == 0 && !handover->is_small && gs_bursts_are_overheard(fleet);
         gs_bursts_send(fleet, handover->from, HANDOVER_HEAD_BYTES + 4);
     }
     ++handover->tries;

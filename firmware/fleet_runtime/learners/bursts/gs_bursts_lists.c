@@ -3,11 +3,11 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define LISTS_PER_NOTICE 3u /* messages in answer to one notice */
-#define LISTS_ANSWERS 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
-#define LISTS_COPIES_MAX 4u /* of a teacher's broadcast; a small fleet gets one, since its repairs are cheap */
-#define LISTS_COPY_MS 200u  /* between them */
-#define LISTS_FLOW_MS 1500u /* While tallies come this often unasked, a crowd sends no lists, */
+#define LISTS_PER_NOTICE 3u  /* messages in answer to one notice */
+#define LISTS_ANSWERS 2u     /* messages in answer to one list; together these fill half of a board's default inbox */
+#define LISTS_COPIES_MAX 4u  /* of a teacher's broadcast; a small fleet gets one, since its repairs are cheap */
+#define LISTS_COPY_MS 200u   /* between them */
+#define LISTS_FLOW_MS 1500u  /* While tallies come this often unasked, a crowd sends no lists, */
 #define LISTS_HOLD_MS 15000u /* but not for longer than this. */
 
 /* The bytes that a message may have for a board that has sent this frame. Older firmware takes one class or tally at a time. */
@@ -204,7 +204,8 @@ void gs_lists_announce(gs_fleet_t *fleet)
     if (gs_set_count(bursts->tallies.published) > 0) {
         radio->announced_ms = radio->copies_left > 0 ? radio->announced_ms : gs_fleet_now(fleet);
         for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
-            radio->announced[i] = (uint8_t)((radio->copies_left > 0 ? radio->announced[i] : 0) | bursts->tallies.published[i]);
+            radio->announced[i] =
+                (uint8_t)((radio->copies_left > 0 ? radio->announced[i] : 0) | bursts->tallies.published[i]);
             bursts->tallies.published[i] = 0;
         }
         radio->copies_left = gs_min_u32(gs_gossip_stretch(fleet->gossip, 1), LISTS_COPIES_MAX);

@@ -226,7 +226,8 @@ static void outlines_ask(gs_fleet_t *fleet)
 void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     gs_outlines_t *outlines = &gs_bursts_of(fleet)->outlines;
-    if (frame->round >= GS_BURST_HAS_OUTLINES && outlines_rehearsal(fleet)->places > 0 && gs_bursts_is_addressee(fleet, frame)) {
+    if (frame->round >= GS_BURST_HAS_OUTLINES && outlines_rehearsal(fleet)->places > 0 &&
+        gs_bursts_is_addressee(fleet, frame)) {
         outlines->source = frame->src;
         outlines->tries = frame->payload[0] != GS_BURST_NOTICE ? OUTLINES_TRIES : outlines->tries ? outlines->tries : 1;
     }

@@ -106,10 +106,11 @@ void gs_rounds_include_late_tallies(gs_fleet_t *fleet)
     const uint32_t maturity = gs_maturity_after(bursts->stored.result.maturity, census->samples);
     const bool has_same_lessons =
         bursts->inputs.lessons == bursts->lessons && bursts->inputs.withdrawals == census->withdrawals;
-    const bool is_in_time = bursts->turns.are_taken || 2 * bursts->round <= fleet->config->bursts.rounds * bursts->split;
+    const bool is_in_time =
+        bursts->turns.are_taken || 2 * bursts->round <= fleet->config->bursts.rounds * bursts->split;
     if (bursts->phase == GS_BURST_TRAINING && !fleet->config->bursts.has_means && !bursts->is_substitute &&
-        has_same_lessons && is_in_time &&
-        census->basis == bursts->making.basis && maturity >= bursts->making.maturity) {
+        has_same_lessons && is_in_time && census->basis == bursts->making.basis &&
+        maturity >= bursts->making.maturity) {
         bursts->making.maturity = maturity;
         bursts->making.digest = census->digest;
         bursts->inputs = gs_calls_inputs(bursts);

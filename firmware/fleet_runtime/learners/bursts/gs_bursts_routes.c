@@ -15,7 +15,7 @@
 #define ROUTES_HOPS_BITS 6u  /* Firmware up to 0.15.0 ignores an item that has a higher bit. */
 #define ROUTES_HOPS_MASK ((1u << ROUTES_HOPS_BITS) - 1)
 #define ROUTES_TAGS (UINT16_MAX >> ROUTES_HOPS_BITS)
-#define ROUTES_ASK_MS 3000u /* between two requests for repeats, during a burst */
+#define ROUTES_ASK_MS 3000u          /* between two requests for repeats, during a burst */
 #define ROUTES_NONE ROUTES_HOPS_MASK /* as hops */
 #define ROUTES_MAX_ALONG_LINKS 31u   /* as in firmware up to 0.15.0, with which boards must agree */
 
@@ -359,4 +359,3 @@ uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND
     }
     return count;
 }
-

@@ -6,9 +6,9 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define TIMING_LEAD_MS 2000u /* from the call to the first round */
+#define TIMING_LEAD_MS 2000u   /* from the call to the first round */
 #define TIMING_HOPS_PLANNED 2u /* Further ones overlap in time, and a broadcast leaves part of its planned airtime. */
-#define TIMING_HOPS_FAR 6u /* Beyond so many, much is lost and late, and a burst gets twice the time. */
+#define TIMING_HOPS_FAR 6u     /* Beyond so many, much is lost and late, and a burst gets twice the time. */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
 bool gs_timing_can_split(const gs_fleet_t *fleet)
@@ -69,8 +69,8 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
     const bool is_far = gs_routes_allow_broadcasts(fleet) && gs_routes_farthest(fleet) > TIMING_HOPS_FAR;
     const uint32_t longest_ms = (is_far ? 2 : 1) * GS_BURST_SPLIT_MS_MAX;
-    const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
-                                      longest_ms / round_ms);
+    const uint32_t split =
+        gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)), longest_ms / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
@@ -131,7 +131,8 @@ static bool timing_follows_messages(const gs_fleet_t *fleet)
 bool gs_timing_may_merge(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool is_waiting = timing_follows_messages(fleet) && !bursts->turns.are_taken && fleet->node.state->fifo_count == 0;
+    const bool is_waiting =
+        timing_follows_messages(fleet) && !bursts->turns.are_taken && fleet->node.state->fifo_count == 0;
     return gs_timing_has_reached_round(fleet, is_waiting ? bursts->round + bursts->split - 1 : bursts->round);
 }
 

@@ -12,7 +12,8 @@
 
 #define TURNS_GOLDEN 0x9e3779b9u /* 2^32 divided by the golden ratio */
 #define TURNS_LISTENING 0.05f    /* A listener's own weights count so much, which bounds the pull of a tiny teacher. */
-#define TURNS_LISTENING_FAR 0.2f /* Across several hops, a listener hears only some speakers, and has to average over rounds. */
+#define TURNS_LISTENING_FAR \
+    0.2f /* Across several hops, a listener hears only some speakers, and has to average over rounds. */
 
 /* --- whether there are turns ------------------------------------------------------------------------------------ */
 

@@ -54,7 +54,8 @@ typedef struct {
     gs_tally_t *draft;       /* the tally that is being counted or checked */
     gs_census_t census;
     uint32_t changed; /* samples that have come, gone or been replaced since the result last had all lessons */
-    uint8_t published[GS_CLASS_SET_BYTES]; /* the classes of which this board has made a tally, until it announces them */
+    uint8_t
+        published[GS_CLASS_SET_BYTES]; /* the classes of which this board has made a tally, until it announces them */
 } gs_tallies_t;
 
 /* A roster is a set of boards, by their numbers modulo 64. */
