@@ -35,6 +35,7 @@ RELEASED = (
     "d831f449",
     "7632c31a",
     "92991a3f",
+    "983c9448",
 )
 ROOT = Path(__file__).parents[2]
 

@@ -51,12 +51,10 @@ def _has_fixed_rounds(fleet: Fleet) -> bool:
 
 def obstacle_to_turns(fleet: Fleet) -> str | None:
     """Name the option that keeps teachers from taking turns, if there is one (SPEC.md 16.15)."""
-    policy = fleet.rules.policy
     if fleet.own.pairs:
         return "fleet.links"
-    if (program := policy.program) is not None:
-        return "a rule that tells its peers apart" if program.tells_peers_apart else None
-    return None if policy.name in ("gist", "dpsgd", "epidemic", "topk") else f"the policy {policy.name}"
+    program = fleet.rules.policy.program
+    return "a rule that tells its peers apart" if program and program.tells_peers_apart else None
 
 
 def speakers(fleet: Fleet, teachers: int) -> int:

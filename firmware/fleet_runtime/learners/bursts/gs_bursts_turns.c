@@ -19,13 +19,11 @@
 
 bool gs_turns_suit_policy(const gs_fleet_t *fleet)
 {
-    const uint32_t policy = fleet->config->policy;
     if (gs_rules_are_policy(fleet->config)) {
         const gs_rules_class_t *rules = &fleet->port.rules->policy;
         return !rules->heard && !rules->needs_senders && !rules->forget_peers;
     }
-    return policy == GS_POLICY_GIST || policy == GS_POLICY_DPSGD || policy == GS_POLICY_EPIDEMIC ||
-           policy == GS_POLICY_TOPK;
+    return fleet->config->policy != GS_POLICY_LOCAL;
 }
 
 /* A frame for one board is better addressed to it. Other policies than Gist choose their receivers, which they can as

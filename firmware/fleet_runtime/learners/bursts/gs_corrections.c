@@ -60,7 +60,7 @@ static corrections_standing_t corrections_standing(const gs_keep_t *keep, const 
 }
 
 /* Return the probability with which weights give a sample its label, or 0 if they prefer another one. */
-static float corrections_obedience(gs_fleet_t *fleet, const float *weights, const gs_sample_t *sample)
+static float corrections_obedience(gs_fleet_t *fleet, float *weights, const gs_sample_t *sample)
 {
     float probability;
     gs_fleet_enter(fleet); /* The application's guesses use the same scratch. */
