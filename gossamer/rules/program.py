@@ -119,7 +119,7 @@ class Program:
     @property
     def tells_peers_apart(self) -> bool:
         """Whether the class asks which peer a message is from, or keeps something for each peer."""
-        return bool("heard" in self.entries or self.needs["needs_senders"] or by_peers(self.read))
+        return bool("heard" in self.entries or self.needs["needs_senders"] or any(by_peers(self.read)))
 
     @property
     def learns(self) -> bool:
