@@ -443,7 +443,9 @@ bool gs_gossip_work(gs_gossip_t *gossip)
             }
         }
     }
-    gs_airtime_earn(&gossip->airtime, gossip->boards, now_ms);
+    /* A full table hides how many boards share the channel, so those that need it least take the smallest share. */
+    const bool stands_back = gossip->is_bystander && gossip->boards > GS_AROUND_MAX;
+    gs_airtime_earn(&gossip->airtime, stands_back ? GS_AIRTIME_US_PER_MS : gossip->boards, now_ms);
     const gossip_errand_t errand = gossip_choose_errand(gossip, now_ms);
     if (errand.contact && errand.contact->duty == GS_DUTY_COMMAND) {
         return topic_tell(errand.topic, errand.contact, now_ms);

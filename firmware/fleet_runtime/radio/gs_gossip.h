@@ -94,7 +94,8 @@ struct gs_gossip {
     gs_gossip_host_t host;
     gs_topic_t *topics[GS_TOPICS]; /* NULL for those that the board does not have */
     gs_trickle_t greeting;
-    bool is_greeting; /* That timer runs. */
+    bool is_greeting;  /* That timer runs. */
+    bool is_bystander; /* The board has nothing of its own to tell, and overhears the others. Its learner sets this. */
     gs_airtime_t airtime;
     uint32_t boards; /* in reach, including this one */
     uint32_t looked_ms;

@@ -199,6 +199,7 @@ static bool bursts_tend(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->call.is_on = !gs_timing_has_reached_step(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
+    fleet->gossip->is_bystander = bursts->samples == 0 && gs_routes_allow_broadcasts(fleet);
     gs_bursts_report(fleet);
     gs_speed_watch(fleet);
     gs_fleet_enter(fleet);

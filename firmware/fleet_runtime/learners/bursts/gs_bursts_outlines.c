@@ -375,8 +375,8 @@ static bool outlines_take_one(gs_fleet_t *fleet, const gs_frame_t *frame, const 
     const gs_outline_t *held = outlines_find(fleet, label, head.board);
     const uint32_t place = held ? held->place : outlines_find_free(fleet, label, 0);
     if (place < rehearsal->places && head.version > (held ? held->version : 0) &&
-        outlines_is_valid(fleet, label, &head) && !outlines_are_in_use(fleet) &&
-        !outlines_is_drawn_from(fleet, gs_rehearsal_outline(rehearsal, label, place))) {
+        outlines_is_valid(fleet, label, &head) && !outlines_tally(fleet, label, head.board)->is_local &&
+        !outlines_are_in_use(fleet) && !outlines_is_drawn_from(fleet, gs_rehearsal_outline(rehearsal, label, place))) {
         gs_outline_t *outline = memcpy(gs_rehearsal_outline(rehearsal, label, place), data, rehearsal->outline_bytes);
         outline->place = (uint8_t)place;
         outlines_store(fleet, outline);

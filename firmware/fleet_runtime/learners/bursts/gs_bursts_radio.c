@@ -393,6 +393,7 @@ static bool radio_hear_broadcast(gs_fleet_t *fleet, gs_frame_t frame)
     if (!gs_broadcasts_admit(fleet, &frame)) {
         return false;
     }
+    gs_bursts_of(fleet)->call.roster |= gs_roster_of(frame.src); /* Its notice may not have come yet. */
     const bool is_taken = gs_bursts_of(fleet)->phase == GS_BURST_TRAINING && radio_open_frame(fleet, frame);
     if (!is_repeated) {
         gs_routes_hear_directly(fleet, frame.src);
