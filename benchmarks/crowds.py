@@ -4,7 +4,7 @@ Run: python benchmarks/crowds.py DATA [--cases 3 16 rooms ...] [--tables wifi ..
 
 The tables, the network and the twin are those of benchmarks/tables.py, and the boards have the scattered numbers of
 sketches. The same rows are dealt to the teachers of each case, and an untaught board is scored 75 s after the last
-lesson, or 150 s with walls, failures or 200 boards. `agreed` is the time from that lesson until the last board took the
+lesson, or 150 s with walls or failures. `agreed` is the time from that lesson until the last board took the
 result that all boards end with.
 """
 
@@ -112,7 +112,7 @@ def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> 
     script = Script(table, boards, seed, overrides)
     for board, rows in enumerate(case.deal(table, case.teachers, seed)):
         script.teach(board, rows, TAUGHT_S)
-    scored_s = TAUGHT_S + (2 * SCORED_S if case.walls or case.failing or boards > 100 else SCORED_S)
+    scored_s = TAUGHT_S + (2 * SCORED_S if case.walls or case.failing else SCORED_S)
     script.ask(boards - 1, table.tested, scored_s)
     ids = derived_ids(boards * (seed + 1))[-boards:]
     with open_house(script.made, "hidden", script.overrides, ids=ids) as house:

@@ -84,7 +84,10 @@ def test_what_does_not_work_is_refused_with_a_fix(load, overrides, words):
 
 def test_a_slow_burst_gets_a_warning(load):
     assert not list(burst_cautions(load(BURSTS), 8))
-    assert mentions(burst_cautions(load(BURSTS, "model.layers=[12, 1000, 4]"), 8), "minutes", "smaller model")
+    wide = "model.layers=[12, 1000, 4]"
+    assert not list(burst_cautions(load(BURSTS, wide), 8))  # Only three of them send in a round.
+    assert mentions(burst_cautions(load(BURSTS, wide, "fleet.links=[[0, 1], [0, 2], [0, 3]]"), 8), "minutes", "smaller model")
+    assert mentions(burst_cautions(load(BURSTS, wide, "policy.bits=32"), 8), "minutes", "smaller model")
 
 
 @pytest.mark.long

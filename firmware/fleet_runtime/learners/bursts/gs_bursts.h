@@ -219,7 +219,6 @@ typedef struct {
     uint32_t next_listed; /* The next greeting begins with this route. */
     uint64_t shunned; /* The last burst missed these teachers, so the next one tries another way than the direct one. */
     gs_older_t older[GS_OLDER_KINDS];
-    bool has_overflowed; /* A teacher has found no place. */
 } gs_routes_t;
 
 /* A teacher whose broadcasts this board has heard in the newest burst. */

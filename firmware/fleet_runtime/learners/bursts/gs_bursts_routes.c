@@ -70,7 +70,6 @@ static void routes_consider(gs_fleet_t *fleet, uint16_t teacher, uint16_t via, u
     if (!route) {
         route = routes_find_place(routes, burst);
         if (!route) {
-            routes->has_overflowed = true;
             return;
         }
         *route = (gs_route_t){.teacher = teacher};
