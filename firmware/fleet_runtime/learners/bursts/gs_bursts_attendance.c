@@ -45,6 +45,7 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
     const uint32_t third = gs_min_u32((gs_timing_rounds(fleet) + 2) / 3, UINT8_MAX);
     const uint32_t turns_min = ATTENDANCE_TURNS_MIN + gs_routes_farthest(fleet); /* Each hop loses frames. */
     const bool can_catch_up = bursts->turns.are_taken && 2 * bursts->round <= gs_timing_rounds(fleet);
+    const bool is_terse = fleet->config->policy != GS_POLICY_GIST; /* A turn may be a single message. */
     const uint64_t unreached = bursts->call.roster & ~reached;
     const uint64_t served = bursts->turns.are_broadcast ? reached & ~gs_roster_of(fleet->id) : attendance->served;
     const uint64_t awaited = served | unreached;
@@ -57,7 +58,8 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
         }
         attendance->silences[board] = (uint8_t)gs_min_u32(attendance->silences[board] + rounds, UINT8_MAX);
         const bool had_turns =
-            !bursts->turns.are_taken || unreached & gs_roster_of(board) || attendance->turns[board] >= turns_min;
+            !bursts->turns.are_taken || unreached & gs_roster_of(board) ||
+            attendance->turns[board] >= (is_terse && attendance->heard & gs_roster_of(board) ? 2 : 1) * turns_min;
         if (had_turns && attendance->silences[board] >= third &&
             attendance->silences[board] >= ATTENDANCE_SILENCE_MIN) {
             attendance->missed |= gs_roster_of(board);
