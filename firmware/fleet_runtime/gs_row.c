@@ -35,7 +35,7 @@ static void rows_complain(gs_fleet_t *fleet, rows_complaint_t complaint, uint32_
             ("the @ value of a row is far outside the scaling, and is clipped; use the units and the order of the "
              "fleet's tables, or set fleet.ranges"),
         [ROWS_CLASS] = "a row of class # is refused; pass a position in fleet.classes, from 0 to #",
-        [ROWS_FULL] = ("the store is full with # rows, so new ones replace random ones; raise fleet.keep to hold all, "
+        [ROWS_FULL] = ("the store is full with # rows, so new ones replace earlier ones; raise fleet.keep to hold all, "
                        "or forget the old lessons if they no longer apply"),
     };
     gs_row_state_t *rows = fleet->rows;

@@ -86,7 +86,9 @@ def test_a_slow_burst_gets_a_warning(load):
     assert not list(burst_cautions(load(BURSTS), 8))
     wide = "model.layers=[12, 1000, 4]"
     assert not list(burst_cautions(load(BURSTS, wide), 8))  # Only three of them send in a round.
-    assert mentions(burst_cautions(load(BURSTS, wide, "fleet.links=[[0, 1], [0, 2], [0, 3]]"), 8), "minutes", "smaller model")
+    assert mentions(
+        burst_cautions(load(BURSTS, wide, "fleet.links=[[0, 1], [0, 2], [0, 3]]"), 8), "minutes", "smaller model"
+    )
     assert mentions(burst_cautions(load(BURSTS, wide, "policy.bits=32"), 8), "minutes", "smaller model")
 
 

@@ -50,6 +50,7 @@ def is_intact(record: bytes) -> bool:
 BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
 BEFORE_OUTLINES = "dfd4dec9"  # This is 0.11.1.
 BEFORE_SUBSTITUTES = "d831f449"  # This is 0.12.0.
+BEFORE_TURNS = "983c9448"  # This is 0.15.0.
 
 
 @pytest.fixture(
@@ -218,6 +219,40 @@ class TestBesideRecentReleases:
         levels = [[event.is_on for event in pins if event.board == board] for board in range(3)]
         assert levels[0] == levels[1] == levels[2] and len(levels[0]) == len(hearers)
         assert all(before != after for before, after in pairwise(levels[0]))
+
+
+@pytest.mark.parametrize("released", [BEFORE_TURNS], indirect=True)
+def test_six_teachers_take_turns_only_once_the_older_ones_are_updated(released: Path, tmp_path: Path) -> None:
+    def note(frame: bytes) -> list[bytes]:
+        if frame[1] == MessageType.SEGMENT:
+            receivers.add(int.from_bytes(frame[6:8], "little"))
+        return [frame]
+
+    def agree() -> bool:
+        """Unlabelled windows start further bursts, so wait for a pause between them."""
+        return any(air.wait(5) or len(air.solutions()) == 1 for _ in range(12))
+
+    receivers: set[int] = set()
+    file = write_fleet(tmp_path / "fleet", 220, tuple(range(6)), boards=6, lessons=4)
+    with Mixed(released, {1, 4}, file, tmp_path / "run", "model.bursts=true") as air:
+        air.step_ms, air.fate = 100, note
+        air.wait(60)
+        assert agree() and receivers == set(range(6))
+        assert [here.trouble for here in air.heres.values()] == [0] * 6
+        samples = [air.heres[board].samples for board in range(6)]
+        air.old.clear()
+        for board in air.boards:
+            air.stop(board)
+        for board in air.boards:
+            air.start(board)
+        air.wait(2)
+        assert all(air.heres[board].samples >= samples[board] for board in range(6))
+        receivers.clear()
+        air.programs = build_board(Path(__file__).with_name("undoing_app.c")), released
+        air.restart(1)
+        air.wait(30)
+        assert agree() and receivers == {65534}
+    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 6
 
 
 @pytest.mark.parametrize("released", ["9aa2413c"], indirect=True)

@@ -7,7 +7,7 @@ import pytest
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet._building.burst_length import burst_length, speakers
-from gossamer.fleet._building.bursts import burst_cautions
+from gossamer.fleet._building.bursts import air_ms, burst_cautions
 from gossamer.fleet._building.rules import rules_sources
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
@@ -238,6 +238,7 @@ def test_the_build_warns_of_too_many_teachers(house, boards, options, words):
 def test_the_predicted_burst_has_the_airtime_of_three_teachers_and_eight_turns_for_each(house):
     assert burst_length(house.fleet, 50, 48, 12)[1:] == (40, 20_000)
     assert burst_length(house.fleet, 50, 1500, 64)[1:] == (240, 20 * 12 * 3 * 50)
+    assert [burst_length(house.fleet, 300, 1500, teachers).all_rounds for teachers in (24, 25)] == [2 * 20, 4 * 20]
     assert speakers(house.build("model.burst_rounds=10"), 64) == 7
     assert [speakers(house.build("policy.name=dpsgd"), teachers) for teachers in (5, 6)] == [5, 3]
 
@@ -286,3 +287,12 @@ def test_a_rule_broadcasts_each_message_once_unless_it_tells_its_peers_apart(nam
         assert receivers and EVERYBODY not in receivers
     assert any("tells its peers apart" in line for line in burst_cautions(fleet, 9)) == (name == "Counting")
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 6
+
+
+@pytest.mark.parametrize(("teachers", "rounds"), [(12, 20), (13, 60)])
+def test_a_burst_with_long_rounds_grows_if_a_teacher_would_get_fewer_than_four_turns(house, teachers, rounds):
+    assert 925 < 3 * air_ms(house.build("model.layers=[12, 270, 4]")) <= 3700 / 3
+    start(house, teachers)
+    teach(house, 0, count=35)
+    house.run(100_000)
+    assert min(house.costs(board).rounds for board in range(teachers)) == rounds

@@ -81,7 +81,10 @@ def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Burs
     is_fixed = _has_fixed_rounds(fleet)
     for_turns = math.ceil(BURST_TURNS_MIN * teachers / (sending * bursts.rounds)) if teachers else 1
     wanted = 1 if is_fixed else max(math.ceil(samples / BURST_SAMPLES_PER_SPLIT), for_turns)
-    split = max(1, min(wanted, BURST_SPLIT_MAX, BURST_SPLIT_MS_MAX // round_ms))
+    turns = sending * bursts.rounds * (BURST_SPLIT_MS_MAX // round_ms)
+    is_short = sending < teachers and 2 * turns < BURST_TURNS_MIN * teachers
+    longest_ms = 2 * BURST_SPLIT_MS_MAX if is_short else BURST_SPLIT_MS_MAX
+    split = max(1, min(wanted, BURST_SPLIT_MAX, longest_ms // round_ms))
     period_ms = max(split * round_ms if split > 1 else all_air_ms, BURST_PERIOD_MS if teachers > 1 else BURST_SOLO_MS)
     if rules.model.weights and not is_fixed:  # Given weights add rounds, as far as those fit the caller's period.
         wanted = max(math.ceil((samples + BURST_GIVEN_SAMPLES) / BURST_SAMPLES_PER_SPLIT), for_turns)

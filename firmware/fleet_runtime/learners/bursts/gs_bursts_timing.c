@@ -8,7 +8,7 @@
 
 #define TIMING_LEAD_MS 2000u   /* from the call to the first round */
 #define TIMING_HOPS_PLANNED 2u /* Further ones overlap in time, and a broadcast leaves part of its planned airtime. */
-#define TIMING_HOPS_FAR 6u     /* Beyond so many, much is lost and late, and a burst gets twice the time. */
+#define TIMING_HOPS_FAR 6u     /* Beyond so many, much is lost and late. */
 
 /* A file that states its rounds keeps them. So does one whose schedule or rules may count rounds. */
 bool gs_timing_can_split(const gs_fleet_t *fleet)
@@ -60,6 +60,18 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
     return gs_min_u32(hops * timing_at_least(fleet->config->bursts.air_ms, 1), GS_BURST_PERIOD_MS_MAX);
 }
 
+/* A burst gets twice the time along a far way, or if a teacher would otherwise get less than half of its turns. */
+static uint32_t timing_longest_ms(const gs_fleet_t *fleet, uint32_t round_ms)
+{
+    uint16_t others[GS_AROUND_MAX];
+    const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
+    const uint32_t speakers = gs_turns_speakers(fleet, teachers);
+    const uint32_t turns = speakers * fleet->config->bursts.rounds * (GS_BURST_SPLIT_MS_MAX / round_ms);
+    const bool is_short = speakers < teachers && 2 * turns < GS_BURST_TURNS_MIN * teachers;
+    const bool is_far = gs_routes_allow_broadcasts(fleet) && gs_routes_farthest(fleet) > TIMING_HOPS_FAR;
+    return (is_short || is_far ? 2 : 1) * GS_BURST_SPLIT_MS_MAX;
+}
+
 uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -67,10 +79,8 @@ uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
     const uint32_t news = bursts->tallies.changed;
     const uint32_t air_ms = gs_timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
-    const bool is_far = gs_routes_allow_broadcasts(fleet) && gs_routes_farthest(fleet) > TIMING_HOPS_FAR;
-    const uint32_t longest_ms = (is_far ? 2 : 1) * GS_BURST_SPLIT_MS_MAX;
-    const uint32_t split =
-        gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)), longest_ms / round_ms);
+    const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
+                                      timing_longest_ms(fleet, round_ms) / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
