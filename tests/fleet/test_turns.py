@@ -176,16 +176,36 @@ def test_the_others_agree_if_a_teacher_fails_during_the_burst(house, failing):
     assert not any(house.state(board).trouble for board in others)
 
 
-def test_rooms_that_are_cut_off_from_each_other_repeat_the_burst(house):
+@pytest.mark.parametrize("cut_ms", [15_000, MINUTE_MS], ids=["until-the-last-rounds", "beyond-the-burst"])
+def test_rooms_that_are_cut_off_from_each_other_repeat_the_burst(house, cut_ms):
     start(house, 8)
     run_until_training(house)
-    for group in 1, 0:
-        for board in range(4):
-            house.say("group", board, group)
-        house.run(25_000)
+    for board in range(4):
+        house.say("group", board, 1)
+    house.run(cut_ms)
+    if cut_ms == MINUTE_MS:  # The room without the leader does so by itself.
+        assert {head.src for head in heads(house) if head.round == 2} == set(range(8))
+    for board in range(4):
+        house.say("group", board, 0)
     house.run(2 * MINUTE_MS)
     assert_all_know(house, range(8))
-    assert max(head.round for head in heads(house)) >= 2
+    assert cut_ms == MINUTE_MS or max(head.round & ~REPEATED for head in heads(house)) == 2
+
+
+@pytest.mark.long
+def test_a_board_hears_more_than_64_teachers_in_the_course_of_its_life(house):
+    house.on(0)
+    house.say("tap", int(MessageType.SEGMENT))
+    teach(house, 0)
+    for first in range(1, 73, 8):
+        generation = set(range(first, first + 8))
+        house.on(*generation)
+        for board in generation:
+            teach(house, board, [board % 4], 2)
+        house.run(MINUTE_MS + 30_000)
+        for board in generation:
+            house.say("off", board)
+    assert max(head.round for head in heads(house)) == 9  # Had it not heard them, bursts would have been repeated.
 
 
 def test_corrections_on_all_boards_at_once_do_not_flood_the_channel(house):
