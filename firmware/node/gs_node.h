@@ -151,7 +151,6 @@ typedef struct {
     float val_loss;
     float val_sums[GS_SUMS];
     float success;
-    uint32_t broadcast_crc; /* of the last message that this round has broadcast */
     float test_loss;
     float test_sums[GS_SUMS];
     uint32_t counters[GS_METRIC_WORDS]; /* since the last METRICS; floats as bits */

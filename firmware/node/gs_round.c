@@ -336,7 +336,9 @@ static void share(gs_node_t *node)
         const bool has_lost_weights = gs_config_is_frugal(&node->config) && node->counters[GS_METRIC_DIVERGED];
         const bool is_silent = has_lost_weights || gs_plan_has(plan, GS_PLAN_SILENT);
         if (policy->share && node->state->peers && !is_silent && !gs_rules_failed(node)) {
-            node->broadcast_crc = 0;
+            if (gs_plan_has(plan, GS_PLAN_BROADCASTS)) {
+                node->cursor = 0; /* Nothing has been broadcast yet. */
+            }
             policy->share(node);
         }
     }

@@ -54,12 +54,13 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     return GS_SEGMENT_HEADER_BYTES + index_bytes + values_bytes;
 }
 
-/* A policy sends all copies of a message in a row, and one of them reaches everybody. */
+/* A policy sends all copies of a message in a row, and one of them reaches everybody. Sharing has no other
+   use for the cursor, so that holds the CRC of the last message. */
 static void segment_broadcast(gs_node_t *node, size_t len)
 {
     const uint32_t crc = gs_crc32(0, node->message, len);
-    if (crc != node->broadcast_crc) {
-        node->broadcast_crc = crc;
+    if (crc != node->cursor) {
+        node->cursor = crc;
         gs_node_send(node, GS_MESSAGE_SEGMENT, GS_EVERYBODY, node->message, len);
     }
 }
