@@ -61,7 +61,7 @@ def test_the_microphones_pins_are_refused_on_another_chip(tmp_path: Path) -> Non
     assert "Write those of your board" in error
 
 
-@pytest.mark.parametrize(("keep", "advised"), [(800, 600), (1000, 500)])
+@pytest.mark.parametrize(("keep", "advised"), [(720, 540), (1000, 500)])
 def test_the_advised_number_of_samples_fits_a_classic_chip(
     keep: int, advised: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
