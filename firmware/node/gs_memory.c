@@ -14,11 +14,11 @@
 /* Ahead of the state in the arena, and of every checkpoint. */
 typedef struct {
     uint32_t magic;
-    uint32_t len;
+    uint32_t len_xor_run_id;
     uint32_t rounds;
     uint32_t image_crc;
     uint32_t id;
-    uint32_t crc; /* of what follows */
+    uint32_t crc; /* of what follows, continued from the run id */
 } checkpoint_t;
 /* --- memory ----------------------------------------------------------------------------------------------------- */
 
@@ -241,12 +241,12 @@ void gs_memory_save(gs_node_t *node)
     }
     checkpoint_t *head = (checkpoint_t *)(void *)node->arena;
     *head = (checkpoint_t){CHECKPOINT_MAGIC,
-                           (uint32_t)node->checkpoint_bytes,
+                           (uint32_t)node->checkpoint_bytes ^ node->run_id,
                            node->state->rounds_done,
                            node->config.image_crc,
                            node->id,
                            0};
-    head->crc = gs_crc32(0, node->arena + sizeof *head, node->checkpoint_bytes - sizeof *head);
+    head->crc = gs_crc32(node->run_id, node->arena + sizeof *head, node->checkpoint_bytes - sizeof *head);
     if (node->port.kv_put(node->port.ctx, node->slot, node->arena, node->checkpoint_bytes)) {
         note(node, "checkpoint not written: this round will not survive a restart");
     } else {
@@ -256,21 +256,40 @@ void gs_memory_save(gs_node_t *node)
 }
 
 /* Read a slot over the state. Returns the rounds that it holds, 0 where it is empty, damaged, another node's or of
-   another experiment. */
-uint32_t gs_memory_load(gs_node_t *node, uint32_t slot)
+   another experiment. A valid slot also sets the node's run id. */
+static uint32_t load_checkpoint(gs_node_t *node, uint32_t slot)
 {
     if (!node->port.kv_get) {
         return 0;
     }
     const size_t len = node->port.kv_get(node->port.ctx, slot, node->arena, node->checkpoint_bytes);
     const checkpoint_t *head = (const checkpoint_t *)(const void *)node->arena;
-    if (len != node->checkpoint_bytes || head->magic != CHECKPOINT_MAGIC || head->len != len ||
-        head->image_crc != node->config.image_crc || head->id != node->id ||
-        head->crc != gs_crc32(0, node->arena + sizeof *head, len - sizeof *head) ||
+    if (len != node->checkpoint_bytes) {
+        return 0;
+    }
+    const uint32_t run_id = head->len_xor_run_id ^ (uint32_t)len;
+    if (head->magic != CHECKPOINT_MAGIC || head->image_crc != node->config.image_crc || head->id != node->id ||
+        head->crc != gs_crc32(run_id, node->arena + sizeof *head, len - sizeof *head) ||
         head->rounds != node->state->rounds_done) {
         return 0;
     }
+    node->run_id = run_id & GS_RUN_ID_MAX;
     return head->rounds;
+}
+
+void gs_memory_find_checkpoints(gs_node_t *node)
+{
+    uint32_t run_ids[2];
+    for (uint32_t slot = 0; slot < 2; ++slot) {
+        node->slot_rounds[slot] = load_checkpoint(node, slot);
+        run_ids[slot] = node->run_id;
+    }
+    /* HELLO has room for one id, so an older checkpoint of another run is not offered. */
+    const bool newest = node->slot_rounds[1] > node->slot_rounds[0];
+    node->run_id = run_ids[newest] & GS_RUN_ID_MAX;
+    if (run_ids[0] != run_ids[1]) {
+        node->slot_rounds[!newest] = 0;
+    }
 }
 
 void gs_memory_first_weights(gs_node_t *node)
@@ -335,7 +354,7 @@ gs_err_t gs_memory_continue(gs_node_t *node, uint32_t rounds)
         forget(node, 0);
         forget(node, 1);
         gs_memory_start_anew(node);
-    } else if (node->slot_rounds[slot] != rounds || gs_memory_load(node, slot) != rounds) {
+    } else if (node->slot_rounds[slot] != rounds || load_checkpoint(node, slot) != rounds) {
         err = GS_ERR_CHECKPOINT;
         gs_memory_start_anew(node);
     } else {

@@ -69,9 +69,7 @@ static gs_err_t start(gs_node_t *node, uint16_t id, const uint8_t key[GS_KEY_BYT
         return GS_ERR_RULES;
     }
 
-    for (uint32_t slot = 0; slot < 2; ++slot) {
-        node->slot_rounds[slot] = gs_memory_load(node, slot);
-    }
+    gs_memory_find_checkpoints(node);
     gs_memory_start_anew(node);
     gs_node_hello(node);
     return GS_OK;
@@ -104,7 +102,7 @@ void gs_node_hello(gs_node_t *node)
     gs_store_u32(hello + 16, (uint32_t)node->arena_len);
     memcpy(hello + 20, node->nonces, GS_NONCE_BYTES);
     /* The payload fills the smallest frame, so the features go in the header's round, which is 0 until WELCOME. */
-    node->round = GS_FEATURE_SKIP_CHECKPOINT;
+    node->round = GS_FEATURE_SKIP_CHECKPOINT | GS_FEATURE_RUN_ID | (uint32_t)node->run_id << GS_RUN_ID_SHIFT;
     gs_node_tell(node, GS_MESSAGE_HELLO, hello, sizeof hello);
     node->round = 0;
 }
@@ -121,7 +119,7 @@ static bool is_for_us(const gs_node_t *node, const uint8_t *nonces)
     return true;
 }
 
-static gs_err_t on_welcome(gs_node_t *node, const uint8_t *payload, size_t len)
+static gs_err_t on_welcome(gs_node_t *node, uint32_t run_id, const uint8_t *payload, size_t len)
 {
     const size_t secret_bytes = gs_private_secret_bytes(&node->config);
     if (len != 4 + sizeof node->nonces + secret_bytes) {
@@ -137,7 +135,10 @@ static gs_err_t on_welcome(gs_node_t *node, const uint8_t *payload, size_t len)
     memcpy(gs_private_secret(node), payload + 4 + sizeof node->nonces, secret_bytes);
     make_session(node);
     const gs_err_t err = gs_memory_continue(node, gs_load_u32(payload));
-    node->welcomed = err == GS_OK;
+    if (!err) {
+        node->welcomed = true;
+        node->run_id = run_id & GS_RUN_ID_MAX;
+    }
     return err;
 }
 
@@ -345,7 +346,7 @@ static gs_err_t on_control(gs_node_t *node, const gs_frame_t *frame, const uint8
 {
     switch (frame->type) {
     case GS_MESSAGE_WELCOME:
-        return on_welcome(node, message, len);
+        return on_welcome(node, frame->round >> GS_RUN_ID_SHIFT, message, len);
     case GS_MESSAGE_PROVISION:
         return on_provision(node, message, len);
     case GS_MESSAGE_PEERS:

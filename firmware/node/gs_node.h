@@ -93,15 +93,16 @@ typedef struct {
     uint16_t id;
     uint8_t phase;
     bool lies;
-    bool lending;      /* the message that is being taken stays in place */
-    bool sharing_done; /* DONE 0 was said in this round */
-    bool welcomed;
-    bool provisioned;
-    bool listens;            /* too few samples to learn from: it trains and says nothing, and merges */
-    bool reported : 1;       /* `report` holds the METRICS of `round` or the one before */
-    bool skips_save : 1;     /* the last COMMIT asked for no checkpoint */
-    uint8_t slot;            /* the next checkpoint goes here */
-    bool is_small;           /* gs_lend_is_small of the message that gs_node_on_message is to take next */
+    bool lending;         /* the message that is being taken stays in place */
+    bool sharing_done;    /* DONE 0 was said in this round */
+    bool listens;         /* too few samples to learn from: it trains and says nothing, and merges */
+    bool is_small;        /* gs_lend_is_small of the message that gs_node_on_message is to take next */
+    unsigned run_id : 24; /* the run that the checkpoints belong to (SPEC.md 12) */
+    unsigned welcomed : 1;
+    unsigned provisioned : 1;
+    unsigned reported : 1;   /* `report` holds the METRICS of `round` or the one before */
+    unsigned skips_save : 1; /* the last COMMIT asked for no checkpoint */
+    unsigned slot : 1;       /* the next checkpoint goes here */
     uint32_t slot_rounds[2]; /* committed in each checkpoint; 0: none */
     uint32_t round;
     uint32_t cursor; /* step or sample that the phase has come to */

@@ -108,9 +108,9 @@ void gs_memory_first_weights(gs_node_t *node);
 /* Set all that outlives a round to its start. */
 void gs_memory_start_anew(gs_node_t *node);
 
-/* Write a checkpoint; read one over the state (returns its rounds, 0 where there is none); continue from one. */
+/* Write a checkpoint; set slot_rounds and run_id from the slots, which overwrites the state; continue from one. */
 void gs_memory_save(gs_node_t *node);
-uint32_t gs_memory_load(gs_node_t *node, uint32_t slot);
+void gs_memory_find_checkpoints(gs_node_t *node);
 gs_err_t gs_memory_continue(gs_node_t *node, uint32_t rounds);
 
 /* Take ROUND. */
