@@ -43,5 +43,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
     from gossamer.twin_emu._machines.espressif import EspressifPlace
     from gossamer.twin_emu._machines.virtual import VirtualBench
+    from gossamer.twin_emu.firmware import has_counted_clock
 
 share_lazily(globals())

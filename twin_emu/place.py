@@ -20,7 +20,7 @@ from gossamer.twin_emu._machines.boot import Boot, Emulators
 from gossamer.twin_emu._machines.flash import SLOTS, address, replacing, save_slots, slot_address
 from gossamer.twin_emu._machines.monitor import TIMEOUT_S, Monitor
 from gossamer.twin_emu._machines.processes import ProcessEmulators
-from gossamer.twin_emu.firmware import identity, node_image
+from gossamer.twin_emu.firmware import has_counted_clock, identity, node_image
 
 LAST_WORDS_S: Final = 10.0  # for an emulator that may hang
 
@@ -46,7 +46,8 @@ class EmuPlace(RoutedPlace):
         super().__init__(job, run_dir, job.experiment.emu, patience, tell)
         self.revives = job.experiment.emu.on_loss == "revive"
         self._counted = counted and not self._is_virtual
-        self._firmware = node_image(rules_sources(job), wide_loads=wide_loads)
+        is_counted = self._counted or has_counted_clock(job.experiment)
+        self._firmware = node_image(rules_sources(job), wide_loads=wide_loads, counted=is_counted)
         self._emulators = self._open_emulators()
         self.starters = self._emulators.starters
         self._monitors: dict[int, Monitor] = {}

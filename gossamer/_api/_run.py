@@ -10,8 +10,10 @@ from gossamer._api._given import Given, as_files, from_here, overrides, placed, 
 from gossamer._api._watch import choose
 from gossamer._measuring.built_in import Callback
 from gossamer._util.text import counted
+from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.record import Run, read_run
+from gossamer.runs import check_against_simulator
 from gossamer.runs.bench import BenchRequest
 from gossamer.runs.jobs import prepare
 from gossamer.runs.running import RunRequest, missing_nodes, run_experiment
@@ -80,6 +82,8 @@ def run(
         raise KeyboardInterrupt(
             f"interrupted after {rounds}; repeat the call with resume=True to continue: {ending.folder}"
         )
+    if failed := check_against_simulator(found):
+        raise RunError(failed[0].message, str(ending.folder))
     missing, words = missing_nodes(ending, found)
     if missing:
         watcher.warn(words)

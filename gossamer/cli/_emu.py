@@ -20,6 +20,8 @@ from gossamer.runs.jobs import load
 if TYPE_CHECKING:
     from gossamer.runs.running import Ending
 
+_MANY_NODES: Final = 32
+
 
 @contextmanager
 def ending_on_signals() -> Iterator[None]:
@@ -44,7 +46,9 @@ def prepare_part(path: Path, overrides: Sequence[str]) -> Job:
         raise RunError("the image and its files come from different versions of gossamer", str(path), mend) from error
 
 
-def start_nodes(path: Path, overrides: Sequence[str], nodes: str, gateway: str, keep: Path | None) -> int:
+def start_nodes(
+    path: Path, overrides: Sequence[str], nodes: str, gateway: str, keep: Path | None, group_size: int = 1
+) -> int:
     """Run emulated nodes that connect to a gateway; return the worst exit status."""
     with ending_on_signals():
         from gossamer._util.keys import given_key
@@ -52,7 +56,7 @@ def start_nodes(path: Path, overrides: Sequence[str], nodes: str, gateway: str, 
 
         job = prepare_part(path, overrides)
         host, port = split_address(gateway, "--gateway")
-        chosen = parse_nodes(nodes, job.experiment.experiment.nodes)
+        chosen = parse_nodes(nodes, job.experiment.experiment.nodes, group_size)
         return run_nodes(job, chosen, host, port, given_key(), keep)
 
 
@@ -71,10 +75,17 @@ def coordinate(path: Path, overrides: Sequence[str], out: Path, stop_at: float |
             number += 1
             folder = out.with_name(f"{out.name}-{number}")
         request = RunRequest(path, tuple(overrides), "emu", "auto", folder, is_run(folder), None, stop_at=stop_at)
-        return run_experiment(request)
+        ending = run_experiment(request)
+        if ending.finished and experiment.emu.backend == "remote":
+            from gossamer.link.mqtt import announce_finished
+
+            announce_finished(Address.parse(experiment.emu.broker), str(experiment.emu.run))
+        return ending
 
 
-def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path) -> None:
+def start_gateway(
+    path: Path, overrides: Sequence[str], listen: str, logs: Path, *, batches: bool = False, once: bool = False
+) -> None:
     """Carry frames between nodes and the experiment's broker, until a signal comes."""
     from gossamer._util.keys import given_key
     from gossamer.twin_emu import serve
@@ -84,6 +95,8 @@ def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path)
     if emu.run is None or emu.broker in ("none", "auto"):
         mend = 'set emu.backend = "remote", emu.run and emu.broker = "mqtt://HOST:PORT", as for the run'
         raise GossamerError("a gateway needs the run's name and its broker", str(path), mend)
+    if job.plan.nodes >= _MANY_NODES and not batches:
+        print("note: --batch carries the frames of so many nodes with much less CPU time", file=sys.stderr)
     key = given_key() if job.config["auth"] else None
     with suppress(KeyboardInterrupt), ending_on_signals():
         serve(
@@ -96,6 +109,8 @@ def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path)
             emu.shaping == "gateway",
             logs,
             told=lambda text: print(text, file=sys.stderr, flush=True),
+            batches=batches,
+            once=once,
         )
 
 
@@ -124,14 +139,16 @@ def split_address(text: str, option: str) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
-def parse_nodes(text: str, nodes: int) -> range:
-    """Read N or FIRST-LAST. Raises GossamerError."""
+def parse_nodes(text: str, nodes: int, group_size: int = 1) -> range:
+    """Read N or FIRST-LAST, which count groups of consecutive nodes. Raises GossamerError."""
+    groups = -(-nodes // group_size)
     first, dash, last = text.partition("-")
     if first.isdigit() and (last.isdigit() if dash else True):
         chosen = range(int(first), int(last or first) + 1)
-        if len(chosen) and chosen[-1] < nodes:
-            return chosen
-    raise GossamerError(f"is {text!r}", "--node", f"write a node from 0 to {nodes - 1}, or a range FIRST-LAST")
+        if len(chosen) and chosen[-1] < groups:
+            return range(chosen.start * group_size, min(chosen.stop * group_size, nodes))
+    unit = "node" if group_size == 1 else "group"
+    raise GossamerError(f"is {text!r}", "--node", f"write a {unit} from 0 to {groups - 1}, or a range FIRST-LAST")
 
 
 _NEXT: Final = {
@@ -142,14 +159,23 @@ _NEXT: Final = {
 
 
 def write_manifest(
-    path: Path, overrides: Sequence[str], kind: str, folder: Path, image: str, flags: Sequence[str] = ()
+    path: Path,
+    overrides: Sequence[str],
+    kind: str,
+    folder: Path,
+    image: str,
+    flags: Sequence[str] = (),
+    group_size: int = 1,
 ) -> None:
     """Write a cluster's files, and say what to do with them. `flags` are added to the coordinator's command."""
     from gossamer.twin_emu import cluster_name
     from gossamer.twin_emu import write_manifest as write
 
-    for file in write(prepare(path, overrides).experiment, kind, folder, image, flags):
+    job = prepare(path, overrides)
+    for file in write(job.experiment, kind, folder, image, flags, group_size=group_size, job=job):
         print(f"wrote {file}")
+    if job.plan.nodes >= _MANY_NODES and group_size == 1:
+        print("note: each node has a container of its own; --group-size 25 needs much less memory", file=sys.stderr)
     here, run = shlex.quote(str(folder)), load(folder / "experiment.toml", ()).emu.run
     print(f"\nimage: docker build -t {shlex.quote(image)} {here}")
     print(f"run:   {_NEXT[kind].format(folder=here, name=cluster_name(str(run)))}")

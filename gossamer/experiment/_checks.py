@@ -306,7 +306,7 @@ def _emu(emu: EmuSection) -> Iterator[Finding]:
     if emu.on_loss == "revive" and not emu.can_revive:
         yield (
             ("emu", "on_loss"),
-            "is 'revive', which works only for local nodes on kc705",
+            "is 'revive', which works only for nodes on kc705",
             "choose continue or stop",
         )
     if emu.renode is not None and (emu.machine, emu.backend) != ("renode", "process"):

@@ -10,6 +10,7 @@ from gossamer.older_names import find_moved
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.link._events import ENDLESS, EventClock, let_leave
     from gossamer.link._in_process import InProcess
+    from gossamer.link._mqtt_end import FramesLostError
     from gossamer.link._states import StateLog
     from gossamer.link._virtual import check_virtual_clock
 

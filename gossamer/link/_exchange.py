@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -81,16 +81,17 @@ class Exchange:
         """Return a node's part of each delivery so far."""
         return [delivery.get(node, Delivery()) for delivery in self._delivered]
 
-    def repeat(self, node: int, round_payload: bytes, deliveries: Iterable[Delivery]) -> None:
-        """Take one node through a round again, up to COMMIT. This needs an exchange of its own."""
-        self._dialogue.begin_again(node)
-        self.train({node: round_payload})
-        for part, delivery in enumerate(deliveries):
-            self._dialogue.take_data(node)  # Its peers have these frames already.
-            self._delivered.append({node: delivery})
-            self._send_delivery(part, {node} - self._dialogue.gone)
+    def repeat(self, round_payloads: Mapping[int, bytes], deliveries: Mapping[int, Sequence[Delivery]]) -> None:
+        """Take some nodes through a round again, up to COMMIT. This needs an exchange of its own."""
+        nodes = deliveries.keys()
+        self._dialogue.forget_round_of(nodes)
+        self.train(round_payloads)
+        for part, of_each in enumerate(zip(*deliveries.values(), strict=True)):
+            self._dialogue.forget_data_of(nodes)  # Their peers have these frames already.
+            self._delivered.append(dict(zip(nodes, of_each, strict=True)))
+            self._send_delivery(part, nodes - self._dialogue.gone)
             if part == 0 and self._settings.pulls_parts:
-                self.answer_pulls([node])
+                self.answer_pulls(nodes)
 
     def _ask_done(self, question: MessageType, payloads: Mapping[int, bytes], phase: int) -> None:
         answers = self._dialogue.ask(

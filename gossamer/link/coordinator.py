@@ -8,12 +8,11 @@ from __future__ import annotations
 import struct
 import time
 import zlib
-from collections import Counter
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections import Counter, defaultdict
+from collections.abc import Callable, Container, Iterable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,9 +23,13 @@ from gossamer._util.text import counted
 from gossamer.errors import NodeLostError
 from gossamer.experiment import TimeSection, metrics_of, ranges
 from gossamer.job import Job
-from gossamer.link._checkpoints import CheckpointSchedule, LoggedRound, MessageLog
+from gossamer.link._attendance import FOREVER as FOREVER
+from gossamer.link._attendance import Attendance, UnfinishedRound
+from gossamer.link._checkpoints import CheckpointSchedule, History, RunIdentity
 from gossamer.link._exchange import PROGRESS_S, Exchange
 from gossamer.link._in_process import InProcess
+from gossamer.link._message_log import LoggedRound, MessageLog
+from gossamer.link._remote_recovery import RemoteRecovery
 from gossamer.link.dialogue import Dialogue, Patience, Say, Transport, say_nothing
 from gossamer.link.server import Server
 from gossamer.place import Row
@@ -47,7 +50,6 @@ from gossamer.spec.plan import Absence
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import Header
 
-FOREVER: Final = 1 << 32  # as the end of an absence
 Revive = Callable[[int, NodeLostError, int], bool]
 Crcs = tuple[int, list[int]]  # of a node's weights, and of each tensor
 
@@ -69,7 +71,8 @@ class Coordinator:
     With `window_frames`, a node gets only so many data frames before it has confirmed them.
 
     A node that restarts between checkpoints first repeats the rounds since its last, from a log in `log_folder`.
-    `resumable` limits the numbers of rounds from which a run may continue.
+    `resumable` limits the numbers of rounds from which a run may continue. A later run needs this one's `identity` to
+    accept its checkpoints, and its `unfinished` rounds. `remote` is for nodes that somebody else restarts.
     """
 
     _is_simulated = False  # Simulated nodes have no flash and never restart.
@@ -88,8 +91,14 @@ class Coordinator:
         window_frames: int | None = None,
         log_folder: Path | None = None,
         resumable: Container[int] | None = None,
+        *,
+        identity: RunIdentity | None = None,
+        unfinished: Iterable[UnfinishedRound] = (),
+        remote: RemoteRecovery | None = None,
     ) -> None:
-        self.absences = list(absences)
+        self._attendance = Attendance(job.plan, absences, unfinished)
+        self._identity = identity or RunIdentity()
+        self._remote = remote
         self._on_lost = on_lost
         self._revive = revive
         self._fallen: dict[int, NodeLostError] = {}  # nodes that this round lost, to be revived
@@ -101,6 +110,7 @@ class Coordinator:
         self._dialogue = Dialogue(
             settings, transport, key, patience or Patience(), clock_s, told, revive is not None, say, own, job.secret_of
         )
+        self._dialogue.run_id = self._identity.id
         self._say, self._clock_s = say, clock_s
         self._told: dict[int, NDArray[np.uint16]] = {}  # the peers that a node knows of
         self._shard_bytes: dict[int, int] = {}  # by node that has its shard
@@ -112,10 +122,28 @@ class Coordinator:
         self._exchange = self._new_exchange()
         is_simulated = self._is_simulated or isinstance(transport, InProcess)
         self._schedule = CheckpointSchedule(job.plan, TimeSection() if is_simulated else job.experiment.time)
-        self._log = MessageLog(log_folder)
+        limit_bytes = None if remote is None else remote.log_bytes
+        self._log = MessageLog(settings.nodes, log_folder, key, self._identity.id, limit_bytes)
+        self._unsaved: dict[int, int] = {}  # By node: its last round, if it has not saved that.
+        self._discarded: defaultdict[int, set[int]] = defaultdict(set)  # By node: checkpoints of rounds that run again.
+        self._last_seqs: dict[int, int] = {}  # By node: the number of its last data frame in this round.
         self._resumable = resumable
         self.has_new_checkpoints = False  # Whether any node saved in the last lockstep round.
         self.arena_bytes = 0
+
+    @property
+    def absences(self) -> list[Absence]:
+        """List the rounds that nodes missed because they were lost."""
+        return self._attendance.absences
+
+    @absences.setter
+    def absences(self, absences: list[Absence]) -> None:
+        self._attendance.absences = absences
+
+    @property
+    def unfinished(self) -> list[UnfinishedRound]:
+        """List the rounds that went on without a node whose frames had been delivered."""
+        return self._attendance.unfinished
 
     @property
     def dropped(self) -> Counter[str]:
@@ -125,73 +153,126 @@ class Coordinator:
     # --- starting ----------------------------------------------------------------------------------------------------
 
     def start(self, committed: int) -> int:
-        """Wait for all nodes and start them; continue from the newest round that all hold, at most `committed`.
+        """Wait for all nodes and start them; continue from the newest round that all can reach, at most `committed`.
 
         Returns how many rounds that are. Raises RunError: a node is silent, or was built from something else.
         """
         self._committed = committed
-        everyone = range(self._settings.nodes)
-        hellos = self._dialogue.listen(everyone, MessageType.HELLO, Hello.parse)
-        self._want_all(lambda node: hellos.update(self._hello_of(node)))
+        self._log.recover(committed)
+        hellos = self._gather_hellos()
         for node, hello in hellos.items():
             self._check_hello(node, hello)
         self.arena_bytes = max(hello.arena_bytes for hello in hellos.values())
-        held = {node: {0, hello.newest_rounds, hello.older_rounds} for node, hello in hellos.items()}
-        away = {absence.node for absence in self.absences if absence.end == FOREVER}
-        rounds, from_ = self._common_round(held, committed, away)
+        if committed and (foreign := [node for node in hellos if self._has_foreign_checkpoints(node)]):
+            self._say(f"note: another run has replaced the checkpoints of node {ranges(foreign)}, so they are not used")
+        self._attendance.truncate(committed)
+        rounds, checkpoints = self._common_round({node: self._offered(node) for node in hellos}, committed)
         self._committed = rounds
-        self._forget_absences_from(rounds)
-        for node in everyone:
-            if node in held and from_[node] in held[node]:
-                self._end_absence(node, rounds)
-                self._welcome(node, from_[node])
+        self._attendance.truncate(rounds)
+        self._log.truncate(rounds)
+        for node in range(self._settings.nodes):
+            if node in checkpoints:
+                self._attendance.end_absence(node, rounds)
             else:
                 self._dialogue.gone.add(node)
-                self._begin_absence(node, rounds)
-        self._provision([node for node in held if node not in self._dialogue.gone])
-        self._want_all(lambda node: self.rejoin(node, rounds))
-        if self._schedule.every != 1 and (older := [node for node in sorted(held) if not self._may_skip(node)]):
+                self._attendance.begin_absence(node, rounds)
+        self._continue_from(checkpoints, rounds)
+        self._bring_back(partial(self._rejoin, committed=rounds), needs_all=self._remote is None)
+        if self._schedule.every != 1 and (older := [node for node in hellos if not self._may_skip(node)]):
             self._say(
                 f"note: older firmware ignores time.checkpoint_every and saves every round (node {ranges(older)}); "
                 "flash it again, or --resume after a failure may have to begin at round 0"
             )
         return rounds
 
-    def _welcome(self, node: int, rounds: int) -> None:
-        self._dialogue.welcome(node, rounds)
-        if self._may_skip(node) and node not in self._log:
-            self._log.begin(node, rounds)
+    def _gather_hellos(self) -> dict[int, Hello]:
+        dialogue = self._dialogue
+        everyone = range(self._settings.nodes)
+        if self._remote is not None:  # An earlier coordinator has waited for these, and they can still join later.
+            dialogue.gone |= self._attendance.away
+        dialogue.listen([node for node in everyone if node not in dialogue.gone], MessageType.HELLO, Hello.parse)
+        self._bring_back(dialogue.readmit, needs_all=self._remote is None)
+        dialogue.readmit(list(dialogue.returned))
+        return {node: dialogue.hellos[node] for node in everyone if node not in dialogue.gone}
+
+    def _common_round(self, offered: dict[int, set[int]], committed: int) -> tuple[int, dict[int, int]]:
+        """Find the newest round to continue from, and the checkpoint from which each node gets there.
+
+        Nodes that were lost need not get there. Nor do those whose batteries are empty, which never return.
+        """
+        history = self._history(committed)
+        away = self._attendance.away
+        for rounds in range(committed, 0, -1):
+            if self._resumable is not None and rounds not in self._resumable:
+                continue
+            points = {node: history.restart_point(node, own, rounds) for node, own in offered.items()}
+            for node in self._drained(rounds) & offered.keys():
+                points[node] = max(saved for saved in offered[node] if saved <= history.last(node, rounds))
+            if all(point is not None or node in away for node, point in points.items()):
+                return rounds, {node: point for node, point in points.items() if point is not None}
+        return 0, dict.fromkeys(offered, 0)
+
+    def _drained(self, rounds: int) -> set[int]:
+        return {node for node, first in self._job.plan.batteries.empty_from.items() if first <= rounds}
+
+    def _history(self, rounds: int) -> History:
+        return History(self._attendance.present_before(rounds), self._log.logged(rounds))
+
+    def _has_foreign_checkpoints(self, node: int) -> bool:
+        has_any = self._dialogue.hellos[node].newest_rounds > 0
+        return has_any and not self._identity.owns(node, self._dialogue.run_id_of(node))
+
+    def _offered(self, node: int) -> set[int]:
+        """Return the rounds in each of a node's checkpoints that is of this run. Its beginning counts as one."""
+        if self._has_foreign_checkpoints(node):
+            return {0}
+        hello = self._dialogue.hellos[node]
+        return {0, hello.newest_rounds, hello.older_rounds} - self._discarded[node]
+
+    def _continue_from(self, checkpoints: dict[int, int], committed: int) -> None:
+        """Let nodes load a checkpoint each, and take them from there to the end of the committed rounds."""
+        for node, rounds in checkpoints.items():
+            self._discarded[node] |= {saved for saved in self._offered(node) if saved > committed}
+            if self._dialogue.run_id_of(node) is None:
+                self._identity.unmarked.add(node)
+            self._told.pop(node, None)
+            self._unsaved.pop(node, None)
+            self._dialogue.welcome(node, rounds)
+        self._provision(checkpoints)
+        self._replay({node: checkpoints[node] for node in checkpoints.keys() - self._drained(committed)}, committed)
 
     def rejoin(self, node: int, committed: int) -> None:
         """Take back a node that started again after so many rounds; it continues as if nothing had been.
 
         Raises NodeLostError: it is silent, was built from something else, or has lost its checkpoint.
         """
-        hello = self._dialogue.take_back(node, Hello.parse)
-        if hello is None:
-            return
-        try:
-            self._check_hello(node, hello)
-        except NodeLostError as error:
-            self._dialogue.lose(error)
-            return
-        held = {0, hello.newest_rounds, hello.older_rounds}
-        if node in self._log:
-            rounds = self._log.restart_point(node, held)
-        else:
-            rounds = int(self._present_before(committed)[committed, node])
-        if rounds not in held:
-            kept = ", ".join(map(str, sorted(held - {0}))) or "none"
-            what = f"it restarted without its checkpoint of {counted(rounds, 'round')}; it has: {kept}"
-            mend = "--resume continues from the newest round that all nodes hold"
-            self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {committed}", mend))
-            return
-        self._welcome(node, rounds)
-        self._provision([node])
-        self._told.pop(node, None)
-        self._replay(node, self._log.since(node, rounds))
-        if node not in self._dialogue.gone:
-            self._end_absence(node, committed)
+        self._rejoin([node], committed)
+
+    def _rejoin(self, nodes: Sequence[int], committed: int) -> None:
+        history = self._history(committed)
+        checkpoints = {}
+        for node in self._dialogue.readmit(nodes):
+            try:
+                checkpoints[node] = self._restart_point(node, history, committed)
+            except NodeLostError as error:
+                self._dialogue.refuse(node, error)
+        self._continue_from(checkpoints, committed)
+        for node in checkpoints.keys() - self._dialogue.gone:
+            self._attendance.end_absence(node, committed)
+
+    def _restart_point(self, node: int, history: History, committed: int) -> int:
+        """Return the checkpoint from which a node rejoins. Raises NodeLostError if it cannot."""
+        self._check_hello(node, self._dialogue.hellos[node])
+        offered = self._offered(node)
+        if (point := history.restart_point(node, offered, committed)) is not None:
+            return point
+        expected = self._log.newest_checkpoint(node) or history.last(node, committed)
+        kept = ", ".join(map(str, sorted(offered - {0}))) or "none"
+        what = f"it restarted without its checkpoint of {counted(expected, 'round')}; it has: {kept}"
+        if self._log.limit_bytes is not None:
+            what += "; the log of messages does not reach back so far (emu.log_mib)"
+        mend = "--resume continues from the newest round that all nodes hold"
+        raise NodeLostError([node], what, f"node {node}, round {committed}", mend)
 
     # --- who is here -------------------------------------------------------------------------------------------------
 
@@ -212,76 +293,15 @@ class Coordinator:
     def _lost(self, error: NodeLostError) -> None:
         assert self._on_lost is not None
         for node in error.nodes:
-            self._begin_absence(node, self._committed)
+            self._attendance.begin_absence(node, self._committed)
             self._fallen[node] = error
         self._on_lost(error)
 
-    def _want_all(self, meet: Callable[[int], None]) -> None:
-        """Revive the nodes that were lost before the first round, and `meet` them again. Raises NodeLostError."""
-        for node, error, is_back in self._revivals():
-            if not is_back:
-                raise error  # a run begins with all
-            meet(node)
-
-    def _hello_of(self, node: int) -> dict[int, Hello]:
-        """Wait for the HELLO of a node that starts again."""
-        hello = self._dialogue.take_back(node, Hello.parse)
-        return {} if hello is None else {node: hello}
-
-    def _begin_absence(self, node: int, first: int) -> None:
-        if not any(absence.node == node and absence.end == FOREVER for absence in self.absences):
-            self.absences.append(Absence(node, first, FOREVER))
-
-    def _end_absence(self, node: int, end: int) -> None:
-        self.absences = [
-            replace(absence, end=end) if absence.node == node and absence.end == FOREVER else absence
-            for absence in self.absences
-            if (absence.node, absence.first, absence.end) != (node, end, FOREVER)  # it missed no round
-        ]
-
-    def _forget_absences_from(self, rounds: int) -> None:
-        """Drop what happened in rounds that are run again."""
-        self.absences = [
-            absence if absence.end <= rounds else replace(absence, end=FOREVER)
-            for absence in self.absences
-            if absence.first < rounds
-        ]
-
     def _present(self, number: int) -> NDArray[np.bool_]:
-        """Return who takes part in a round, [N]: who should, and is not lost."""
-        here = self._job.plan.present(number)
-        for absence in self.absences:
-            if absence.first <= number < absence.end:
-                here[absence.node] = False
-        return here
+        return self._attendance.present(number)
 
     def _present_nodes(self, number: int) -> list[int]:
         return list(np.flatnonzero(self._present(number)).tolist())
-
-    def _present_before(self, committed: int) -> NDArray[np.int64]:
-        """Return [r, node]: the round in which a node was last present before round r, plus one; 0 for never."""
-        last = np.zeros((committed + 1, self._settings.nodes), np.int64)
-        for number in range(committed):
-            last[number + 1] = np.where(self._present(number), number + 1, last[number])
-        return last
-
-    def _common_round(self, held: dict[int, set[int]], committed: int, away: set[int]) -> tuple[int, list[int]]:
-        """Find the newest round to continue from, and for each node the round it was last present before it, plus one.
-
-        A node that was away then holds the checkpoint of an earlier round; one that never was present begins at 0. The
-        nodes `away`, who were lost, need not hold theirs. Nor do those whose batteries are empty, which never return.
-        """
-        last = self._present_before(committed)
-        for rounds in range(committed, 0, -1):
-            if self._resumable is not None and rounds not in self._resumable:
-                continue
-            from_: list[int] = last[rounds].tolist()
-            for node, first in self._job.plan.batteries.empty_from.items():
-                if first <= rounds and node in held:
-                    from_[node] = max(saved for saved in held[node] if saved <= from_[node])
-            if all(from_[node] in own or node in away for node, own in held.items()):
-                return rounds, from_
-        return 0, [0] * self._settings.nodes
 
     def _check_hello(self, node: int, hello: Hello) -> None:
         spec_version, wire_version = struct.unpack_from("<HH", self._job.image, 4)
@@ -328,9 +348,9 @@ class Coordinator:
 
     def round(self, number: int) -> list[Row]:
         """Run one round; return a row a node. Raises RunError and CoreError, which name the node."""
-        self._bring_back(partial(self.rejoin, committed=number))  # These were lost during a scheduled restart.
-        for node in sorted(self._dialogue.returned):
-            self.rejoin(node, number)
+        self._bring_back(partial(self._rejoin, committed=number))  # These were lost during a scheduled restart.
+        if self._dialogue.returned:
+            self._rejoin(sorted(self._dialogue.returned), number)
         present = self._present_nodes(number)
         lost = np.zeros(self._settings.nodes, np.int64)
         self._begin_round(number)
@@ -353,6 +373,7 @@ class Coordinator:
     def _begin_round(self, number: int) -> None:
         self._dialogue.begin_round(number)
         self._committed = number
+        self._last_seqs.clear()
         self._exchange = self._new_exchange()
 
     def _round_payload(self, node: int) -> bytes:
@@ -365,9 +386,12 @@ class Coordinator:
         nodes = self._present_nodes(number)
         while nodes:
             reports |= self._exchange.commit({node: self._commit_payload(node, savers[node]) for node in nodes})
-            nodes = [node for node in self._bring_back(self._repeat) if self._present(number)[node]]
+            nodes = sorted(set(self._bring_back(self._repeat)).intersection(self._present_nodes(number)))
+        reports = {node: report for node, report in reports.items() if node not in self._dialogue.gone}
         saved = {node for node in reports if savers[node] or not self._may_skip(node)}
         self._log_round(number, reports, saved)
+        for node in sorted(self._dialogue.gone & self._last_seqs.keys()):
+            self.unfinished.append(UnfinishedRound(node, number, self._last_seqs[node]))
         self.has_new_checkpoints = bool(saved)
         self._committed = number + 1
         self._falls.clear()
@@ -382,19 +406,30 @@ class Coordinator:
         return bytes([COMMIT_SKIP_CHECKPOINT]) if not saves and self._may_skip(node) else b""
 
     def _log_round(self, number: int, reports: dict[int, Metrics], saved: set[int]) -> None:
-        for node, report in reports.items():
-            if node in self._log and node not in self._dialogue.gone:
-                given = self._told[node], self._round_payload(node), self._log.store(self._exchange.delivered_to(node))
-                self._log.append(node, LoggedRound(number, *given, node in saved, int(report.words["weights_crc"])))
-        if self._schedule.ends_interval(number + 1):
-            self._log.rotate()
+        rounds = {}
+        for node in reports:
+            self._note_commit(node, number, node in saved)
+            if self._log.limit_bytes is not None or self._may_skip(node):
+                given = self._told[node], self._round_payload(node), self._exchange.delivered_to(node)
+                rounds[node] = LoggedRound(*given, node in saved, int(reports[node].words["weights_crc"]))
+        if rounds:
+            size_bytes = self._log.append(number, rounds)
+            if self._remote is not None:
+                self._remote.check_log(size_bytes * self._job.plan.rounds)
+
+    def _note_commit(self, node: int, number: int, is_saved: bool) -> None:
+        if is_saved:
+            self._unsaved.pop(node, None)
+            self._discarded[node].discard(number + 1)
+        else:
+            self._unsaved[node] = number
 
     def save_unsaved(self, unreachable: Container[int] = ()) -> bool:
         """Before a run is interrupted, let the nodes write the checkpoint that they skipped; return whether any did.
 
         None does unless all can, since the run could not continue from there. Raises RunError.
         """
-        unsaved = {node: number for node, number in self._log.unsaved().items() if node not in self._dialogue.gone}
+        unsaved = {node: number for node, number in self._unsaved.items() if node not in self._dialogue.gone}
         if self._schedule.every == 0 or any(node in unreachable for node in unsaved):
             return False
         for number in set(unsaved.values()):
@@ -402,51 +437,69 @@ class Coordinator:
                 self._new_exchange().commit({node: b"" for node, last in unsaved.items() if last == number})
         return bool(unsaved)
 
-    def _replay(self, node: int, rounds: Sequence[LoggedRound]) -> None:
-        """Let a node that has restarted repeat committed rounds. What it sends and reports in them goes nowhere."""
-        if rounds:
-            self._say(f"node {node} repeats {counted(len(rounds), 'round')} that it had not saved")
-        for logged in rounds:
-            with self._dialogue.in_round(logged.number):
-                exchange = self._new_exchange()
-                self._tell_peers_of(node, logged.peers)
-                exchange.repeat(node, logged.round_payload, [delivery.load() for delivery in logged.deliveries])
-                reports = exchange.commit({node: self._commit_payload(node, logged.is_saved)})
-            if node in reports and reports[node].words["weights_crc"] != logged.weights_crc:
+    def _replay(self, checkpoints: dict[int, int], committed: int) -> None:
+        """Let restarted nodes repeat the rounds since their checkpoints. What they send and report goes nowhere."""
+        logged = self._log.logged(committed)
+        missing = {node: count for node, first in checkpoints.items() if (count := int(logged[first:, node].sum()))}
+        if not missing:
+            return
+        rounds = counted(max(missing.values()), "round")
+        if len(missing) == 1:
+            self._say(f"node {min(missing)} repeats {rounds} that it had not saved")
+        else:
+            self._say(f"nodes {ranges(sorted(missing))} repeat up to {rounds} that they had not saved")
+        for number in range(min(checkpoints.values()), committed):
+            if nodes := {node for node in missing if checkpoints[node] <= number} - self._dialogue.gone:
+                self._replay_round(number, self._log.read(number, nodes))
+
+    def _replay_round(self, number: int, logged: dict[int, LoggedRound]) -> None:
+        with self._dialogue.in_round(number):
+            exchange = self._new_exchange()
+            for node, own in logged.items():
+                self._tell_peers_of(node, own.peers)
+            payloads = {node: own.round_payload for node, own in logged.items()}
+            exchange.repeat(payloads, {node: own.deliveries for node, own in logged.items()})
+            reports = exchange.commit({node: self._commit_payload(node, own.is_saved) for node, own in logged.items()})
+        for node, report in reports.items():
+            self._note_commit(node, number, logged[node].is_saved)
+            if report.words["weights_crc"] != logged[node].weights_crc:
                 what = "it computed other weights when it repeated the round"
                 mend = "test the board with `gossamer board list --check`"
-                self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {logged.number}", mend))
-            if node in self._dialogue.gone:
-                return
+                self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {number}", mend))
 
     # --- nodes that fell out of a round ------------------------------------------------------------------------------
 
-    def _bring_back(self, catch_up: Callable[[int], None]) -> list[int]:
-        """Revive the lost nodes, as far as the place can; return those that have caught up."""
+    def _bring_back(self, catch_up: Callable[[list[int]], object], *, needs_all: bool = False) -> list[int]:
+        """Revive the lost nodes, and any that are lost meanwhile; return those that have caught up."""
         back: set[int] = set()
-        for node, error, is_back in self._revivals():
-            if is_back:
-                catch_up(node)
-                back.add(node)
+        while self._revive is not None and self._fallen:
+            if self._remote is not None:
+                self._remote.await_return(self._dialogue)
+            fallen = dict(sorted(self._fallen.items()))
+            self._fallen.clear()
+            self._falls.update(fallen.keys())
+            revived = []
+            for node, error in fallen.items():
+                if self._revive(node, error, self._falls[node]):
+                    revived.append(node)
+                elif needs_all:
+                    raise error
+            if revived:
+                catch_up(revived)
+                back.update(revived)
             else:
                 self._dialogue.check_any_left(error)
         return sorted(back - self._dialogue.gone)
 
-    def _revivals(self) -> Iterator[tuple[int, NodeLostError, bool]]:
-        """Revive every node that was lost, those too that are meanwhile; yield it, its loss, and whether it is back."""
-        while self._revive is not None and self._fallen:
-            node, error = self._fallen.popitem()
-            self._falls[node] += 1
-            yield node, error, self._revive(node, error, self._falls[node])
-
-    def _repeat(self, node: int) -> None:
-        """Let a node that starts again do what the round had of it, and give it what it got."""
+    def _repeat(self, nodes: list[int]) -> None:
+        """Let nodes that start again do what the round had of them, and give them what they got."""
         number = self._dialogue.round
-        self._dialogue.begin_again(node)
-        self.rejoin(node, number)
-        if self._present(number)[node]:
-            self._tell_peers_of(node, self._job.plan.told(number)[node])
-            self._new_exchange().repeat(node, self._round_payload(node), self._exchange.delivered_to(node))
+        self._dialogue.forget_round_of(set(nodes))
+        self._rejoin(nodes, number)
+        present = sorted(set(nodes).intersection(self._present_nodes(number)))
+        self._tell_peers(number, present)
+        payloads = {node: self._round_payload(node) for node in present}
+        self._new_exchange().repeat(payloads, {node: self._exchange.delivered_to(node) for node in present})
 
     def _tell_peers(self, number: int, present: list[int]) -> None:
         plan = self._job.plan
@@ -474,6 +527,7 @@ class Coordinator:
             return []
         src, dst, round_, seq = np.array([Header.of(frame)[4:8] for frame in frames], np.int64).T
         number = int(round_[0])  # of all: the others were not put aside
+        self._last_seqs.update(zip(src.tolist(), seq.tolist(), strict=True))
         order, corrupted = self._fates(number, src, dst, seq, here, lost)
         whole = ~corrupted[order] & np.concatenate([[True], order[1:] != order[:-1]])[: len(order)]
         arriving = [corrupt(frames[i]) if corrupted[i] else frames[i] for i in order]
@@ -494,10 +548,10 @@ class Coordinator:
         """
         plan, nodes = self._job.plan, self._settings.nodes
         order = np.lexsort((seq, plan.delivery_key(src, number)))
-        if plan.leaves_frames_alone and here.all():
+        if plan.leaves_frames_alone and here.all() and not self.unfinished:
             return order, np.zeros(len(order), np.bool_)
         reached = np.concatenate([here, [True]])[np.minimum(dst, nodes)]  # the last one is the server
-        gone = plan.lost(src, dst, number, seq) | ~reached
+        gone = plan.lost(src, dst, number, seq) | ~reached | self._attendance.reused(src, seq)
         lost += plan.count_lost(np.bincount(src[gone & (src < nodes)], minlength=nodes), number)
         corrupted = plan.corrupted(src, dst, number, seq)
         copies = 1 + (plan.duplicated(src, dst, number, seq) & ~corrupted & (dst != SERVER))

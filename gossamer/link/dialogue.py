@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
@@ -20,7 +20,9 @@ from gossamer.spec.constants import (
     COORDINATOR,
     CORE_ERRORS,
     DATA_TYPE_MIN,
+    FEATURE_RUN_ID,
     HEADER_BYTES,
+    RUN_ID_SHIFT,
     SERVER,
     START_TYPES,
     WIRE_VERSION,
@@ -120,6 +122,8 @@ class Dialogue:
     ) -> None:
         self.gone: set[int] = set()
         self.returned: dict[int, bytes] = {}  # by node: its HELLO
+        self.hellos: dict[int, Hello] = {}  # By node: that of its present start.
+        self.run_id = 0  # WELCOME tells nodes to mark their checkpoints with this.
         self.key = key if settings.auth else None
         self.round = 0
         self.data: list[bytes] = []
@@ -145,6 +149,7 @@ class Dialogue:
         self._sessions = Sessions(settings.nodes, self.key)
         self._welcomed_at: dict[int, int] = {}  # by node: the rounds that its WELCOME named
         self._features = [0] * settings.nodes  # Each node announces them with HELLO.
+        self._refused: dict[int, Hello] = {}
         self._flood_bytes = _flood_bytes(settings)
         self._data_bytes = [0] * settings.nodes  # of this round
         self._heard: dict[int, tuple[int, int]] = {}  # by node: type and round of its last control message
@@ -161,7 +166,12 @@ class Dialogue:
         """Answer a node's HELLO: it continues from so many rounds."""
         self._welcomed_at[node] = rounds
         welcome = Welcome(rounds, *self._sessions.welcome(node))
-        self.tell(node, MessageType.WELCOME, welcome.pack() + self._secret_of(node))
+        for _ in range(0 if node in self.gone else self._patience.tries):
+            self._send(node, MessageType.WELCOME, welcome.pack() + self._secret_of(node), self.run_id << RUN_ID_SHIFT)
+
+    def run_id_of(self, node: int) -> int | None:
+        """Return the run whose checkpoints a node has offered, or None if its firmware cannot tell."""
+        return self._features[node] >> RUN_ID_SHIFT if self.has_feature(node, FEATURE_RUN_ID) else None
 
     def has_feature(self, node: int, feature: int) -> bool:
         """Tell whether a node's firmware has announced a feature (SPEC.md 10)."""
@@ -265,21 +275,53 @@ class Dialogue:
 
     def begin_again(self, node: int) -> None:
         """Count anew what a node says in this round."""
-        self.take_data(node)
-        self._data_bytes[node] = self.heard[node] = 0
+        self.forget_round_of({node})
 
     def take_data(self, node: int) -> None:
         """Forget the data frames that came from a node."""
-        self.data = [frame for frame in self.data if Header.of(frame).src != node]
+        self.forget_data_of({node})
+
+    def forget_round_of(self, nodes: Set[int]) -> None:
+        """Discard what some nodes have sent in this round, and count from 0."""
+        self.forget_data_of(nodes)
+        for node in nodes:
+            self._data_bytes[node] = self.heard[node] = 0
+
+    def forget_data_of(self, nodes: Set[int]) -> None:
+        """Discard the data frames that came from some nodes."""
+        self.data = [frame for frame in self.data if Header.of(frame).src not in nodes]
 
     def take_back(self, node: int, parse: Callable[[bytes], Answer]) -> Answer | None:
         """Speak again with a node that starts anew; return its HELLO, or None if it stays silent."""
-        self.gone.discard(node)
-        message = self.returned.pop(node, None)
-        if message is not None:
-            with suppress(MalformedError):
-                return parse(message)
-        return self.listen([node], MessageType.HELLO, parse).get(node)
+        return parse(self.hellos[node].pack()) if self.readmit([node]) else None
+
+    def readmit(self, nodes: Sequence[int]) -> list[int]:
+        """Wait for the HELLO of nodes that have restarted; return those that are not lost again."""
+        self.gone.difference_update(nodes)
+        self.listen([node for node in nodes if self.returned.pop(node, None) is None], MessageType.HELLO, Hello.parse)
+        return [node for node in nodes if node not in self.gone]
+
+    def refuse(self, node: int, error: NodeLostError) -> None:
+        """Lose a node whose HELLO does not suit. It does not count as returned until it has restarted once more."""
+        self._refused[node] = self.hellos[node]
+        self.lose(error)
+
+    def is_refused(self, node: int) -> bool:
+        """Tell whether the present start of a node was refused."""
+        return node in self._refused and self._refused[node] == self.hellos[node]
+
+    def idle(self, timeout_s: float) -> None:
+        """Wait for anything from the nodes while nothing is asked, to keep `gone` and `returned` up to date."""
+        try:
+            list(self._control(self._transport.receive(timeout_s)))  # A node that restarts unnoticed repeats its HELLO.
+        except NodeLostError as error:
+            self._lose_line(error)
+
+    def _lose_line(self, error: NodeLostError) -> None:
+        """Lose nodes that the transport reports as ended. An earlier HELLO of theirs can no longer be answered."""
+        for node in error.nodes:
+            self.returned.pop(node, None)
+        self.lose(error)
 
     def lose(self, error: NodeLostError) -> None:
         """Go on without nodes. Raises the error if nobody wants to, RunError if none is left."""
@@ -336,7 +378,7 @@ class Dialogue:
             try:
                 came = self._transport.receive(wait_s) if deadline_s > now_s else ()
             except NodeLostError as error:
-                self.lose(error)
+                self._lose_line(error)
                 waiting -= self.gone
                 continue
             for node, frame, message in self._control(came):
@@ -433,9 +475,10 @@ class Dialogue:
                 continue
             if frame.type == MessageType.HELLO:
                 self._features[node] = frame.round
+                self.hellos[node] = Hello.parse(message)
             self._heard[node] = frame.type, 0 if frame.type == MessageType.HELLO else frame.round
             if node in self.gone:
-                if frame.type == MessageType.HELLO:
+                if frame.type == MessageType.HELLO and not self.is_refused(node):
                     self.returned[node] = message
                 continue
             if frame.type == MessageType.ERROR:

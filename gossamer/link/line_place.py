@@ -18,7 +18,10 @@ from gossamer._util.files import write_whole
 from gossamer._util.formats import check_format
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.job import Job
-from gossamer.link._checkpoints import CheckpointSchedule
+from gossamer.link._attendance import FOREVER, UnfinishedRound
+from gossamer.link._checkpoints import CheckpointSchedule, RunIdentity
+from gossamer.link._message_log import remove_log
+from gossamer.link._remote_recovery import RemoteRecovery, failed_too_often
 from gossamer.link._virtual import VirtualCoordinator, check_virtual_clock
 from gossamer.link.coordinator import Coordinator, Crcs
 from gossamer.link.dialogue import Carrier, Patience
@@ -27,7 +30,7 @@ from gossamer.link.journal import JOURNAL, Journal
 from gossamer.link.lines import Line, Lines, NodeLog
 from gossamer.link.processes import allow_files
 from gossamer.place import Row, Tell, tell_nobody
-from gossamer.spec.constants import KEY_BYTES
+from gossamer.spec.constants import KEY_BYTES, RUN_ID_MAX
 from gossamer.spec.plan import Absence
 
 STOP_TIMEOUT_S: Final = 5.0
@@ -75,6 +78,8 @@ class LinePlace(ABC):
         self._nodes = job.experiment.experiment.nodes
         self._faults = job.experiment.fault_schedule()
         self._key = b""
+        self._identity = RunIdentity(1 + secrets.randbelow(RUN_ID_MAX))
+        self._remote: RemoteRecovery | None = None
         self._rounds = 0
         self._schedule = CheckpointSchedule(job.plan, job.experiment.time)
         self._checkpoint_crcs: dict[str, list[Crcs]] = {}  # By the rounds in each common checkpoint, oldest first.
@@ -134,16 +139,26 @@ class LinePlace(ABC):
                 self.resume(node)
             if error is None and self._coordinator is not None:
                 self._save_interrupted()
-                self._coordinator.stop()
-                self._carrier.hear_out(STOP_TIMEOUT_S if self.last_words_s is None else self.last_words_s)
+                self._stop_nodes()
         finally:
             with self._closing:
                 self._lines.stop(STOP_TIMEOUT_S)
+            if self._remote is None or (error is None and self._has_all_rounds):
+                remove_log(self._state)
+
+    @property
+    def _has_all_rounds(self) -> bool:
+        return self._rounds == self._job.experiment.experiment.rounds
+
+    def _stop_nodes(self) -> None:
+        assert self._coordinator is not None
+        self._coordinator.stop()
+        self._carrier.hear_out(STOP_TIMEOUT_S if self.last_words_s is None else self.last_words_s)
 
     def _save_interrupted(self) -> None:
         """Let a run that is left between checkpoints continue from its last round."""
         assert self._coordinator is not None
-        if self._rounds == self._job.experiment.experiment.rounds:
+        if self._has_all_rounds:
             return
         killed = {node for node, do in self._still_away(self._rounds).items() if do == "kill"}
         with contextlib.suppress(GossamerError):  # The run then continues from the checkpoint before.
@@ -164,6 +179,8 @@ class LinePlace(ABC):
             self.forget()
             self._kept_file.unlink(missing_ok=True)
         kept = self._kept() if committed else {}
+        if kept:
+            self._identity = RunIdentity(kept.get("run_id", 0), set(kept.get("unmarked", ())))
         self._key = self.new_key()
         allow_files(self._nodes)
         self._carrier = self.carry(self._lines)
@@ -199,10 +216,16 @@ class LinePlace(ABC):
                 window_frames=self.window_frames,
                 log_folder=self._state,
                 resumable=set(map(int, kept.get("crcs", ()))) or None,
+                identity=self._identity,
+                unfinished=[UnfinishedRound(*words) for words in kept.get("unfinished", [])],
+                remote=self._remote,
             )
         rounds = self._coordinator.start(committed)
         if rounds:
             self._restore(kept, rounds)
+            missed = {node for node, first, end in kept.get("absences", []) if first < rounds and end == FOREVER}
+            if back := missed - self._coordinator.gone:
+                self._tell("returned", nodes=sorted(back))
         self._rounds = rounds
         self._note_checkpoint()
         for node, do in self._still_away(rounds).items():
@@ -291,7 +314,9 @@ class LinePlace(ABC):
         crcs |= self._checkpoint_crcs
         crcs[str(self._rounds)] = self._coordinator.crcs()
         absences = [(absence.node, absence.first, absence.end) for absence in self._coordinator.absences]
-        write_whole(self._kept_file, json.dumps({"format": _FORMAT, "crcs": crcs, "absences": absences}))
+        kept = {"format": _FORMAT, "crcs": crcs, "absences": absences, "unfinished": self._coordinator.unfinished}
+        kept |= {"run_id": self._identity.id, "unmarked": sorted(self._identity.unmarked)}
+        write_whole(self._kept_file, json.dumps(kept))
 
     # --- faults ------------------------------------------------------------------------------------------------------
 
@@ -357,9 +382,7 @@ class LinePlace(ABC):
         assert self._coordinator is not None
         try:
             if times > REVIVALS_MAX:
-                raise NodeLostError(
-                    [node], f"{error.what}; it failed {times} times in this round", error.where, error.mend
-                )
+                raise failed_too_often(node, error, times)
             if node not in self._coordinator.returned:
                 self._start(node)
         except NodeLostError as last:
@@ -374,7 +397,10 @@ class LinePlace(ABC):
         self._tell("progress", why=text)
 
     def _on_lost(self, error: NodeLostError) -> None:
-        self._tell("lost", nodes=list(error.nodes), why=error.what)
+        if self._remote is not None and self.revives:
+            self._remote.note_loss(error)
+        else:
+            self._tell("lost", nodes=list(error.nodes), why=error.what)
         returned = set() if self._coordinator is None else self._coordinator.returned
         for node in set(error.nodes) - returned:
             self.cut(node)

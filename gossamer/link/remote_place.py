@@ -8,10 +8,12 @@ from types import TracebackType
 from typing import Any, Final
 
 from gossamer._util.broker import Address
-from gossamer.errors import GossamerError, RunError
+from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import Experiment, RouteSection
 from gossamer.job import Job
 from gossamer.link import Carrier, Patience
+from gossamer.link._remote_recovery import RemoteRecovery, failed_too_often
+from gossamer.link.line_place import REVIVALS_MAX
 from gossamer.link.lines import Line, Lines, NodeLog
 from gossamer.link.mqtt import open_carrier
 from gossamer.link.routed_place import RoutedPlace
@@ -31,6 +33,7 @@ class RemotePlace(RoutedPlace):
     """Drive nodes that others started (`gossamer.place.Place`); they are reached by a broker alone.
 
     They keep their checkpoints, and start again when a coordinator leaves: so the next one can go on with the run.
+    In lockstep, one that restarts repeats the logged rounds that it lacks, while the others wait.
     Raises RunError: the experiment does to nodes what cannot be done from here.
     """
 
@@ -49,7 +52,16 @@ class RemotePlace(RoutedPlace):
         super().__init__(job, run_dir, route, patience, tell)
         self._run_key = key
         self._address = address
+        self._has_gateway = route is job.experiment.emu  # Boards with a network of their own have none.
         check_remote_faults(job.experiment)
+        if job.experiment.experiment.pace == "lockstep":
+            if self._has_gateway:
+                emu = job.experiment.emu
+                self.revives = emu.on_loss != "stop" and not job.experiment.may_lose_nodes("emu")
+                self._remote = RemoteRecovery(emu.return_s, emu.log_mib, tell)
+            else:  # A board is lost by its new HELLO, or after a silence that was its wait.
+                self.revives = True
+                self._remote = RemoteRecovery(0.0, None, tell)
 
     @property
     def address(self) -> Address:
@@ -60,7 +72,7 @@ class RemotePlace(RoutedPlace):
     def facts(self) -> dict[str, Any]:
         """Describe the nodes."""
         facts = {"engine": "remote", "backend": "remote", "lost": self.lost, "arena_bytes": self.arena_bytes}
-        return facts | self._clock_facts if self._route is self._job.experiment.emu else facts
+        return facts | self._clock_facts if self._has_gateway else facts
 
     def carry(self, lines: Lines) -> Carrier:
         """Reach the nodes by the broker."""
@@ -68,7 +80,7 @@ class RemotePlace(RoutedPlace):
         assert route.run is not None  # the experiment was checked
         opened = open_carrier(self.address, route.run, self._nodes, mtu, self._tell)
         self._mqtt = self._closing.enter_context(opened)
-        if route is self._job.experiment.emu:  # Boards with a network of their own have no gateway.
+        if self._has_gateway:
             self._mqtt.watch_gateway()
             logs = [NodeLog.of(self._folder / "nodes", node) for node in range(self._nodes)]
             self._mqtt.keep_logs(lambda node, text: logs[node].note(text.encode(errors="replace")))
@@ -85,15 +97,43 @@ class RemotePlace(RoutedPlace):
     ) -> None:
         """Stop the nodes also where the run failed: they do not see that we are gone."""
         try:
-            if error is not None and self._coordinator is not None:
+            if error is not None and self._coordinator is not None and not self._awaits_successor:
                 with contextlib.suppress(GossamerError):
                     self._coordinator.stop()
         finally:
             super().__exit__(kind, error, trace)
 
+    @property
+    def _awaits_successor(self) -> bool:
+        """Tell whether nodes must stay for the next coordinator. A gateway restarts them, and STOP could end them."""
+        return self._remote is not None and self._mqtt is not None and self._mqtt.has_gateway
+
+    def _stop_nodes(self) -> None:
+        if self._has_all_rounds or not self._awaits_successor:
+            super()._stop_nodes()
+
+    def cut(self, node: int) -> None:
+        """Make a lost node restart if it is to return, since it may hang or have halted."""
+        if self._has_gateway and self.revives and self._mqtt is not None:
+            self._mqtt.hang_up(node)
+
+    def _revive(self, node: int, error: NodeLostError, times: int) -> bool:
+        """Tell whether a lost node has returned by itself. Raises NodeLostError if the run cannot do without it."""
+        assert self._coordinator is not None and self._remote is not None
+        if node in self._coordinator.returned:
+            if times <= REVIVALS_MAX:
+                return True
+            error = failed_too_often(node, error, times)
+            self._remote.give_up(node, error.what)
+        if not self.tolerant:
+            raise error
+        return False
+
     def round(self, r: int) -> list[Row]:
         """Run one round; the nodes keep it themselves."""
         rows = super().round(r)
+        if self._remote is not None:
+            self._remote.note_present(row["node"] for row in rows if row["present"])
         self.keep()
         return rows
 

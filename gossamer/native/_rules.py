@@ -55,7 +55,11 @@ def _room_file(room: int) -> Path:
 
 def room_defines(image: bytes) -> tuple[str, ...]:
     """Return the macros with which a library for this PC has room for the layers of an image."""
-    layers = int.from_bytes(image[_LAYERS_AT : _LAYERS_AT + 4], "little")
+    return defines_for(int.from_bytes(image[_LAYERS_AT : _LAYERS_AT + 4], "little"))
+
+
+def defines_for(layers: int) -> tuple[str, ...]:
+    """Return the same for a number of layers."""
     return (f"GS_LAYERS_ROOM={DEEP_LAYERS_MAX}u",) if layers > LAYERS_MAX else ()
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs._fleet_study import run_fleet_study
     from gossamer.runs._judging.fleets import SYNTHETIC_VOICES, fleet_figures, judge_fleet
     from gossamer.runs._judging.junit import Case, write_junit
-    from gossamer.runs._judging.runs import judge_run, lost_nodes
+    from gossamer.runs._judging.runs import check_against_simulator, judge_run, lost_nodes
     from gossamer.runs._judging.studies import check_study, judge_study
     from gossamer.runs._judging.thresholds import Thresholds
     from gossamer.runs._judging.verdict import Check, Verdict, describe_verdict, junit_cases

@@ -46,9 +46,9 @@ def place_misfits(job: Job, where: str) -> list[Problem]:
     emu = job.experiment.emu
     if where != "emu" or emu.machine in ("esp32s3", "renode") or emu.backend == "remote":
         return []
-    from gossamer.twin_emu import line_bytes, node_image
+    from gossamer.twin_emu import has_counted_clock, line_bytes, node_image
 
-    symbols = node_image(rules_sources(job)).symbols
+    symbols = node_image(rules_sources(job), counted=has_counted_clock(job.experiment)).symbols
     free_bytes = symbols["gs_memory_end"][0] - symbols["gs_memory_begin"][0] - line_bytes(int(job.config["mtu"]))
     parts = parts_if_large(job, free_bytes)
     if parts is None or (arena_bytes := sum(parts.values()) - parts["node"]) <= free_bytes:

@@ -15,6 +15,10 @@ from gossamer.record import Run
 from gossamer.spec.nn import F32
 
 
+class OtherWeightsError(RunError):
+    """The simulator has computed other weights than the nodes reported."""
+
+
 def recover_weights(run: Run, job: Job) -> F32:
     """Return the weights [P, N] after the last recorded round. Raises GossamerError."""
     if run.clock in ("real", "counted"):
@@ -24,11 +28,23 @@ def recover_weights(run: Run, job: Job) -> F32:
         mend = "gossamer experiment replay names the first difference"
     else:
         with TemporaryDirectory(prefix="gossamer-") as empty:
-            weights = weights_after(job, run.rounds, "native" if native.available() else "numpy", Path(empty))
+            weights = weights_after(job, run.rounds, _engine(job), Path(empty))
         mend = "compare it with a run on sim"
     if weights is None or not run.is_last(weights):
-        raise RunError("the simulator's final weights differ from the recorded ones", str(run.folder), mend)
+        raise OtherWeightsError("the simulator's final weights differ from the recorded ones", str(run.folder), mend)
     return weights
+
+
+def _engine(job: Job) -> str:
+    """Choose the native engine if it can be built, or if a cluster's image has it."""
+    from gossamer.twin_sim.native_nodes import own_rules
+
+    if not native.available():
+        try:
+            own_rules(job)
+        except native.BuildError:
+            return "numpy"
+    return "native"
 
 
 def weights_after(job: Job, rounds: int, engine: str, folder: Path) -> F32 | None:

@@ -26,11 +26,11 @@ from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine, recorded_reading
 from gossamer.report import accuracy_text, cost_lines, write_report
-from gossamer.runs._judging.runs import check_nodes, lost_nodes
+from gossamer.runs._judging.runs import DIFFERS, check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._private import NOT_RESUMABLE, check_resuming, guarantee_of, has_secret_noise, privacy_warnings
 from gossamer.runs._profiles import check_profiles, place_misfits
-from gossamer.runs._recovering import recover_weights
+from gossamer.runs._recovering import OtherWeightsError, recover_weights
 from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
@@ -164,7 +164,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 return Ending(folder, finished=False, may_lose=True)
             with stop.aborting(), recorder.untimed():
                 if weights is None:
-                    weights = _recovered_weights(job, reader.read(), watcher)
+                    is_repeatable = experiment.experiment.pace == "lockstep" and not (resumed and has_secret_noise(job))
+                    weights = _recovered_weights(job, recorder, watcher, is_repeatable)
                 if weights is not None:
                     recorder.keep(weights)
                 _score_absent_nodes(job, recorder, weights, watcher)
@@ -198,8 +199,9 @@ def _keep_model(job: Job, recorder: Recorder) -> None:
     recorder.keep_model(dump_kept(job))
 
 
-def _recovered_weights(job: Job, run: Run, watcher: Watcher) -> F32 | None:
-    """Return the last weights where the place did not tell them. The run has succeeded even if they stay unknown."""
+def _recovered_weights(job: Job, recorder: Recorder, watcher: Watcher, is_repeatable: bool) -> F32 | None:
+    """Return the last weights where the place did not tell them, and record if a repeatable run has wrong ones."""
+    run = recorder.reader().read()
     with suppress(RunError):  # A damaged file is replaced.
         if (kept := run.weights()) is not None:
             return kept
@@ -208,6 +210,8 @@ def _recovered_weights(job: Job, run: Run, watcher: Watcher) -> F32 | None:
             return recover_weights(run, job)
     except (GossamerError, OSError) as error:
         watcher.say(f"note: the run keeps no weights: {error}")
+        if isinstance(error, OtherWeightsError) and is_repeatable and not lost_nodes(run):
+            recorder.facts({**run.info["facts"], DIFFERS: True})
         return None
 
 

@@ -171,7 +171,7 @@ def test_a_reply_means_its_class_whatever_was_announced():
 @pytest.mark.realtime
 def test_announcing_again_removes_what_the_fleet_no_longer_has(file_of, tmp_path, monkeypatch, capsys):
     pytest.importorskip("paho")
-    monkeypatch.setattr("gossamer.link.mqtt._RETAINED_PAUSE_S", 0.5)
+    monkeypatch.setattr("gossamer.link._mqtt_client._RETAINED_PAUSE_S", 0.5)
     out = str(tmp_path / "out")
     with (
         LocalBroker(tmp_path / "broker.log") as broker,

@@ -212,13 +212,13 @@ def test_a_node_that_repeats_a_round_differently_is_refused(tmp_path: Path) -> N
     assert mentions(str(raised.value), "node 1, round 4", "other weights")
 
 
-@pytest.mark.skipif(not Path("/proc/self/fd").exists(), reason="needs Linux")
 def test_the_log_drops_the_rounds_before_both_checkpoints(tmp_path: Path) -> None:
     with HostPlace(job_of(tmp_path, 4, 23), tmp_path) as place:
         rows = [place.round(number) for number in range(place.start(0), 23)]
-        logs = [file for file in Path("/proc/self/fd").iterdir() if file.resolve().parent == tmp_path / "state"]
+        logs = sorted(tmp_path.glob("state/messages-*"))
         received_bytes = sum(row["bytes_received"] for round_ in rows[16:] for row in round_)
-        assert sum(file.stat().st_size for file in logs) == received_bytes
+        assert sum(len(file.read_bytes()[32:].partition(b"\n")[2]) for file in logs) == received_bytes
+    assert not any(file.exists() for file in logs)
 
 
 # --- resuming ---------------------------------------------------------------------------------------------------------

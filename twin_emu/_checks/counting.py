@@ -33,7 +33,7 @@ def count_phases(job: Job, rounds: int, *, wide_loads: bool = False) -> NDArray[
 
 def made_with() -> dict[str, Any]:
     """Say what counts depend on: the firmware's hash, compiler and emulator."""
-    code = hashlib.sha256(node_image().elf.read_bytes()).hexdigest()
+    code = hashlib.sha256(node_image(counted=True).elf.read_bytes()).hexdigest()
     return {
         "firmware": code[:16],
         "compiler": toolchain.find().version(),

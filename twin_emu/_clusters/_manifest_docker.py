@@ -5,15 +5,14 @@ from __future__ import annotations
 import os
 from typing import Any, Final
 
+from gossamer.twin_emu._clusters._manifest_needs import Memory
 from gossamer.twin_emu._clusters._manifest_parts import (
     BROKER_FILE,
     BROKER_FILE_INSIDE,
     BROKER_IMAGE,
     EXPERIMENT,
     EXPERIMENT_INSIDE,
-    HARNESS_MIB,
     KEY,
-    NODE_MIB,
     RUNS,
     Cluster,
     coordinator_words,
@@ -48,7 +47,7 @@ The record is in a volume of the machine that ran the coordinator: copy it there
 
 
 def compose(cluster: Cluster) -> dict[str, str]:
-    """Return the files for Docker Compose: every node is a service."""
+    """Return the files for Docker Compose: every group of nodes is a service."""
     experiment = f"./{EXPERIMENT}:{EXPERIMENT_INSIDE}:ro"
     ours = {
         "image": cluster.image,
@@ -63,8 +62,10 @@ def compose(cluster: Cluster) -> dict[str, str]:
         "volumes": [experiment, f"./runs:{RUNS}"],
     }
     part = Mapped(ours, "part")
-    node = part.like("node", restart="on-failure", mem_limit=f"{NODE_MIB}m", depends_on=["gateway"])
-    nodes = {f"node{number}": node.like(command=node_words(str(number))) for number in range(cluster.nodes)}
+    node = part.like(
+        "node", restart="on-failure", mem_limit=f"{cluster.needs.nodes.limit_mib}m", depends_on=["gateway"]
+    )
+    nodes = {f"node{number}": node.like(command=node_words(cluster, str(number))) for number in range(cluster.groups)}
     broker = {
         "image": BROKER_IMAGE,
         "restart": "unless-stopped",
@@ -75,7 +76,7 @@ def compose(cluster: Cluster) -> dict[str, str]:
         stop_grace_period=_GRACE,
         depends_on=["broker", "gateway", *nodes],  # and so it is the first to be stopped
     )
-    gateway = part.like(command=gateway_words(), restart="on-failure", depends_on=["broker"])
+    gateway = part.like(command=gateway_words(once=False), restart="on-failure", depends_on=["broker"])
     project = {
         "x-part": part,
         "x-node": node,
@@ -88,7 +89,7 @@ def compose(cluster: Cluster) -> dict[str, str]:
 
 
 def swarm(cluster: Cluster) -> dict[str, str]:
-    """Return the file for a Swarm: nodes are replicas of one service, and the slot of a task names its node."""
+    """Return the file for a Swarm: nodes are replicas of one service, and the slot of a task names its group."""
     ours = {
         "image": cluster.image,
         "init": True,
@@ -104,7 +105,7 @@ def swarm(cluster: Cluster) -> dict[str, str]:
     limited = {"condition": "on-failure", "max_attempts": _COORDINATOR_RESTARTS}
     # Virtual addresses need more of the kernel than all have, and cut lines that are silent for long.
     found = {**again, "endpoint_mode": "dnsrr"}
-    words = node_words("$$(($$SLOT - 1))")
+    words = node_words(cluster, "$$(($$SLOT - 1))")
     stack = {
         "version": "3.8",  # Docker 20.10 wants to know
         "services": {
@@ -113,20 +114,20 @@ def swarm(cluster: Cluster) -> dict[str, str]:
                 "command": coordinator_words(cluster),
                 "stop_grace_period": _GRACE,
                 "volumes": [_TEMPORARY, f"runs:{RUNS}"],
-                "deploy": {"restart_policy": limited, "resources": _limits(HARNESS_MIB)},
+                "deploy": {"restart_policy": limited, "resources": _resources(cluster.needs.coordinator)},
             },
             "broker": {
                 "image": BROKER_IMAGE,
                 "configs": [{"source": "mosquitto", "target": BROKER_FILE_INSIDE}],
                 "deploy": found,
             },
-            "gateway": {**ours, "command": gateway_words(), "deploy": found},
+            "gateway": {**ours, "command": gateway_words(once=True), "deploy": found},
             "node": {
                 **ours,
                 "entrypoint": ["sh", "-c", " ".join(["exec", "python", "-m", "gossamer.cli", *words])],
                 "environment": {**environment(), "SLOT": "{{.Task.Slot}}"},
                 "volumes": [_TEMPORARY, f"runs:{RUNS}"],
-                "deploy": {"replicas": cluster.nodes, **again, "resources": _limits(NODE_MIB)},
+                "deploy": {"replicas": cluster.groups, **again, "resources": _resources(cluster.needs.nodes)},
             },
         },
         "secrets": {KEY: {"file": "./run.key"}},
@@ -138,5 +139,5 @@ def swarm(cluster: Cluster) -> dict[str, str]:
     }
 
 
-def _limits(mib: int) -> dict[str, Any]:
-    return {"limits": {"memory": f"{mib}M"}}
+def _resources(memory: Memory) -> dict[str, Any]:
+    return {"limits": {"memory": f"{memory.limit_mib}M"}, "reservations": {"memory": f"{memory.request_mib}M"}}

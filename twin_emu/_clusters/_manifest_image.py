@@ -22,6 +22,7 @@ from gossamer.errors import RunError
 from gossamer.native import FIRMWARE, added_sources
 from gossamer.rules import c_source, load
 from gossamer.twin_emu.firmware import node_image
+from gossamer.twin_sim.native_nodes import prebuild
 
 CODE: Final = "code.tar.gz"
 INSTALLER: Final = "installer.tar"
@@ -52,10 +53,11 @@ RUN apt-get update \\
 COPY {REQUIREMENTS} {CONSTRAINTS} /opt/gossamer/
 RUN pip install --no-cache-dir -r /opt/gossamer/{REQUIREMENTS} -c /opt/gossamer/{CONSTRAINTS}
 
-# The nodes' program. Only new files are made readable, because chmod would copy the others into this layer.
+# The nodes' program, and the simulator that computes the final weights.
+# Only new files are made readable, because chmod would copy the others into this layer.
 ADD {CODE} /opt/gossamer/
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev \\
- && python -c 'from gossamer.twin_emu.firmware import node_image; node_image()' \\
+ && python -c 'from gossamer.twin_emu.manifest import build_nodes; build_nodes()' \\
  && apt-get purge -y --auto-remove gcc libc6-dev && rm -rf /var/lib/apt/lists/* /tmp/* \\
  && find /var/cache/tools ! -type l ! -perm -o=r -exec chmod a+rX {{}} + && mkdir -m 1777 /runs
 
@@ -82,10 +84,13 @@ def dockerfile(has_data: bool, rules: Sequence[str] = ()) -> str:
     return f"{head}{_COPY_DATA if has_data else ''}{build}ENTRYPOINT{entry}"
 
 
-def build_nodes(policy: str, schedule: str, layers_room: str = "0") -> None:
-    """Build the nodes' program into the cache with an author's classes: `FILE.py:Class` each, or "" for none."""
+def build_nodes(policy: str = "", schedule: str = "", layers_room: str = "0") -> None:
+    """Build the nodes' programs and the simulator with an author's classes: `FILE.py:Class` each, or "" for none."""
     programs = load(policy) if policy else None, load(schedule, role="schedule") if schedule else None
-    node_image(added_sources(c_source(*programs) if policy or schedule else None, int(layers_room)))
+    sources = added_sources(c_source(*programs) if policy or schedule else None, int(layers_room))
+    for counted in (False, True):  # The experiment's clock can be edited later.
+        node_image(sources, counted=counted)
+    prebuild(sources if policy or schedule else (), int(layers_room))
 
 
 def ignored_files(secret: Sequence[str]) -> dict[str, str]:

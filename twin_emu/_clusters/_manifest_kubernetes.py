@@ -9,20 +9,18 @@ from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Any, Final
 
+from gossamer.twin_emu._clusters._manifest_needs import Memory
 from gossamer.twin_emu._clusters._manifest_parts import (
     BROKER_CONTENTS,
     BROKER_FILE,
     BROKER_FILE_INSIDE,
     BROKER_IMAGE,
-    BROKER_MIB,
     BROKER_PORT,
     EXPERIMENT,
     EXPERIMENT_INSIDE,
     GATEWAY_PORT,
-    HARNESS_MIB,
     KEY,
     KEY_INSIDE,
-    NODE_MIB,
     RUNS,
     Cluster,
     coordinator_words,
@@ -34,7 +32,13 @@ from gossamer.twin_emu._clusters._manifest_yaml import dump
 
 Pod = dict[str, Any]
 
-_READER_MIB: Final = 64
+_READER_MEMORY: Final = Memory(64, 64)
+_RECORD_MIB: Final = 1024
+# An evicted pod has not failed. The listed exit codes are verdicts on a finished run, which no further pod changes.
+_COORDINATOR_FAILURES: Final = [
+    {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]},
+    {"action": "FailJob", "onExitCodes": {"operator": "In", "values": [1, 3, 4]}},
+]
 _TRIES: Final = 6  # of each pod
 _GRACE_S: Final = 60  # for the round that the coordinator is in
 _USER, _BROKER_USER = 1000, 1883  # the latter is the image's own
@@ -58,14 +62,17 @@ _SECRET_SAYS: Final = "Anyone with this key can impersonate any node: protect th
 
 
 def kubernetes(cluster: Cluster) -> dict[str, str]:
-    """Return the files for Kubernetes: nodes are an indexed Job, and the index of a pod names its node."""
+    """Return the files for Kubernetes: nodes are an indexed Job, and the index of a pod names its group."""
     name, image = cluster.name, cluster.image
-    gateway = _pod(name, image, "gateway", gateway_words(), HARNESS_MIB)
-    node = _pod(name, image, "node", node_words(_INDEX, f"{name}-gateway"), NODE_MIB)
-    coordinator = _pod(name, image, "coordinator", coordinator_words(cluster), HARNESS_MIB)
+    gateway = _pod(name, image, "gateway", gateway_words(once=True), cluster.needs.gateway)
+    node = _pod(name, image, "node", node_words(cluster, _INDEX, f"{name}-gateway"), cluster.needs.nodes)
+    coordinator = _pod(name, image, "coordinator", coordinator_words(cluster), cluster.needs.coordinator)
     coordinator["terminationGracePeriodSeconds"] = _GRACE_S
     configs = {EXPERIMENT: cluster.experiment.dumps(), BROKER_FILE: BROKER_CONTENTS}
-    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    coordinator_job = _job(name, "coordinator", coordinator, 1, "Never")
+    coordinator_job["spec"]["podFailurePolicy"] = {"rules": _COORDINATOR_FAILURES}
+    storage = f"{_RECORD_MIB + cluster.experiment.emu.log_mib}Mi"
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": storage}}}
     documents = [
         (
             _SAYS.format(nodes=cluster.nodes, name=name, runs=RUNS),
@@ -73,10 +80,10 @@ def kubernetes(cluster: Cluster) -> dict[str, str]:
         ),
         ("What all parts read.", {**_object("ConfigMap", name, "config"), "data": configs}),
         (_SECRET_SAYS, {**_object("Secret", name, "key"), "stringData": {KEY: cluster.key}}),
-        *_server(name, "broker", BROKER_PORT, _broker_pod(name)),
+        *_server(name, "broker", BROKER_PORT, _broker_pod(name, cluster.needs.broker)),
         *_server(name, "gateway", GATEWAY_PORT, gateway),
-        ("The nodes: the index of a pod is its node's number.", _job(name, "node", node, cluster.nodes, "OnFailure")),
-        ("It resumes the run where an earlier pod stopped.", _job(name, "coordinator", coordinator, 1, "Never")),
+        ("The nodes: the index of a pod chooses its nodes.", _job(name, "node", node, cluster.groups, "OnFailure")),
+        ("It resumes the run where an earlier pod stopped.", coordinator_job),
     ]
     record = _object("Pod", name, "record", _reader_pod(name, image))
     return {"cluster.yaml": dump(*documents), "record.yaml": dump(("A pod to copy the record from.", record))}
@@ -119,12 +126,12 @@ def _job(name: str, part: str, pod: Pod, count: int, restart: str) -> dict[str, 
     return _object("Job", name, part, spec)
 
 
-def _broker_pod(name: str) -> Pod:
+def _broker_pod(name: str, memory: Memory) -> Pod:
     container = {
         "name": "broker",
         "image": BROKER_IMAGE,
         "ports": [{"containerPort": BROKER_PORT}],
-        "resources": _resources(BROKER_MIB),
+        "resources": _resources(memory),
         "securityContext": _SHUT_IN,
         "volumeMounts": [_mount("config", BROKER_FILE_INSIDE, subPath=BROKER_FILE)],
     }
@@ -138,7 +145,7 @@ def _reader_pod(name: str, image: str) -> Pod:
         "image": image,
         "imagePullPolicy": "IfNotPresent",
         "command": ["sleep", "infinity"],
-        "resources": _resources(_READER_MIB),
+        "resources": _resources(_READER_MEMORY),
         "securityContext": _SHUT_IN,
         "volumeMounts": [_mount("runs", RUNS)],
     }
@@ -153,7 +160,7 @@ def _claimed(name: str) -> dict[str, Any]:
     return {"name": "runs", "persistentVolumeClaim": {"claimName": f"{name}-runs"}}
 
 
-def _pod(name: str, image: str, part: str, words: list[str], mib: int) -> Pod:
+def _pod(name: str, image: str, part: str, words: list[str], memory: Memory) -> Pod:
     mounts = [
         _mount("config", EXPERIMENT_INSIDE, subPath=EXPERIMENT, readOnly=True),
         _mount("key", str(PurePosixPath(KEY_INSIDE).parent), readOnly=True),
@@ -173,16 +180,17 @@ def _pod(name: str, image: str, part: str, words: list[str], mib: int) -> Pod:
         "imagePullPolicy": "IfNotPresent",  # else `latest` is pulled, though it is there
         "args": words,
         "env": [{"name": variable, "value": value} for variable, value in environment().items()],
-        "resources": _resources(mib),
+        "resources": _resources(memory),
         "securityContext": {**_SHUT_IN, "readOnlyRootFilesystem": True},
         "volumeMounts": mounts,
     }
     return {**_nobody(_USER), "containers": [container], "volumes": volumes}
 
 
-def _resources(mib: int) -> dict[str, Any]:
+def _resources(memory: Memory) -> dict[str, Any]:
     """Return what a container may take, and what is kept free for it: without, a busy machine starts it last."""
-    return {"limits": {"memory": f"{mib}Mi"}, "requests": {"memory": f"{mib}Mi", "cpu": "100m"}}
+    requests = {"memory": f"{memory.request_mib}Mi", "cpu": "100m"}
+    return {"limits": {"memory": f"{memory.limit_mib}Mi"}, "requests": requests}
 
 
 def _nobody(user: int) -> Pod:

@@ -10,26 +10,25 @@ from typing import Final
 from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.experiment import Experiment
 from gossamer.twin_emu._clusters._manifest_image import CODE_VARIABLE, PLACE, code_digest
+from gossamer.twin_emu._clusters._manifest_needs import Needs
 
 BROKER_IMAGE: Final = "eclipse-mosquitto:2"
 BROKER_PORT: Final = 1883
 BROKER_FILE: Final = "mosquitto.conf"
 BROKER_FILE_INSIDE: Final = f"/mosquitto/config/{BROKER_FILE}"
-BROKER_MIB: Final = 128
 GATEWAY_PORT: Final = 7000
 EXPERIMENT: Final = "experiment.toml"
 EXPERIMENT_INSIDE: Final = f"{PLACE}/{EXPERIMENT}"
 KEY: Final = "run_key"
 KEY_INSIDE: Final = f"/run/secrets/{KEY}"
 RUNS: Final = "/runs"
-NODE_MIB: Final = 256
-HARNESS_MIB: Final = 512
 
 BROKER_CONTENTS: Final = f"""\
 listener {BROKER_PORT}
 allow_anonymous true
 persistence false
 max_queued_messages 0
+set_tcp_nodelay true
 """
 
 
@@ -40,7 +39,14 @@ class Cluster:
     experiment: Experiment  # as its parts read it
     image: str
     key: str
-    flags: tuple[str, ...] = ()  # The coordinator's thresholds.
+    flags: tuple[str, ...]  # The coordinator's thresholds.
+    group_size: int  # Nodes per container.
+    needs: Needs
+
+    @property
+    def groups(self) -> int:
+        """Count the containers of the nodes."""
+        return -(-self.nodes // self.group_size)
 
     @property
     def nodes(self) -> int:
@@ -68,14 +74,17 @@ def environment() -> dict[str, str]:
     return {KEY_FILE_VARIABLE: KEY_INSIDE, CODE_VARIABLE: code_digest()}
 
 
-def gateway_words() -> list[str]:
-    """Return the command of the gateway."""
-    return ["emu", "gateway", EXPERIMENT_INSIDE, "--listen", f"0.0.0.0:{GATEWAY_PORT}", "--logs", "/tmp/nodes"]
+def gateway_words(*, once: bool) -> list[str]:
+    """Return the command of the gateway. Only under Compose does it serve more than one run."""
+    words = ["emu", "gateway", EXPERIMENT_INSIDE, "--listen", f"0.0.0.0:{GATEWAY_PORT}", "--logs", "/tmp/nodes"]
+    return [*words, "--batch", "--once"] if once else [*words, "--batch"]
 
 
-def node_words(number: str, gateway: str = "gateway") -> list[str]:
-    """Return the command of a node."""
-    words = ["emu", "node", EXPERIMENT_INSIDE, "--node", number, "--gateway", f"{gateway}:{GATEWAY_PORT}"]
+def node_words(cluster: Cluster, group: str, gateway: str = "gateway") -> list[str]:
+    """Return the command of a container of nodes."""
+    words = ["emu", "node", EXPERIMENT_INSIDE, "--node", group, "--gateway", f"{gateway}:{GATEWAY_PORT}"]
+    if cluster.group_size > 1:
+        words += ["--group-size", str(cluster.group_size)]
     return [*words, "--keep", f"{RUNS}/checkpoints"]
 
 

@@ -7,24 +7,27 @@ import os
 import queue
 import socket
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import dropwhile
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from gossamer._network.shaping import LinkModel
 from gossamer._util.broker import Address
 from gossamer.errors import RunError
-from gossamer.link import Carrier
+from gossamer.link import Carrier, FramesLostError
 from gossamer.link.delayed import DelayedCarrier
 from gossamer.link.lines import Line, Lines, NodeLog
 from gossamer.link.mqtt import Gateway, open_gateway
+from gossamer.link.processes import allow_files
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.errors import FrameError
 from gossamer.spec.plan import Plan
 from gossamer.spec.wire import CobsStream, parse_frame
 
 BROKER_WAIT_S: Final = 60.0  # parts of a cluster start in any order
+FINISHED: Final = b"\0\xffthe run has finished\0"  # A gateway's only words to a node that is no longer needed.
 _STRANGERS_MAX: Final = 256  # connections that have not said who they are
 _INTRODUCTION_S: Final = 60.0  # in which they do
 _READ_BYTES: Final = 1 << 16
@@ -46,12 +49,16 @@ class Door:
     """
 
     def __init__(self, host: str, port: int, mtu: int, nodes: int, key: bytes | None, ring: Callable[[], None]) -> None:
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        takes_both = host == "::" and socket.has_dualstack_ipv6()
         try:
-            self._listener = socket.create_server((host, port), backlog=_STRANGERS_MAX)
+            self._listener = socket.create_server(
+                (host, port), family=family, backlog=_STRANGERS_MAX, dualstack_ipv6=takes_both
+            )
         except OSError as error:
             mend = "choose another --listen HOST:PORT"
-            what = f"cannot listen there: {os.strerror(error.errno) if error.errno else error}"
-            raise RunError(what, f"{host}:{port}", mend) from error
+            what = f"cannot listen there: {os.strerror(error.errno) if (error.errno or 0) > 0 else error.strerror}"
+            raise RunError(what, _host_and_port(host, port), mend) from error
         self.port: int = self._listener.getsockname()[1]
         self.refused = 0  # connections that were no nodes of ours
         self.guests: queue.SimpleQueue[Guest] = queue.SimpleQueue()
@@ -133,6 +140,30 @@ class Elsewhere:
         """Do nothing."""
 
 
+class _RemoteLines(Lines):
+    """Lines that nodes replace by themselves. Until its WELCOME, what comes for a new line was meant for the old."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._unwelcomed: set[int] = set()
+
+    def add(self, line: Line) -> None:
+        super().add(line)
+        self._unwelcomed.add(line.node)
+
+    def send(self, node: int, frames: Sequence[bytes]) -> None:
+        if node in self._unwelcomed:
+            frames = list(dropwhile(lambda frame: frame[1:2] != bytes([MessageType.WELCOME]), frames))
+        if frames:
+            self._unwelcomed.discard(node)
+            super().send(node, frames)
+
+    def hang_up(self, node: int) -> None:
+        """Disconnect a node, unless it has restarted already."""
+        if node not in self._unwelcomed:
+            self.cut(node)
+
+
 def serve(
     listen: tuple[str, int],
     broker: Address,
@@ -144,38 +175,62 @@ def serve(
     logs: Path,
     until: Callable[[], bool] = lambda: False,
     told: Callable[[str], None] = print,
+    *,
+    batches: bool = False,
+    once: bool = False,
 ) -> None:
     """Carry frames between nodes that connect and a broker, `until` says enough. Raises RunError.
 
     When a coordinator leaves, or another takes its place, all nodes are hung up on: they come again for the next one.
+    With `once`, they are sent away when the run has finished. For `batches`, see `gossamer.link.mqtt`.
     """
     logs.mkdir(parents=True, exist_ok=True)
+    allow_files(plan.nodes + _STRANGERS_MAX)
     door: Door | None = None
     with contextlib.ExitStack() as whole:
         while not until():
-            lines = Lines()
+            lines = _RemoteLines()
             ring = lines.waker()
             carrier: Carrier = DelayedCarrier(lines, LinkModel(plan)) if shaped else lines
-            with contextlib.ExitStack() as stack:
+            # If messages cannot be resent, such as old HELLOs, the coordinator takes this for a restarted gateway.
+            with contextlib.suppress(FramesLostError), contextlib.ExitStack() as stack:
                 stack.callback(lines.stop, 0.0)
-                gateway = stack.enter_context(open_gateway(broker, run, carrier, ring, plan.nodes, mtu, BROKER_WAIT_S))
+                opened = open_gateway(broker, run, carrier, ring, plan.nodes, mtu, BROKER_WAIT_S, batches=batches)
+                gateway = stack.enter_context(opened)
+                gateway.hang_up = lines.hang_up
                 if door is None:
                     door = Door(*listen, mtu, plan.nodes, key, ring)
                     whole.callback(door.close)
-                    told(f"nodes connect to {listen[0]}:{door.port}; run {run} at {broker}")
+                    told(f"nodes connect to {_host_and_port(listen[0], door.port)}; run {run} at {broker}")
                 door.ring = ring
                 while not until() and not gateway.end.is_over:
+                    if once and gateway.end.is_finished:
+                        _send_away(door, lines)
+                    else:
+                        _let_in(door, lines, gateway, mtu, logs, told)
                     gateway.pump(_PUMP_S)
-                    _let_in(door, lines, gateway, mtu, logs, told)
 
 
 def _let_in(door: Door, lines: Lines, gateway: Gateway, mtu: int, logs: Path, told: Callable[[str], None]) -> None:
-    with contextlib.suppress(queue.Empty):
-        while True:
-            guest = door.guests.get_nowait()
-            lines.cut(guest.node)  # a node that comes again has left its old line
-            log = NodeLog.of(logs, guest.node)
-            log.on_words = partial(gateway.end.tell_log, guest.node)
-            lines.add(Line(guest.node, guest.socket, Elsewhere(), log, mtu))
-            gateway.end.send(guest.node, guest.frames)
-            told(f"node {guest.node} is here")
+    while not door.guests.empty():
+        guest = door.guests.get()
+        lines.cut(guest.node)  # a node that comes again has left its old line
+        log = NodeLog.of(logs, guest.node)
+        log.on_words = partial(gateway.end.tell_log, guest.node)
+        lines.add(Line(guest.node, guest.socket, Elsewhere(), log, mtu))
+        gateway.end.send(guest.node, guest.frames)
+        gateway.end.flush()
+        told(f"node {guest.node} is here")
+
+
+def _send_away(door: Door, lines: Lines) -> None:
+    """Tell nodes that connect that the run has finished, and make the others connect again."""
+    for line in lines:
+        lines.cut(line.node)
+    while not door.guests.empty():
+        with door.guests.get().socket as connection, contextlib.suppress(OSError):
+            connection.sendall(FINISHED)
+
+
+def _host_and_port(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -22,17 +22,19 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.job import Job
-from gossamer.link.processes import die_with, memory_file
+from gossamer.link.processes import allow_files, die_with, memory_file
 from gossamer.native import rules_sources
 from gossamer.toolchain import Image, find_emulator
+from gossamer.twin_emu._clusters.gateway import FINISHED
 from gossamer.twin_emu._machines._ethernet import relay
 from gossamer.twin_emu._machines.boot import Boot, arguments
 from gossamer.twin_emu._machines.flash import SLOTS, address, save_slots, slot_address
 from gossamer.twin_emu._machines.monitor import Monitor
-from gossamer.twin_emu.firmware import identity, node_image
+from gossamer.twin_emu.firmware import has_counted_clock, identity, node_image
 
 _KNOCK_S: Final = 1.0  # between two attempts to reach the gateway
 _END_S: Final = 5.0  # of an emulator that does not answer any more
+_SAVE_EVERY_S: Final = 60.0  # A killed process loses the checkpoints of at most this time.
 _HUNG_UP: Final = 0x2000  # POLLRDHUP, which Python does not name everywhere
 _CHECKPOINT: Final = struct.Struct("<12xI")  # its rounds are behind the slot's length, its own, and its magic number
 
@@ -43,6 +45,7 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
     With `keep`, checkpoints are in that folder, also for a later start. Returns the worst exit status. What comes
     between here and the gateway can read shards: keep it a network of yours.
     """
+    allow_files(2 * len(nodes))  # A node takes three files, where a local one takes two.
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossamer-")))
         images = {node: folder / f"{'all' if job.starts is None else node}.image" for node in nodes}
@@ -52,10 +55,11 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
         kept = folder if keep is None else keep
         kept.mkdir(parents=True, exist_ok=True)
         mtu = int(job.config["mtu"])
-        firmware = node_image(rules_sources(job))
+        firmware = node_image(rules_sources(job), counted=has_counted_clock(job.experiment))
         meter_at = address(firmware, "gs_meter_is_on") if job.experiment.has_virtual_clock else None
+        is_lockstep = job.experiment.experiment.pace == "lockstep"
         left = {
-            node: _Node(node, _last_round(job, node), images[node], kept, mtu, key, firmware, meter_at)
+            node: _Node(node, _last_round(job, node), images[node], kept, mtu, key, firmware, meter_at, is_lockstep)
             for node in nodes
         }
         for node in left.values():
@@ -64,6 +68,8 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
         while left:
             for node in left.values():
                 node.start(host, port)
+                if keep is not None:
+                    node.save_if_due()
             for number in _happened(left):
                 if left[number].is_over():
                     status = max(status, left.pop(number).status)
@@ -96,7 +102,16 @@ class _Node:
     """Hold a node: its emulator while that runs, its checkpoints while it does not."""
 
     def __init__(
-        self, node: int, last: int, image: Path, kept: Path, mtu: int, key: bytes, firmware: Image, meter_at: int | None
+        self,
+        node: int,
+        last: int,
+        image: Path,
+        kept: Path,
+        mtu: int,
+        key: bytes,
+        firmware: Image,
+        meter_at: int | None,
+        is_lockstep: bool = False,
     ) -> None:
         self.status = 0  # of an emulator that failed
         self._node, self._last, self._image, self._mtu, self._key = node, last, image, mtu, key
@@ -104,7 +119,9 @@ class _Node:
         self._meter_at = meter_at
         self._slots = [kept / f"node-{node:05}.{number}" for number in range(SLOTS)]
         self._emulator: _Emulator | None = None
+        self._is_lockstep = is_lockstep
         self._next_s = 0.0
+        self._save_at_s = time.monotonic() + _SAVE_EVERY_S
         self._committed = 0  # The rounds that it had done when its emulator was last stopped.
 
     def files(self) -> list[tuple[int, int]]:
@@ -138,8 +155,27 @@ class _Node:
 
     def is_over(self) -> bool:
         """Look after an emulator to which something happened; return whether the node has no more to do."""
+        assert self._emulator is not None
+        emulator = self._emulator
+        was_stopped = emulator.was_stopped()
         self.stop()
-        return self.status != 0 or max(self._committed, _rounds(self._slots)) >= self._last
+        if emulator.is_sent_away:
+            return True
+        if self._is_lockstep and self.status in (signal.SIGKILL, signal.SIGTERM):
+            self.status = 0  # No orchestrator would restart it while this process runs other nodes.
+        if self.status != 0:
+            return True
+        if self._is_lockstep and not was_stopped:  # Only STOP shows that the last round was recorded.
+            return False
+        return max(self._committed, _rounds(self._slots)) >= self._last
+
+    def save_if_due(self) -> None:
+        """Copy the checkpoints of a running emulator now and then. One that is being written fails its CRC later."""
+        if self._emulator is not None and time.monotonic() >= self._save_at_s:
+            self._save_at_s = time.monotonic() + _SAVE_EVERY_S
+            with _signals_deferred(), contextlib.suppress(RunError):  # An emulator that has ended is noticed next.
+                save_slots(self._emulator.monitor, self._firmware, self._slots)
+                self._emulator.notice_end()
 
     def stop(self) -> None:
         """End the emulator, if it runs, and keep what is in its flash."""
@@ -179,13 +215,28 @@ class _Emulator:
             os.close(secret)
             theirs.close()
             their_wire.close()
-        self._relay = threading.Thread(target=relay, args=(wire, line), daemon=True)
+        self.is_sent_away = False
+        self._relay = threading.Thread(target=self._carry, args=(wire, line), daemon=True)
         self._relay.start()
         self.monitor = Monitor(ours, f"node {node}")
         self.files = [(line.fileno(), _HUNG_UP), (ours.fileno(), select.POLLIN)]
         self._line = line
         with contextlib.suppress(RunError):  # it failed, as will be seen at once
             self.monitor.greet()
+
+    def _carry(self, wire: socket.socket, line: socket.socket) -> None:
+        self.is_sent_away = relay(wire, line) == FINISHED
+
+    def was_stopped(self) -> bool:
+        """Tell whether its program has ended, which it does only at STOP."""
+        with contextlib.suppress(RunError):
+            return self.monitor.status() == "shutdown"
+        return False
+
+    def notice_end(self) -> None:
+        """Make `files` report the program's end, if a command to the monitor has consumed that event."""
+        if self.was_stopped():
+            self.files = [(self._line.fileno(), select.POLLOUT)]
 
     def wait(self) -> int:
         """Wait for the end of one that ends; return its status, or the number of the signal that ended it."""

@@ -14,9 +14,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer import models
 from gossamer._util.pins import CONSTRAINTS, constraints
 from gossamer.errors import RunError
 from gossamer.experiment import BOX_FORMATS, Experiment
+from gossamer.job import Job
 from gossamer.spec.constants import KEY_BYTES, LAYERS_MAX
 from gossamer.twin_emu._clusters._manifest_docker import compose, swarm
 from gossamer.twin_emu._clusters._manifest_image import (
@@ -35,6 +37,7 @@ from gossamer.twin_emu._clusters._manifest_image import (
     write_installer,
 )
 from gossamer.twin_emu._clusters._manifest_kubernetes import kubernetes
+from gossamer.twin_emu._clusters._manifest_needs import Needs
 from gossamer.twin_emu._clusters._manifest_parts import (
     BROKER_CONTENTS,
     BROKER_FILE,
@@ -69,11 +72,21 @@ _WRITERS: Final[dict[str, Callable[[Cluster], Files]]] = {
 }
 
 
-def write(experiment: Experiment, kind: str, folder: Path, image: str, flags: Sequence[str] = ()) -> list[Path]:
+def write(
+    experiment: Experiment,
+    kind: str,
+    folder: Path,
+    image: str,
+    flags: Sequence[str] = (),
+    *,
+    group_size: int = 1,
+    job: Job | None = None,
+) -> list[Path]:
     """Write a cluster's files into a new folder; return their paths. `image` is the container image that has gossamer.
 
     The folder is also what the image is built from, and has the experiment's own files. The run key is new, in files
-    that only we can read. `flags` are added to the coordinator's command. Raises RunError: the folder is not new.
+    that only we can read. `flags` are added to the coordinator's command. A container runs `group_size` nodes.
+    `job` saves preparing the experiment again. Raises RunError: the folder is not new.
     """
     run = experiment.emu.run
     if run is None:
@@ -87,7 +100,9 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str, flags: Se
     if (room := experiment.network.layers_room) > LAYERS_MAX:
         rules.append(str(room))
     key = secrets.token_hex(KEY_BYTES)
-    texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags)))
+    group_size = min(group_size, experiment.experiment.nodes)
+    needs = Needs.of(job or models.prepare(experiment), group_size)
+    texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags), group_size, needs))
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
     table = experiment.data.table_format

@@ -95,16 +95,23 @@ class EthernetStream:
                 del packet[: self._wire.send(packet)]
 
 
-def relay(wire: socket.socket, plain: socket.socket) -> None:
-    """Copy between an emulator's socket and a plain byte stream until one of them ends, and close the former."""
+def relay(wire: socket.socket, plain: socket.socket) -> bytes:
+    """Copy between an emulator's socket and a plain byte stream until one of them ends, and close the former.
+
+    Returns the last piece that the plain stream has sent.
+    """
+    last = b""
     with wire, selectors.PollSelector() as selector, contextlib.suppress(OSError):
         stream = EthernetStream(wire)
-        selector.register(wire, selectors.EVENT_READ, (stream.recv, plain.sendall))
         selector.register(plain, selectors.EVENT_READ, (plain.recv, stream.send))
+        selector.register(wire, selectors.EVENT_READ, (stream.recv, plain.sendall))
         while True:
             for key, _ in selector.select():
                 read, write = key.data
                 with contextlib.suppress(BlockingIOError):
                     if not (data := read(_READ_BYTES)):
-                        return
+                        return last
+                    if key.fileobj is plain:
+                        last = data
                     write(data)
+    return last

@@ -17,7 +17,7 @@ TIMEOUT_S: Final = 60.0
 class Monitor:
     """Give commands to one emulator, over a Unix socket; `where` names it in errors.
 
-    Source: QEMU QMP Reference Manual, "qmp_capabilities", "add-fd" and "pmemsave".
+    Source: QEMU QMP Reference Manual, "qmp_capabilities", "query-status", "add-fd" and "pmemsave".
     """
 
     def __init__(self, line: socket.socket, where: str) -> None:
@@ -48,6 +48,11 @@ class Monitor:
             finally:
                 self._ask("remove-fd", {"fdset-id": theirs["fdset-id"]})
             path.write_bytes(lent.read())
+
+    def status(self) -> str:
+        """Return the machine's run state, such as `running` or `shutdown`. Raises RunError."""
+        self.greet()
+        return str(self._ask("query-status", {})["status"])
 
     def close(self) -> None:
         """Hang up."""

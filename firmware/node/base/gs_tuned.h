@@ -2,9 +2,9 @@
    convolutions in blocks of channels (gs_conv_blocks.h), normalization (gs_channels.h), hardware loops over vectors of
    floats (gs_loops.h) and shorter routines for division and square root (gs_short_math.h).
 
-   It changes speed, never results. Builds for the chip have it. Emulated nodes do not, because the cost table describes
-   their loops, which requires that the work does not depend on the data (docs/results/speed.md). A build may set it to
-   0 or, with GS_LANES 1, to 1; other processors then get the same algorithms in plain C. */
+   It changes speed, never results. Builds for the chip and emulated nodes have it. Nodes whose instructions are counted
+   do not, because the cost table describes loops whose work does not depend on the data (docs/results/speed.md). A build
+   may set it to 0 or, with GS_LANES 1, to 1; other processors then get the same algorithms in plain C. */
 #ifndef GS_TUNED_H
 #define GS_TUNED_H
 

@@ -46,6 +46,9 @@ def emu_node(
             show_default=False,
         ),
     ] = None,
+    group_size: Annotated[
+        int, typer.Option(metavar="K", min=1, help="Let --node count groups of K nodes: group 1 begins at node K.")
+    ] = 1,
 ) -> None:
     """Run emulated nodes that connect to a gateway.
 
@@ -53,7 +56,7 @@ def emu_node(
     """
     from gossamer.cli._emu import start_nodes
 
-    if start_nodes(experiment, set_ or [], node, gateway, keep):
+    if start_nodes(experiment, set_ or [], node, gateway, keep, group_size):
         raise typer.Exit(PARTED_EXIT)
 
 
@@ -65,11 +68,17 @@ def emu_gateway(
     ] = "127.0.0.1:7000",
     logs: Annotated[Path, typer.Option(metavar="DIR", help="Folder for the nodes' logs.")] = Path("nodes"),
     set_: Overrides = None,
+    batch: Annotated[
+        bool, typer.Option("--batch", help="Put many frames into one MQTT message, instead of using a topic per node.")
+    ] = False,
+    once: Annotated[
+        bool, typer.Option("--once", help="Make all nodes exit once `emu coordinator` has finished the run.")
+    ] = False,
 ) -> None:
     """Connect remote nodes to the experiment's MQTT broker."""
     from gossamer.cli._emu import start_gateway
 
-    start_gateway(experiment, set_ or [], listen, logs)
+    start_gateway(experiment, set_ or [], listen, logs, batches=batch, once=once)
 
 
 @app.command("coordinator")
@@ -132,6 +141,7 @@ def emu_manifest(
     max_joules: MaxJoules = None,
     max_lost: MaxLost = None,
     stop_at_target: StopAtTarget = False,
+    group_size: Annotated[int, typer.Option(metavar="K", min=1, help="Nodes per container.")] = 1,
 ) -> None:
     """Write the files that run an experiment on a cluster.
 
@@ -145,7 +155,7 @@ def emu_manifest(
     flags = thresholds.flags()
     if stop_score(thresholds, stop_at_target) is not None:
         flags.append("--stop-at-target")
-    write_manifest(experiment, set_ or [], kind.value, out, image, flags)
+    write_manifest(experiment, set_ or [], kind.value, out, image, flags, group_size)
 
 
 @app.command("renode")

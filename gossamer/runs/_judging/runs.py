@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from gossamer._results.comparison import compare, mean
 from gossamer._util.text import counted
@@ -10,7 +11,9 @@ from gossamer.errors import RunError
 from gossamer.record import Run, read_events
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds
-from gossamer.runs._judging.verdict import LOST_EXIT, UNFINISHED_EXIT, Check, Verdict
+from gossamer.runs._judging.verdict import FAILED_EXIT, LOST_EXIT, UNFINISHED_EXIT, Check, Verdict
+
+DIFFERS: Final = "differs_from_simulator"  # A fact of a run's record.
 
 
 def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) -> Verdict:
@@ -31,6 +34,7 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) ->
     checks = [
         Check("finished", True, f"the run finished after {counted(run.rounds, 'round')}", exit_code=UNFINISHED_EXIT),
         check_nodes(run, thresholds.max_lost, may_lose),
+        *check_against_simulator(run),
         *check_figures(_figures(run, thresholds.score), thresholds),
     ]
     if thresholds.equal_to is not None:
@@ -66,9 +70,21 @@ def check_nodes(run: Run, max_lost: int | None = None, may_lose: bool | None = N
     if not passed:
         message += _last_reason(run, lost)
         message += f"; --max-lost {len(lost)} accepts that"
-        if run.place == "emu" and run.experiment.emu.can_revive:
+        if run.place == "emu" and run.experiment.emu.can_revive and run.experiment.emu.backend != "remote":
             message += ', and emu.on_loss = "revive" brings such nodes back'
     return Check("nodes", passed, message, len(lost), limit, LOST_EXIT)
+
+
+def check_against_simulator(run: Run) -> list[Check]:
+    """Return a failed check if the run should have ended with the simulator's weights, and did not."""
+    if not run.info["facts"].get(DIFFERS):
+        return []
+    message = (
+        "no node was lost, but the final weights differ from the simulator's: a node has computed wrongly, or has "
+        "continued another run's checkpoint from before 0.18; `gossamer compare` with a run on sim names the first "
+        "difference; update the nodes, and run again with another --out"
+    )
+    return [Check("simulator", False, message, exit_code=FAILED_EXIT)]
 
 
 def _last_reason(run: Run, lost: list[int]) -> str:

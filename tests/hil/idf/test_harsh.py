@@ -164,8 +164,8 @@ def test_random_trouble_at_a_broker(
     seed: int, mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Pauses are a hundredth of up to 30 s, and so is the time after which the coordinator compares what it has."""
-    monkeypatch.setattr("gossamer.link.mqtt._QUIET_S", 0.02)
-    monkeypatch.setattr("gossamer.link.mqtt._QUIET_MOST_S", 0.6)
+    monkeypatch.setattr("gossamer.link._mqtt_end._QUIET_S", 0.02)
+    monkeypatch.setattr("gossamer.link._mqtt_end._QUIET_MOST_S", 0.6)
     chance = random.Random(seed)
     troubles = ["board pauses", "PC pauses", "PC reconnects", "broker restarts"]
     troubles += chance.choices(troubles, k=2) + (["board resets"] if seed % 4 == 3 else [])
