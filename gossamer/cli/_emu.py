@@ -111,6 +111,7 @@ def start_gateway(
             told=lambda text: print(text, file=sys.stderr, flush=True),
             batches=batches,
             once=once,
+            is_lockstep=job.experiment.experiment.pace == "lockstep",
         )
 
 

@@ -34,6 +34,7 @@ from __future__ import annotations
 
 import importlib.util
 import json
+import math
 import secrets
 import time
 from collections import deque
@@ -69,6 +70,9 @@ class Gateway:
         self.end = end
         self.carrier = carrier
         self.hang_up: Callable[[int], None] = lambda node: None  # Disconnects a node at the coordinator's request.
+        self.linger_s = 0.0  # How long a batch with a node's answer may wait for those of the other nodes.
+        self._working: set[int] = set()
+        self._flush_at_s = math.inf
         self._wake = wake
         self._unwanted: list[int] = []
         end.client.on_arrival = wake
@@ -78,19 +82,24 @@ class Gateway:
         """Carry what there is, waiting so long for the first; a node that ended is told to the other end."""
         for node, of_node in groupby(self.end.receive(0.0), itemgetter(0)):
             self.carrier.send(node, [frame for _, frame in of_node])
+            self._working.add(node)
         if self._unwanted:
             self.hang_up(self._unwanted.pop())
             self._wake()  # Further messages may wait behind that request.
         try:
-            came = self.carrier.receive(timeout_s)
+            came = self.carrier.receive(min(timeout_s, self._flush_at_s - time.monotonic()))
         except NodeLostError as error:
             for node in error.nodes:
+                self._working.discard(node)
                 self.end.tell_lost(node, error.what)
             return
         for node, frame in came:
             self.end.send(node, [frame])
-        # A node ends its data with a control frame, so the batch can wait for that.
-        if not came or any(frame[1:2] < bytes([DATA_TYPE_MIN]) for _, frame in came):
+            if frame[1:2] < bytes([DATA_TYPE_MIN]):  # A node ends its data with a control frame.
+                self._working.discard(node)
+                self._flush_at_s = min(self._flush_at_s, time.monotonic() + self.linger_s)
+        if not came or not self._working or time.monotonic() >= self._flush_at_s:
+            self._flush_at_s = math.inf
             self.end.flush()
 
 

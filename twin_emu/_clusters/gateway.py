@@ -32,6 +32,7 @@ _STRANGERS_MAX: Final = 256  # connections that have not said who they are
 _INTRODUCTION_S: Final = 60.0  # in which they do
 _READ_BYTES: Final = 1 << 16
 _PUMP_S: Final = 1.0
+_LINGER_S: Final = 0.2  # In lockstep, the coordinator has no use for an answer before it has all.
 
 
 class Guest(NamedTuple):
@@ -178,6 +179,7 @@ def serve(
     *,
     batches: bool = False,
     once: bool = False,
+    is_lockstep: bool = False,
 ) -> None:
     """Carry frames between nodes that connect and a broker, `until` says enough. Raises RunError.
 
@@ -198,6 +200,7 @@ def serve(
                 opened = open_gateway(broker, run, carrier, ring, plan.nodes, mtu, BROKER_WAIT_S, batches=batches)
                 gateway = stack.enter_context(opened)
                 gateway.hang_up = lines.hang_up
+                gateway.linger_s = _LINGER_S if is_lockstep else 0.0
                 if door is None:
                     door = Door(*listen, mtu, plan.nodes, key, ring)
                     whole.callback(door.close)

@@ -1,6 +1,7 @@
 /* What a node needs of a machine without an operating system; a serial line, a clock, sleep, flash.
 
-   One thread of control and its interrupts; nothing may be called from a fault but gs_board_put and gs_board_halt. */
+   One thread of control and its interrupts; nothing may be called from a fault but gs_board_put,
+   gs_board_put_block and gs_board_halt. */
 #ifndef GS_BOARD_H
 #define GS_BOARD_H
 
@@ -18,6 +19,11 @@ void gs_board_put(uint8_t byte);
 
 /* Return the next byte that was received, or -1. Where the line has flow control, nothing is lost. */
 int gs_board_get(void);
+
+/* Optional, for a line that moves whole blocks. Without one, the first returns false and the second 0. With one, all
+   received bytes come from gs_board_get_block, which returns how many there were. */
+bool gs_board_put_block(const uint8_t *bytes, size_t len);
+size_t gs_board_get_block(uint8_t *bytes, size_t capacity);
 
 /* Sleep until a byte has come or a tick has passed since the last call. */
 void gs_board_wait(void);

@@ -74,16 +74,29 @@ static void sleep_until_interrupt(void)
     gs_open_interrupts(inside);
 }
 
-static void put_on_ethernet(uint8_t byte)
+bool gs_board_put_block(const uint8_t *bytes, size_t len)
 {
-    while (!ethernet->has_room()) {
-        const uint32_t before = gs_close_interrupts();
-        if ((before & PS_EXCM) == 0 && !ethernet->has_room()) {
-            sleep_until_interrupt();
+    for (size_t at = 0; ethernet && at < len; at += ethernet->write(bytes + at, len - at)) {
+        while (!ethernet->has_room()) {
+            const uint32_t before = gs_close_interrupts();
+            if ((before & PS_EXCM) == 0 && !ethernet->has_room()) {
+                sleep_until_interrupt();
+            }
+            gs_open_interrupts(before);
         }
-        gs_open_interrupts(before);
     }
-    ethernet->put(byte);
+    return ethernet != NULL;
+}
+
+size_t gs_board_get_block(uint8_t *bytes, size_t capacity)
+{
+    return ethernet ? ethernet->read(bytes, capacity) : 0;
+}
+
+/* Not inlined, so that the UART's path, whose instructions the cost table counts, keeps its byte in a register. */
+__attribute__((noinline)) static void put_on_ethernet(uint8_t byte)
+{
+    (void)gs_board_put_block(&byte, 1);
 }
 
 void gs_board_put(uint8_t byte)
@@ -110,7 +123,7 @@ void gs_board_put(uint8_t byte)
 int gs_board_get(void)
 {
     if (ring_in == ring_out) {
-        return ethernet ? ethernet->get() : -1;
+        return -1;
     }
     const uint8_t byte = ring[ring_out % RING_BYTES];
     ring_out = ring_out + 1;

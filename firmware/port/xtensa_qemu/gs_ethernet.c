@@ -93,16 +93,25 @@ static bool has_room(void)
     return line->credits > 0;
 }
 
-static void put(uint8_t byte)
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+static size_t write(const uint8_t *bytes, size_t len)
 {
     header_t *header = &line->out.header;
-    line->out.data[header->bytes++] = byte;
-    if (header->bytes == SENT_BYTES || (byte == DELIMITER && (header->bytes > 1 || line->is_in_frame))) {
+    const size_t taken = smaller(len, SENT_BYTES - header->bytes);
+    const bool ends_frame = bytes[taken - 1] == DELIMITER;
+    memcpy(line->out.data + header->bytes, bytes, taken);
+    header->bytes += taken;
+    if (header->bytes == SENT_BYTES || (ends_frame && (header->bytes > 1 || line->is_in_frame))) {
         transmit(header);
         header->bytes = 0;
-        line->is_in_frame = byte != DELIMITER;
+        line->is_in_frame = !ends_frame;
         --line->credits;
     }
+    return taken;
 }
 
 static bool has_byte(void)
@@ -113,17 +122,19 @@ static bool has_byte(void)
     return line->read < line->in.header.bytes;
 }
 
-static int get(void)
+static size_t read(uint8_t *bytes, size_t capacity)
 {
     static const header_t one_more = {.credits = 1};
     if (!has_byte()) {
-        return -1;
+        return 0;
     }
-    const uint8_t byte = line->in.data[line->read++];
+    const size_t len = smaller(capacity, line->in.header.bytes - line->read);
+    memcpy(bytes, line->in.data + line->read, len);
+    line->read += len;
     if (line->read == line->in.header.bytes) {
         transmit(&one_more);
     }
-    return byte;
+    return len;
 }
 
 /* The interrupt only ends the processor's sleep. */
@@ -134,7 +145,7 @@ static void on_interrupt(void)
 
 const gs_ethernet_t *gs_ethernet_open(void)
 {
-    static const gs_ethernet_t ethernet = {has_room, put, has_byte, get, on_interrupt};
+    static const gs_ethernet_t ethernet = {has_room, write, has_byte, read, on_interrupt};
     if (!line->is_connected) {
         return NULL;
     }

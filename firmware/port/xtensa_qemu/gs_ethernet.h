@@ -4,13 +4,14 @@
 #define GS_ETHERNET_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 typedef struct {
     bool (*has_room)(void);
-    void (*put)(uint8_t byte); /* only if there is room */
+    size_t (*write)(const uint8_t *bytes, size_t len); /* Needs room. Takes at least one byte, and returns how many. */
     bool (*has_byte)(void);
-    int (*get)(void); /* -1 if there is no byte */
+    size_t (*read)(uint8_t *bytes, size_t capacity); /* Returns how many bytes there were. */
     void (*on_interrupt)(void);
 } gs_ethernet_t;
 

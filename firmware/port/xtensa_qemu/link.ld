@@ -56,6 +56,9 @@ SECTIONS
     .text :
     {
         KEEP(*(.start.literal .start))
+        /* QEMU links translated blocks only within a page. These run once per weight or byte, and share the first. */
+        *(.text.gs_walk_run .text.gs_walk_next .text.gs_units_get .text.gs_index_next .text.gs_terms_sum)
+        *(.text.receive_block .text.gs_cobs_feed)
         . = ALIGN(1024);
         *(.vectors)
         *(.literal .literal.* .text .text.*)
