@@ -108,6 +108,7 @@ def lent(services: dict[str, Any]) -> dict[str, Any]:
     volumes = [f"{path}:{path}:ro" for path in sorted(paths)]
     environment = {"XDG_CACHE_HOME": str(cache_folder().parents[2]), "HOME": "/tmp", "PATH": "/usr/bin:/usr/sbin"}
     environment["PYTHONPATH"] = str(PROJECT)  # The installed package may be another checkout.
+    environment["CC"] = "none"  # The image has no compiler.
     part = {"entrypoint": [sys.executable, "-m", "gossamer.cli"], "environment": environment}
     broker = {"entrypoint": [MOSQUITTO, "-c", "/mosquitto/config/mosquitto.conf"], "user": "1883:1883"}
     return {name: {"volumes": volumes, **(broker if name == "broker" else part)} for name in services}
@@ -134,8 +135,13 @@ def write_cluster(folder: Path, hollow: str, sets: list[str]) -> list[str]:
 @pytest.mark.skipif(COMPOSE is None, reason="no docker-compose: apt-get install docker-compose")
 @pytest.mark.parametrize(
     "own",
-    [[], VIRTUAL, pytest.param(OWN_RULES, marks=pytest.mark.slow)],
-    ids=["built-in", "virtual time", "own rules"],
+    [
+        [],
+        VIRTUAL,
+        pytest.param([*OWN_RULES, *VIRTUAL], marks=pytest.mark.slow),
+        pytest.param(OWN_RULES, marks=pytest.mark.slow),
+    ],
+    ids=["built-in", "virtual time", "own rules in virtual time", "own rules"],
 )
 def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     tmp_path: Path, client: Any, hollow: str, own: list[str]
@@ -165,6 +171,7 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "sim"), *sets]) == 0
     assert main(["compare", str(tmp_path / "sim"), str(folder / "runs" / "run")]) == 0
     assert compare([read_run(tmp_path / "sim"), read_run(folder / "runs" / "run")])[0].equal.all()
+    assert read_run(folder / "runs" / "run").weights().tobytes() == read_run(tmp_path / "sim").weights().tobytes()
     if own is VIRTUAL:
         run = read_run(folder / "runs" / "run")
         assert run.cost is not None and run.cost.seconds == read_run(tmp_path / "sim").at_s.max()
@@ -180,7 +187,7 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
 @pytest.mark.parametrize("own", [[], VIRTUAL], ids=["lockstep", "virtual time"])
 def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: str, own: list[str]) -> None:
     folder = tmp_path / "cluster"
-    compose = write_cluster(folder, hollow, [*SETS, *own, "--set=experiment.rounds=16"])
+    compose = write_cluster(folder, hollow, [*SETS, *own, "--set=experiment.rounds=16", "--set=emu.return_s=3"])
     record = folder / "runs" / "run"
     words = [*compose, "run", "--rm", "-T", "coordinator"]
     try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 import struct
 from collections import defaultdict
@@ -302,8 +303,15 @@ def test_older_firmware_saves_every_round_beside_newer(tmp_path: Path, released:
 
 
 @pytest.mark.long
-def test_newer_firmware_continues_from_any_checkpoint_of_older(tmp_path: Path, released: Path) -> None:
+@pytest.mark.parametrize("has_run_id", [True, False])
+def test_newer_firmware_continues_from_any_checkpoint_of_older(
+    tmp_path: Path, released: Path, has_run_id: bool
+) -> None:
     job = job_of(tmp_path, 4)
     rows = crash_after(Mixed(job, tmp_path, Killer(), released, range(4)), 5)
+    if not has_run_id:  # An older coordinator wrote only these keys.
+        file = tmp_path / "state/coordinator.json"
+        kept = json.loads(file.read_text())
+        file.write_text(json.dumps({key: kept[key] for key in ("format", "crcs", "absences")}))
     assert_resumes(Troubled(job, tmp_path, Killer((0, MessageType.DONE, 7, 0))), job, tmp_path, rows, 5)
     assert saved(tmp_path) == [[5, 8]] * 4

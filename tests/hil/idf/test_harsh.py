@@ -27,7 +27,7 @@ from tests.conformance.test_equal import first_difference, run
 from tests.hil.idf import test_flashing
 from tests.hil.idf.desk import Desk, desk  # noqa: F401
 from tests.hil.idf.nodes import Board
-from tests.hil.idf.test_run import KEY, RUN, network
+from tests.hil.idf.test_run import KEY, RUN, crcs, network
 from tests.link.test_mqtt import needs_mosquitto
 from tests.link_fakes import small_job
 from tests.messages import mentions
@@ -199,13 +199,12 @@ def test_random_trouble_at_a_broker(
         on_each_frame(client, make_trouble)
         try:
             rows = [place.round(0), place.round(1)]
-        except RunError as error:
-            assert "board resets" in troubles and "it restarted" in error.what
-            return
         finally:
             for timer in timers:
                 timer.join()
-    assert not schedule and first_difference(run(job, "numpy", tmp_path / "sim"), rows) is None
+    expected = run(job, "numpy", tmp_path / "sim")
+    assert not schedule and crcs(rows) == crcs(expected)
+    assert "board resets" in troubles or first_difference(expected, rows) is None
 
 
 @needs_mosquitto

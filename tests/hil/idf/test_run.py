@@ -160,18 +160,34 @@ def test_boards_at_a_broker_continue_a_run(mqtt_node: Path, tmp_path: Path) -> N
 def test_a_native_node_that_restarts_goes_on_from_its_checkpoint(mqtt_node: Path, tmp_path: Path) -> None:
     job = small_job(tmp_path, rounds=5)
     with network(job, tmp_path, mqtt_node) as (place, nodes, _):
-        place.tolerant = True
         with place:
             place.start(0)
-            place.round(0)
+            rows = [place.round(0)]
             nodes[1].cut()
             nodes[1].start()
             until(lambda: nodes[1].said.count("broker: connected") == 2)
-            lost = place.round(1)[1]
-            back = [place.round(number)[1] for number in (2, 3, 4)]
+            rows += [place.round(number) for number in range(1, 5)]
             assert place.lost == []
-    assert (lost["frames_sent"], lost["test_count"]) == (0, 0)  # away
-    assert back[-1]["frames_sent"] > 0 and back[-1]["frames_received"] > 0
+    assert crcs(rows) == crcs(run(job, "numpy", tmp_path / "sim"))
+
+
+def crcs(rounds: list[list[Row]]) -> list[int]:
+    """Leave out the counters, in which a restarted board shows the frames that were meant for its earlier start."""
+    return [row["weights_crc"] for rows in rounds for row in rows]
+
+
+@needs_mosquitto
+def test_boards_that_served_another_run_meanwhile_begin_again(mqtt_node: Path, tmp_path: Path) -> None:
+    job, other = (small_job(tmp_path, nodes=2, link={"loss": loss}) for loss in (0.0, 0.6))
+    with network(job, tmp_path, mqtt_node) as (_, nodes, broker):
+        hil = job.experiment.hil.model_copy(update={"backend": "remote", "broker": str(broker.address), "run": RUN})
+        for own, name, committed, end in ((job, "a", 0, 2), (other, "b", 0, 2), (job, "a", 2, 3)):
+            with NetworkedPlace(own, tmp_path / name, hil, KEY) as place:
+                rows = [place.round(number) for number in range(place.start(committed), end)]
+            for board in nodes:
+                assert board.process is not None and board.process.wait(20) == RESTARTED
+                board.start()
+    assert crcs(rows) == crcs(run(job, "numpy", tmp_path / "sim"))
 
 
 @needs_mosquitto
