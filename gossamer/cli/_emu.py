@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from gossamer._util.broker import Address
 from gossamer.cli._check import prepare
 from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.experiment import ranges
 from gossamer.job import Job
 from gossamer.runs.jobs import load
 
@@ -57,6 +58,7 @@ def start_nodes(
         job = prepare_part(path, overrides)
         host, port = split_address(gateway, "--gateway")
         chosen = parse_nodes(nodes, job.experiment.experiment.nodes, group_size)
+        print(f"running node {ranges(chosen)} whenever the gateway {gateway} can be reached", file=sys.stderr)
         return run_nodes(job, chosen, host, port, given_key(), keep)
 
 
@@ -74,6 +76,8 @@ def coordinate(path: Path, overrides: Sequence[str], out: Path, stop_at: float |
         while is_run(folder) and different_keys(read_run(folder).experiment, experiment):
             number += 1
             folder = out.with_name(f"{out.name}-{number}")
+        if is_run(folder):
+            print(f"resuming {folder}", file=sys.stderr)
         request = RunRequest(path, tuple(overrides), "emu", "auto", folder, is_run(folder), None, stop_at=stop_at)
         ending = run_experiment(request)
         if ending.finished and experiment.emu.backend == "remote":

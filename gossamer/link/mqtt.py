@@ -288,7 +288,7 @@ def through_broker(
 
 def announce_finished(address: Address, run: str) -> None:
     """Tell a run's gateway, if it can be reached, that no further coordinator will come."""
-    with suppress(RunError), closing(Client(address, run, "coordinator", probe_bytes=None)) as client:
+    with suppress(RunError), closing(Client(address, run, "coordinator", probe_bytes=None, wait_s=_FINISH_S)) as client:
         end = End(client, "in", 0)
         end.watches_gateway = end.is_finished = True
         deadline_s = time.monotonic() + _FINISH_S

@@ -13,10 +13,12 @@ from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded
 from gossamer._util.quantities import significant
 from gossamer._util.text import aligned, counted
+from gossamer.experiment import ranges
 from gossamer.report._numbers import with_interval
 from gossamer.report._stages import stage_lines
 
 _KEYS_SHOWN = 12
+_NODES_LISTED = 12  # More are written as ranges.
 _DIFFERENCES_SHOWN = 4
 
 
@@ -45,7 +47,8 @@ def seconds_heading(runs: Sequence[Recorded]) -> str:
 def event_words(event: Mapping[str, Any]) -> str:
     """Say an event of a record: `lost node 3: it was ended by SIGKILL`."""
     nodes = event.get("nodes", [])
-    whom = f" node{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}" if nodes else ""
+    listed = ranges(sorted(nodes)) if len(nodes) > _NODES_LISTED else ", ".join(map(str, nodes))
+    whom = f" node{'s' if len(nodes) > 1 else ''} {listed}" if nodes else ""
     what = f"{event['do']}{whom or ' all'}" if "do" in event else f"{event.get('event', '')}{whom}"
     why = event.get("why") or event.get("error")
     return f"{what}: {why}" if why else what

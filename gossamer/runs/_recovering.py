@@ -39,7 +39,7 @@ def _engine(job: Job) -> str:
     """Choose the native engine if it can be built, or if a cluster's image has it."""
     from gossamer.twin_sim.native_nodes import own_rules
 
-    if not native.available():
+    if not native.available() and job.experiment.experiment.pace == "lockstep":  # Free nodes have no other engine.
         try:
             own_rules(job)
         except native.BuildError:

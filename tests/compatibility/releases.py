@@ -37,6 +37,7 @@ RELEASED = (
     "92991a3f",
     "983c9448",
     "3d78460e",
+    "7837d1b6",
 )
 ROOT = Path(__file__).parents[2]
 

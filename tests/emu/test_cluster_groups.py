@@ -30,7 +30,7 @@ def test_groups_cover_every_node_once():
 @pytest.mark.long(after=1)
 @pytest.mark.parametrize("kind", ["kubernetes", "swarm", "compose"])
 def test_700_nodes_reserve_about_what_they_use(tmp_path, kind):
-    """An emulator takes 22 MiB, and a container's Python about 60."""
+    """An emulator takes up to 26 MiB, and a container's Python about 60."""
     words = ["--set=experiment.nodes=700", "--set=emu.log_mib=3000", "--group-size=48"]
     assert main(["emu", "manifest", str(STARTER), kind, "-o", str(tmp_path / "c"), *words]) == 0
     assert "set_tcp_nodelay true" in (tmp_path / "c/mosquitto.conf").read_text()
@@ -53,7 +53,7 @@ def test_700_nodes_reserve_about_what_they_use(tmp_path, kind):
         nodes = [service for name, service in documents[0]["services"].items() if name.startswith("node")]
         count, command, mib = len(nodes), nodes[-1]["command"], int(nodes[-1]["mem_limit"][:-1]) / 2
     assert count == 15 and "--group-size 48" in " ".join(command)
-    assert 1 <= mib / (48 * 22 + 60) < 1.1
+    assert 1 <= mib / (48 * 26 + 60) < 1.1
 
 
 def test_the_estimates_grow_with_the_model_and_the_run():
@@ -61,7 +61,7 @@ def test_the_estimates_grow_with_the_model_and_the_run():
     sets = ["experiment.nodes=200", "experiment.rounds=2000", "model.layers=[64,1024,10]"]
     needs = Needs.of(models.prepare(load_experiment(STARTER, sets)), 10)
     found = [part.request_mib for part in (needs.nodes, needs.gateway, needs.broker, needs.coordinator)]
-    assert found == pytest.approx([80 + 220 + 106, 80 + 235, 16 + 235, 80 + 235 + 703 + 381], abs=3)
+    assert found == pytest.approx([80 + 260 + 106, 80 + 235, 16 + 235, 80 + 235 + 703 + 381], abs=3)
 
 
 def test_the_gateway_listens_on_ipv6():

@@ -149,7 +149,8 @@ def _reader_pod(name: str, image: str) -> Pod:
         "securityContext": _SHUT_IN,
         "volumeMounts": [_mount("runs", RUNS)],
     }
-    return {**_nobody(_USER), "containers": [container], "volumes": [_claimed(name)]}
+    pod = {**_nobody(_USER), "containers": [container], "volumes": [_claimed(name)]}
+    return pod | {"terminationGracePeriodSeconds": 1}  # As the first process, `sleep` ignores SIGTERM.
 
 
 def _mount(volume: str, path: str, **more: Any) -> dict[str, Any]:

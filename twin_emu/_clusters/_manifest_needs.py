@@ -11,7 +11,7 @@ from gossamer.spec.settings import Settings
 
 _MIB: Final = 1 << 20
 _PYTHON_MIB: Final = 80  # The interpreter, and the pages of QEMU that a container's nodes share.
-_EMULATOR_MIB: Final = 22
+_EMULATOR_MIB: Final = 26  # It was 22 under Docker, and this under a kubelet.
 _BROKER_MIB: Final = 16
 _DATA_COPIES: Final = 4  # Every part reads and partitions the whole data set.
 _STATE_COPIES: Final = 12  # Of the weights: a node's state with its queued messages, and about as much for its work.
