@@ -166,7 +166,7 @@ class MqttCarrier:
             return []
         came = self._end.receive(timeout_s)
         self._heard.update(node for node, _ in came)
-        if self._ended and self._gateway is None:  # A node that was never heard is still awaited.
+        if self._ended and self._end.watches_gateway:  # A node that was never heard is still awaited.
             self._ended = deque(error for error in self._ended if self._heard.issuperset(error.nodes))
         return came
 

@@ -194,6 +194,7 @@ def test_boards_that_served_another_run_meanwhile_begin_again(mqtt_node: Path, t
 def test_a_node_at_a_broker_that_restarts_between_checkpoints_catches_up(mqtt_node: Path, tmp_path: Path) -> None:
     job = job_of(tmp_path, 4, away=[(1, 6, 7)])  # It misses the round in which its restart is noticed.
     with network(job_of(tmp_path, 4), tmp_path, mqtt_node) as (place, nodes, _), place:
+        place.revives = False  # As with emu.on_loss = "continue".
         rows = [place.round(number) for number in range(place.start(0), 6)]
         nodes[1].cut()
         nodes[1].start()
