@@ -11,6 +11,8 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._new.signals.cutting import cut, describe_cuts, find_cuts, labelled_logs
+from gossamer._new.signals.pauses import EVENT_MAX_S
 from gossamer._new.signals.recordings import REST, Request, Signals
 from gossamer._new.signals.sensor import Sensor
 from gossamer._new.signals.splitting import Split, hold_out
@@ -27,7 +29,6 @@ _REST_NAME: Final = re.compile(
 _DEFAULT_HZ: Final = 100
 _RATE_MAX_HZ: Final = 1000
 _RATE_TOLERANCE: Final = 0.05
-_EVENT_MAX_S: Final = 4.0
 _STATE_WINDOW_S: Final = 2.0
 _WINDOW_MIN: Final = 32
 _WINDOW_MAX: Final = 1024
@@ -52,6 +53,8 @@ class Plan:
     notes: Sequence[str]
     warnings: Sequence[str]
     is_still: bool  # No class moves.
+    # The consecutive pieces of each continuous log. The split holds the same objects, except for pauses and scraps.
+    logs: Sequence[Sequence[Recording]] = ()
 
     @property
     def step(self) -> int:
@@ -62,7 +65,8 @@ class Plan:
 def make_plan(signals: Signals, request: Request) -> Plan:
     """Decide how boards learn the recordings. Raises RunError."""
     notes = list(signals.notes)
-    rate_hz, recordings = _at_one_rate(signals, request, notes)
+    warnings = list(signals.warnings)
+    rate_hz, recordings, scraps = _at_one_rate(signals, request, notes)
     recordings = _without_test_only_classes(_without_copies(recordings, notes), notes)
     activity = activity_by_class(recordings)
     if not 1 < len(activity) < _CLASSES_MAX:
@@ -70,9 +74,13 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     still = [label for label, value in activity.items() if value < _STILL]
     named = sorted(filter(_REST_NAME.fullmatch, activity), key=activity.__getitem__)
     rest = next(iter(named or (still if len(still) == 1 else [])), None)
+    cuts = find_cuts([one for one in recordings if one.label not in (rest, *named)], rate_hz, request.kind, warnings)
+    logs = labelled_logs([one for one in (*recordings, *scraps) if one not in cuts and one.label in (*activity, REST)])
+    recordings, cut_logs = cut(recordings, cuts, rest or REST)
+    notes += describe_cuts(cuts, rate_hz)
     lengths = [len(recording.readings) for recording in recordings if recording.label != rest]
-    has_postures = bool(set(still) - {rest})
-    is_short = np.median(lengths) <= min(_EVENT_MAX_S * rate_hz, _WINDOW_MAX / _COVERED)
+    has_postures = bool(set(still) - {rest}) and not cuts
+    is_short = np.median(lengths) <= min(EVENT_MAX_S * rate_hz, _WINDOW_MAX / _COVERED)
     is_repeated = len(lengths) > len(activity)
     has_events = request.kind == "events" if request.kind else bool(is_short and is_repeated and not has_postures)
     if has_postures and not has_events:
@@ -96,14 +104,15 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     if untested := sorted(activity.keys() - tested):
         notes.append(f"no recording of {listed(untested)} is held out, so the scores say nothing about that")
     meaning = "events, such as gestures" if has_events else "lasting states"
-    origin = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning} ({signals.layout})."
+    layout = "logs that are cut at their pauses" if cuts else signals.layout
+    origin = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning} ({layout})."
     sensor = Sensor.of(split.training)
-    report = origin, notes, signals.warnings, len(still) == len(activity)
+    report = origin, notes, warnings, len(still) == len(activity) and not cuts, [*logs, *cut_logs]
     return Plan(split, signals.channels, classes, rest, has_events, rate_hz, window, sensor, *report)
 
 
-def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[int, list[Recording]]:
-    """Return the fleet's rate, and the recordings at that rate."""
+def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[int, list[Recording], list[Recording]]:
+    """Return the fleet's rate, and the recordings and the scraps at that rate."""
     from scipy.signal import resample_poly  # This import takes a second.
 
     rates = sorted(recording.rate_hz for recording in signals.recordings if recording.rate_hz) or [_DEFAULT_HZ]
@@ -112,7 +121,7 @@ def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[
         notes.append(f"the rate of {usual_hz:.0f} Hz is a guess, as the files state no unit of time; --rate sets it")
     rate_hz = min(max(1, round(usual_hz)), _RATE_MAX_HZ)
     recordings = []
-    for recording in signals.recordings:
+    for recording in *signals.recordings, *signals.scraps:
         ratio = Fraction(rate_hz / (request.rate_hz or recording.rate_hz or usual_hz)).limit_denominator(1000)
         if abs(ratio - 1) <= _RATE_TOLERANCE:
             recordings.append(recording)
@@ -123,9 +132,10 @@ def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[
         mean = recording.readings.mean(axis=0)
         centred = resample_poly(recording.readings - mean, ratio.numerator, ratio.denominator, padtype="edge")
         recordings.append(replace(recording, readings=centred + mean))
-    if changed := len(set(recordings) - set(signals.recordings)):
+    count = len(signals.recordings)
+    if changed := len(set(recordings[:count]) - set(signals.recordings)):
         notes.append(f"resampled {counted(changed, 'recording')} to {rate_hz} Hz")
-    return rate_hz, recordings
+    return rate_hz, recordings[:count], recordings[count:]
 
 
 def _without_copies(recordings: Sequence[Recording], notes: list[str]) -> list[Recording]:

@@ -139,7 +139,8 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
         raise RunError("the recordings do not name two classes", str(files[0]), fix)
     layout = Counter(signals.layout for signals in read.values()).most_common(1)[0][0]
     is_stated = all(signals.is_rate_stated for signals in read.values())
-    joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings)
+    scraps = [recording for recording in recordings if 0 < len(recording.readings) < READINGS_MIN]
+    joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings, scraps)
     return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
 
 
@@ -207,7 +208,9 @@ def _without_constants(signals: Signals, kept: Container[str]) -> Signals:
     names = np.array(signals.channels)
     note = f"left out what is constant in each recording: {listed(names[~stays].tolist())}; --column +NAME keeps it"
     recordings = [replace(recording, readings=recording.readings[:, stays]) for recording in signals.recordings]
-    return replace(signals, recordings=recordings, channels=tuple(names[stays].tolist()), notes=[*signals.notes, note])
+    scraps = [replace(scrap, readings=scrap.readings[:, stays]) for scrap in signals.scraps]
+    channels = tuple(names[stays].tolist())
+    return replace(signals, recordings=recordings, scraps=scraps, channels=channels, notes=[*signals.notes, note])
 
 
 def _as_in_tutorial(signals: Signals) -> Signals:
@@ -216,7 +219,7 @@ def _as_in_tutorial(signals: Signals) -> Signals:
     if np.mean(fits) <= 0.5:
         return signals
     recordings = [
-        replace(recording, readings=part, rate_hz=_TUTORIAL_READINGS)
+        Recording(part, recording.label, recording.person, _TUTORIAL_READINGS, recording.is_test, recording.source)
         for recording in signals.recordings
         for part in np.array_split(recording.readings, max(1, round(len(recording.readings) / _TUTORIAL_READINGS)))
     ]

@@ -22,6 +22,14 @@ class Request:
     rate_hz: float | None = None
 
 
+@dataclass(frozen=True, eq=False)
+class Piece(Recording):
+    """A recording from a table. Pieces of one file with consecutive places were recorded without a break."""
+
+    file: str = ""
+    place: int = 0
+
+
 @dataclass
 class Signals:
     """The recordings of one file or of all. `layout` says what separates them."""
@@ -32,3 +40,4 @@ class Signals:
     is_rate_stated: bool = False  # Otherwise there is no clock, or its unit is a guess.
     notes: list[str] = field(default_factory=list)
     warnings: Sequence[str] = ()
+    scraps: Sequence[Recording] = ()  # They are too short to learn, but belong to their logs.

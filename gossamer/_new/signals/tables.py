@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.signals.recordings import CHANNELS_MAX, REST, Signals
+from gossamer._new.signals.recordings import CHANNELS_MAX, REST, Piece, Signals
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.models.files import (
@@ -111,14 +111,16 @@ def split_table(path: Path, columns: Columns, found: Roles) -> Signals:
     timings = [_timing(columns, name) for name in sorted(times, key=headers.is_time_name, reverse=True)]
     no_clock = clocks.Timing(np.zeros_like(columns.gaps))
     clock = max(timings, key=lambda one: (one.is_stated, one.rate_hz is not None), default=no_clock)
-    layout, breaks = _breaks(columns, clock, found)
+    layout, breaks, interruptions = _breaks(columns, clock, found)
     persons = [name for name, why in found.others.items() if why == roles.OWNER]
-    recordings = []
+    recordings: list[Recording] = []
+    places = np.append(0, np.cumsum(breaks) + np.cumsum(interruptions))
     for first, end in pairwise([0, *(np.flatnonzero(breaks) + 1), len(readings)]):
         name = str(columns.cells[found.label][first]) if found.label else ""
         name = REST if found.label and name.lower() in MISSING else name
         person = str(columns.cells[persons[0]][first]) if persons else ""
-        recordings.append(Recording(readings[first:end][is_read[first:end]], name, person, clock.rate_hz))
+        whole = readings[first:end][is_read[first:end]]
+        recordings.append(Piece(whole, name, person, clock.rate_hz, file=str(path), place=int(places[first])))
     notes = [f"{counted(lost, 'line')} of {path.name}"] if lost else []
     return Signals(recordings, found.channels, layout, clock.is_stated, notes)
 
@@ -181,14 +183,16 @@ def _timing(columns: Columns, name: str) -> clocks.Timing:
     return clocks.read_clock("seconds", np.array(seconds))
 
 
-def _breaks(columns: Columns, clock: clocks.Timing, found: Roles) -> tuple[str, NDArray[np.bool_]]:
-    """Return the name of the layout, and between which rows a recording ends."""
+def _breaks(columns: Columns, clock: clocks.Timing, found: Roles) -> tuple[str, NDArray[np.bool_], NDArray[np.bool_]]:
+    """Return the name of the layout, between which rows a recording ends, and where the log is interrupted too."""
     changes = {name: cells[1:] != cells[:-1] for name, cells in columns.cells.items()}
-    breaks = {"a log with a column of labels": changes[found.label]} if found.label else {}
-    breaks["blocks between blank lines"] = columns.gaps
+    breaks = {"blocks between blank lines": columns.gaps}
     for name, why in found.others.items():
         if why in (roles.OWNER, roles.ID) and evidence.are_rare(changes[name]):
             breaks[f"a recording for each {name}"] = changes[name]
     breaks["a log with pauses"] = clock.breaks
+    interruptions = np.logical_or.reduce(list(breaks.values()))
+    if found.label:
+        breaks = {"a log with a column of labels": changes[found.label], **breaks}
     layout = next((name for name, marks in breaks.items() if marks.any()), Signals.layout)
-    return layout, np.logical_or.reduce(list(breaks.values()))
+    return layout, np.logical_or.reduce(list(breaks.values())), interruptions
