@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from gossamer._system import IS_WINDOWS, system
+from gossamer.cli._board_text import TextVoice
 from gossamer.cli._check import prepare
 from gossamer.cli._printing import typed_lines
 from gossamer.errors import RunError
@@ -148,7 +149,7 @@ def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = Non
                 look_s = time.monotonic() + _LOOK_S
                 for port in set(bench.ports()) - set(heard):
                     try:
-                        heard[port] = bench.open(port, reset=False), Voice(port)
+                        heard[port] = bench.open(port, reset=False), TextVoice(port)
                         told[port] = "listening"
                     except (OSError, RunError) as error:
                         if told.get(port) == (why := _without_place(error)):

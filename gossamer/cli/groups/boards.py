@@ -93,14 +93,28 @@ def monitor(
             show_default=False,
         ),
     ] = None,
+    save: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE.csv",
+            help="Save the readings that one board prints, as `ms:20,ax:0.1` or `20,0.1`, instead of showing them.",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Print the boards' logs, and teach a fleet's boards from the keyboard.
 
     With a fleet, guesses are shown by name, and typing the name of a class teaches it.
     """
+    from gossamer.cli._board_save import save_readings
     from gossamer.cli._hil import monitor as show
 
-    show(port or [], seconds, fleet)
+    if save is None:
+        show(port or [], seconds, fleet)
+    elif fleet is None:
+        save_readings(port or [], seconds, save)
+    else:
+        raise typer.BadParameter("it records a sketch's readings, so leave out FLEET", param_hint="--save")
 
 
 def report(
