@@ -31,21 +31,32 @@ def new(
     is_blank: bool = False,
     taken_as: str | None = None,
     rate_hz: float | None = None,
+    spares: Sequence[str] = (),
+    network: str | None = None,
 ) -> None:
     """Write the folder and print what to do next."""
-    request = Request(taken_as, label, columns, rate_hz)
+    request = Request(taken_as, label, columns, rate_hz, spares)
+    signal_option = "--spare" if spares else "--network" if network else None
+    if network and is_blank:
+        raise RunError("does not apply to blank boards", "--network", "leave out that or --blank")
     if request.kind == "rows" and request.rate_hz:
         raise RunError("does not apply to rows", "--rate", "leave it out")
     if files:
-        from gossamer.cli._new_run import new_from_run  # Only files need what it imports.
+        from gossamer._new.from_run import find_run  # Only files need what these two import.
+        from gossamer.cli._new_run import new_from_run
 
+        if signal_option and find_run(files):
+            raise RunError("does not apply to a run", signal_option, "leave it out")
         if (made := new_from_run(folder, kind, boards, files, request, is_blank)) is not None:
             _print_project(folder, kind, made[0])
             _print_next(folder, made[1])
             return
     plan = _plan_for(kind, files, request)
+    if signal_option and plan is None:
+        fix = "name your recordings after --from arduino, or leave it out and edit the fleet file"
+        raise RunError("applies only to recordings of a signal", signal_option, fix)
     tables = None if plan else _tables_for(kind, files, label, columns)
-    if plan and not (taken_as or rate_hz or is_blank) and fails_on_postures(plan):
+    if plan and not (taken_as or rate_hz or is_blank or signal_option) and fails_on_postures(plan):
         with suppress(GossamerError):  # Not all recordings can be read as tables.
             tables = _tables_for(kind, files, label, columns)
             plan = None
@@ -55,7 +66,7 @@ def new(
     if is_blank and tables is None and plan is None:
         raise RunError("applies only to the starter arduino", "--blank", "leave it out")
     commands = begin(folder, kind, boards, tables, with_data=plan is None)
-    report = learn_signals(folder / STARTS[kind].file, plan, is_blank) if plan else []
+    report = learn_signals(folder / STARTS[kind].file, plan, is_blank, network) if plan else []
     _print_project(folder, kind, [*board_notes(kind, boards), *report])
     if tables is not None:
         learn_tables(folder / STARTS[kind].file, tables, is_blank)

@@ -4,6 +4,7 @@ from gossamer._new.signals.planning import Plan, make_plan
 from gossamer._new.signals.preview import Preview, preview
 from gossamer._new.signals.reading import read_signals
 from gossamer._new.signals.recordings import Request
+from gossamer._new.signals.spares import add_spares
 from gossamer._new.signals.traces import UNTAUGHT, Stretch, write_trace
 from gossamer._new.signals.training import flat_weights, inputs_of, train
 from gossamer._new.signals.writing import write_checks, write_project
@@ -14,6 +15,7 @@ __all__ = [
     "Preview",
     "Request",
     "Stretch",
+    "add_spares",
     "flat_weights",
     "inputs_of",
     "make_plan",

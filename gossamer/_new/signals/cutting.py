@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from typing import Final
@@ -15,9 +15,9 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.models.files import Recording, by_class
 
-_REPEATS_MIN: Final = 3
-_PAUSE_ADVICE: Final = (
-    f"repeat a gesture at least {_REPEATS_MIN} times and hold still for a second in between, "
+REPEATS_MIN: Final = 3
+PAUSE_ADVICE: Final = (
+    f"repeat a gesture at least {REPEATS_MIN} times and hold still for a second in between, "
     f"and name other movement `{REST}`"
 )
 Cuts = Mapping[Recording, Sequence[Movement]]
@@ -28,28 +28,52 @@ def find_cuts(moving: Sequence[Recording], rate_hz: float, kind: str | None, war
     if kind == "states":
         return {}
     cuts: dict[Recording, Sequence[Movement]] = {}
+    hurried: dict[Recording, Sequence[Movement]] = {}
     lasting = []
     for label, group in by_class(moving).items():
-        # Among several recordings, a slightly longer one is more likely a slow gesture than a log.
-        longest_s = EVENT_MAX_S if len(group) == 1 else 2 * EVENT_MAX_S
-        logs = {one: find_movements(one.readings, rate_hz) for one in group if len(one.readings) > longest_s * rate_hz}
-        counts = [sum(movement.is_usual for movement in movements) for movements in logs.values()]
-        if sum(counts) >= _REPEATS_MIN and 2 * sum(count > 1 for count in counts) >= len(logs):
-            cuts |= logs
-        elif 2 * sum(len(one.readings) > EVENT_MAX_S * rate_hz for one in group) > len(group):
-            if kind != "events" or len(group) == 1:
-                lasting.append(label)
+        are_long = 2 * sum(len(one.readings) > EVENT_MAX_S * rate_hz for one in group) > len(group)
+        if found := cuts_of_class(group, rate_hz):
+            cuts |= found
+        elif found := cuts_of_class(group, rate_hz, is_hurried=True):
+            hurried |= found
+        elif are_long and (kind != "events" or len(group) == 1):
+            lasting.append(label)
+    if cuts or kind == "events":
+        cuts |= hurried
+    elif hurried and not lasting:  # The steps of a foot look the same.
+        warnings.append("the logs have very short pauses; if each movement is a gesture, add --as events")
     what = f"found no gestures between pauses in {listed(lasting)}"
     if lasting and kind == "events" and (cuts or len(lasting) == len(moving)):
-        raise RunError(what, "--as events", _PAUSE_ADVICE)
+        raise RunError(what, "--as events", PAUSE_ADVICE)
     if lasting and cuts:
         repeated = listed(list(by_class(cuts)))
-        warnings.append(f"{what}, so the movements of {repeated} are not cut out either; for events, {_PAUSE_ADVICE}")
+        warnings.append(f"{what}, so the movements of {repeated} are not cut out either; for events, {PAUSE_ADVICE}")
         return {}
     if unused := [log.label for log, movements in cuts.items() if not movements]:
-        what = f"{counted(len(unused), 'log')} of {listed(sorted(set(unused)))}"
-        warnings.append(f"left out {what} without clear pauses; {_PAUSE_ADVICE}")
+        what = f"{counted(len(unused), 'recording')} of {listed(sorted(set(unused)))}"
+        warnings.append(f"left out {what} without clear pauses; {PAUSE_ADVICE}")
     return cuts
+
+
+def cuts_of_class(group: Sequence[Recording], rate_hz: float, is_hurried: bool = False) -> Cuts:
+    """Return the movements in the logs of one class, if most of their time is spent on repeating a gesture."""
+    # Among several recordings, a slightly longer one is more likely a slow gesture than a log.
+    longest = rate_hz * (EVENT_MAX_S if len(group) == 1 else 2 * EVENT_MAX_S)
+    files = defaultdict(list)
+    for recording in group:
+        files[recording.file if isinstance(recording, Piece) else recording].append(recording)
+    logs: dict[Recording, Sequence[Movement]] = {}
+    for pieces in files.values():
+        # Lost lines break a log into pieces, and a short one of those is not a gesture either.
+        if 2 * _length(one for one in pieces if len(one.readings) > longest) > _length(pieces):
+            logs |= {one: find_movements(one.readings, rate_hz, is_hurried) for one in pieces}
+    counts = {log: sum(movement.is_usual for movement in movements) for log, movements in logs.items()}
+    repeating = _length(log for log, count in counts.items() if count > 1)
+    return logs if sum(counts.values()) >= REPEATS_MIN and 2 * repeating >= _length(logs) else {}
+
+
+def _length(recordings: Iterable[Recording]) -> int:
+    return sum(len(recording.readings) for recording in recordings)
 
 
 def cut(recordings: Sequence[Recording], cuts: Cuts, rest: str) -> tuple[list[Recording], list[list[Recording]]]:

@@ -12,7 +12,7 @@ from gossamer.models.files import F64
 
 EVENT_MAX_S: Final = 4.0
 _SPAN_S: Final = 0.3  # Activity is the spread over this time, and a shorter lull is no pause.
-_NOISE_FACTOR: Final = 3  # A channel counts fully only if it varies far more than so many times its noise.
+_NOISE_RATIO: Final = 9  # The variance of noise changes by less than this factor.
 # These three are shares of a log's high activity.
 _PEAK: Final = 0.5
 _MOVING: Final = 0.25
@@ -33,9 +33,12 @@ class Movement:
     is_usual: bool
 
 
-def find_movements(readings: F64, rate_hz: float) -> list[Movement]:
-    """Return the movements in readings [n, channels], or none unless they are short, alike and set apart by pauses."""
-    span = max(3, round(_SPAN_S * rate_hz))
+def find_movements(readings: F64, rate_hz: float, is_hurried: bool = False) -> list[Movement]:
+    """Return the movements in readings [n, channels], or none unless they are short, alike and set apart by pauses.
+
+    A pause takes about 0.6 s, or half of that if `is_hurried`.
+    """
+    span = max(3, round(_SPAN_S * rate_hz / (2 if is_hurried else 1)))
     activity = _activity(readings, span)
     # The second term is for logs that are nearly all pause.
     high = max(np.quantile(activity, 0.95), _PEAK * np.quantile(activity, 0.99))
@@ -60,14 +63,17 @@ def _activity(readings: F64, span: int) -> F64:
 
     centred = readings - np.median(readings, axis=0)
     variances = (uniform_filter1d(centred**2, span, axis=0) - uniform_filter1d(centred, span, axis=0) ** 2).clip(0)
-    scales = centred.var(axis=0) + _NOISE_FACTOR**2 * np.quantile(variances, 0.1, axis=0)
-    activity: F64 = np.sqrt((variances / np.where(scales > 0, scales, 1)).sum(axis=1))
+    overall = centred.var(axis=0)
+    # Standardizing would blow up an axis that the gesture leaves alone. Such noise is rough, and always equally strong.
+    low, high = np.quantile(variances, [0.25, 0.99], axis=0)
+    is_noise = (np.diff(centred, axis=0).var(axis=0) >= overall / 2) & (high <= _NOISE_RATIO * low)
+    activity: F64 = np.sqrt((variances[:, ~is_noise] / overall[~is_noise]).sum(axis=1))
     return activity
 
 
 def _joined(spans: NDArray[np.intp], pause_min: int) -> NDArray[np.intp]:
-    is_pause = spans[1:, 0] - spans[:-1, 1] >= pause_min
-    return np.column_stack([spans[np.append(True, is_pause), 0], spans[np.append(is_pause, True), 1]])
+    is_pause = np.concatenate([[True], spans[1:, 0] - spans[:-1, 1] >= pause_min, [True]])
+    return np.column_stack([spans[is_pause[:-1], 0], spans[is_pause[1:], 1]])
 
 
 def _longest_hold(spans: NDArray[np.intp], rate_hz: float) -> int:

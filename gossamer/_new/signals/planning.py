@@ -13,9 +13,10 @@ import numpy as np
 
 from gossamer._new.signals.cutting import cut, describe_cuts, find_cuts, labelled_logs
 from gossamer._new.signals.pauses import EVENT_MAX_S
-from gossamer._new.signals.recordings import REST, Request, Signals
+from gossamer._new.signals.recordings import DEFAULT_HZ, REST, Request, Signals
 from gossamer._new.signals.sensor import Sensor
-from gossamer._new.signals.splitting import Split, hold_out
+from gossamer._new.signals.spares import check_spares
+from gossamer._new.signals.splitting import Split, hold_out, hold_out_events, is_long_rest
 from gossamer._new.tables import listed
 from gossamer._util.text import counted
 from gossamer.errors import RunError
@@ -26,7 +27,6 @@ _REST_NAME: Final = re.compile(
     r"|no[-_ ]?(gesture|motion|move(ment)?|action)",
     re.I,
 )
-_DEFAULT_HZ: Final = 100
 _RATE_MAX_HZ: Final = 1000
 _RATE_TOLERANCE: Final = 0.05
 _STATE_WINDOW_S: Final = 2.0
@@ -55,6 +55,7 @@ class Plan:
     is_still: bool  # No class moves.
     # The consecutive pieces of each continuous log. The split holds the same objects, except for pauses and scraps.
     logs: Sequence[Sequence[Recording]] = ()
+    spares: Sequence[str] = ()  # These classes follow the others in the fleet file, and are not trained.
 
     @property
     def step(self) -> int:
@@ -69,11 +70,13 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     rate_hz, recordings, scraps = _at_one_rate(signals, request, notes)
     recordings = _without_test_only_classes(_without_copies(recordings, notes), notes)
     activity = activity_by_class(recordings)
-    if not 1 < len(activity) < _CLASSES_MAX:
+    if len(activity) + len(request.spares) >= _CLASSES_MAX:
         raise RunError(f"the recordings have {len(activity)} classes", "--label", "name the column of the classes")
     still = [label for label, value in activity.items() if value < _STILL]
     named = sorted(filter(_REST_NAME.fullmatch, activity), key=activity.__getitem__)
     rest = next(iter(named or (still if len(still) == 1 else [])), None)
+    if set(activity) == {rest}:
+        raise RunError(f"the only class, {rest!r}, is taken for rest", None, "add the recordings of a gesture")
     cuts = find_cuts([one for one in recordings if one.label not in (rest, *named)], rate_hz, request.kind, warnings)
     logs = labelled_logs([one for one in (*recordings, *scraps) if one not in cuts and one.label in (*activity, REST)])
     recordings, cut_logs = cut(recordings, cuts, rest or REST)
@@ -92,10 +95,13 @@ def make_plan(signals: Signals, request: Request) -> Plan:
         rest = REST
         notes.append(f"no recording shows rest, so the class {REST!r} is made up; real ones of that name are better")
     classes = tuple(dict.fromkeys([*activity, *filter(None, [rest])]))
+    check_spares(request.spares, classes)
+    if request.spares:
+        notes.append(f"boards also get {listed(request.spares)}, without recordings; teach each at least five times")
     window = _window(lengths, rate_hz, has_events, is_repeated)
     if not has_events:
         recordings = _at_least(window, recordings, notes)
-    split = hold_out(recordings, window, [label for label in classes if label == rest or not has_events])
+    split = hold_out_events(recordings, window, rest) if has_events else hold_out(recordings, window, classes)
     if any(recording.is_test for recording in split.training):
         notes.append("some test files are taught, because the others lack their classes; record those too")
     tested = by_class(split.tests).keys()
@@ -106,8 +112,8 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     meaning = "events, such as gestures" if has_events else "lasting states"
     layout = "logs that are cut at their pauses" if cuts else signals.layout
     origin = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning} ({layout})."
-    sensor = Sensor.of(split.training)
-    report = origin, notes, warnings, len(still) == len(activity) and not cuts, [*logs, *cut_logs]
+    sensor = Sensor.of([one for one in split.training if not (has_events and is_long_rest(one, rest, window))])
+    report = origin, notes, warnings, len(still) == len(activity) and not cuts, [*logs, *cut_logs], request.spares
     return Plan(split, signals.channels, classes, rest, has_events, rate_hz, window, sensor, *report)
 
 
@@ -115,7 +121,7 @@ def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[
     """Return the fleet's rate, and the recordings and the scraps at that rate."""
     from scipy.signal import resample_poly  # This import takes a second.
 
-    rates = sorted(recording.rate_hz for recording in signals.recordings if recording.rate_hz) or [_DEFAULT_HZ]
+    rates = sorted(recording.rate_hz for recording in signals.recordings if recording.rate_hz) or [DEFAULT_HZ]
     usual_hz = request.rate_hz or rates[len(rates) // 2]
     if not (request.rate_hz or signals.is_rate_stated):
         notes.append(f"the rate of {usual_hz:.0f} Hz is a guess, as the files state no unit of time; --rate sets it")

@@ -15,6 +15,7 @@ from typing import Final, TypeVar
 import numpy as np
 
 from gossamer._new.signals.files import find_files
+from gossamer._new.signals.one_gesture import NAMING_ADVICE, as_one_gesture, named_beside_rest
 from gossamer._new.signals.recordings import CHANNELS_MAX, Request, Signals
 from gossamer._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
 from gossamer._new.tables import listed
@@ -64,7 +65,8 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
             say(f"note: each row is taken for a sample, because the files do not read as recordings: {error}")
             return None
     else:
-        if evidence.are_signals(signals.recordings, signals.is_rate_stated, headers.names_motion(signals.channels)):
+        is_motion = headers.names_motion(signals.channels)
+        if evidence.are_signals(signals.recordings, signals.is_rate_stated, is_motion):
             return signals
     say("note: each row is taken for a sample; for recordings of a fast signal, add --as events or --as states")
     return None
@@ -134,14 +136,14 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
         what = f"{counted(len(short), 'recording')} of {listed(sorted(set(short)))}"
         notes.append(f"left out {what} with fewer than {READINGS_MIN} readings")
     labels = {recording.label for recording in whole}
-    if len(labels) < 2 or "" in labels:
-        fix = "name each file or folder after its class, or name the column of the classes with --label"
-        raise RunError("the recordings do not name two classes", str(files[0]), fix)
+    if len(labels) > 1 and "" in labels:
+        raise RunError("some recordings name no class", str(files[0]), NAMING_ADVICE)
     layout = Counter(signals.layout for signals in read.values()).most_common(1)[0][0]
     is_stated = all(signals.is_rate_stated for signals in read.values())
     scraps = [recording for recording in recordings if 0 < len(recording.readings) < READINGS_MIN]
     joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings, scraps)
-    return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
+    joined = _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
+    return as_one_gesture(joined, list(read), request)
 
 
 def _align(read: Mapping[Path, Signals], channels: Sequence[str], chosen: Container[str]) -> list[str]:
@@ -175,13 +177,17 @@ def _labelled(
         whole = [[x for x in file if len(x) >= READINGS_MIN] for file in arrays]
         summary = evidence.Summary(whole, is_recording=True) if any(whole) else None
         names, note = layouts.checked_classes(paths, names, summary, "--label")
-        notes.append(note)
+        if (corrected := named_beside_rest(list(read), names)) == names:
+            notes.append(note)
+        names = corrected
+    elif names and not request.label:
+        names = named_beside_rest(list(read), names)
     recordings = []
     for file, named, is_test in zip(read, names or [""] * len(read), layouts.are_tests(list(read)), strict=True):
         named = named if asked not in (None, layouts.FILENAME) else stated[file.parent].get(file.name) or named
         source = str(file) if len({one.label for one in read[file].recordings}) > 1 else ""
         for recording in read[file].recordings:
-            label = recording.label if has_labels and recording.label else named
+            label = recording.label if has_labels and recording.label else named or recording.label
             person = recording.person or layouts.person_of(file.relative_to(root), label)
             recordings.append(replace(recording, label=label, person=person, is_test=is_test, source=source))
     return recordings

@@ -9,6 +9,7 @@ from typing import Final
 from gossamer.models.files import Recording
 
 CHANNELS_MAX: Final = 16
+DEFAULT_HZ: Final = 100
 REST: Final = "rest"
 
 
@@ -20,6 +21,7 @@ class Request:
     label: str | None = None
     columns: Sequence[str] = ()
     rate_hz: float | None = None
+    spares: Sequence[str] = ()  # Further classes, without recordings.
 
 
 @dataclass(frozen=True, eq=False)

@@ -114,7 +114,7 @@ def split_table(path: Path, columns: Columns, found: Roles) -> Signals:
     layout, breaks, interruptions = _breaks(columns, clock, found)
     persons = [name for name, why in found.others.items() if why == roles.OWNER]
     recordings: list[Recording] = []
-    places = np.append(0, np.cumsum(breaks) + np.cumsum(interruptions))
+    places = np.concatenate([[0], np.cumsum(breaks) + np.cumsum(interruptions)])
     for first, end in pairwise([0, *(np.flatnonzero(breaks) + 1), len(readings)]):
         name = str(columns.cells[found.label][first]) if found.label else ""
         name = REST if found.label and name.lower() in MISSING else name

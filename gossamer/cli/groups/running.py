@@ -111,6 +111,22 @@ def new(
             show_default=False,
         ),
     ] = None,
+    spare: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME",
+            help="For recordings: a further class that has none, and that boards learn from lessons. Can be repeated.",
+            show_default=False,
+        ),
+    ] = None,
+    network: Annotated[
+        Literal["narrow", "wide"] | None,
+        typer.Option(
+            help="For recordings: `narrow` fits a classic ESP32 and a C3. [default: narrow for gestures if validation"
+            " finds it as good]",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Create a project folder from a template.
 
@@ -118,7 +134,7 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind, board or [], tables or [], label, column or [], blank, taken_as, rate)
+    begin(name, kind, board or [], tables or [], label, column or [], blank, taken_as, rate, spare or [], network)
 
 
 def run(
