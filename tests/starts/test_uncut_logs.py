@@ -90,11 +90,12 @@ def test_handling_and_a_gesture_that_is_cut_off_are_left_out():
     assert list(map(len, plan.logs)) == [9, 9]
 
 
-def test_stale_lines_before_a_log_are_no_gesture():
-    rows = lines(gesture("", 0, 40), "{time},{row}") + lines(repeated("poke", 5), "{time},{row}", start=60000)
+@pytest.mark.parametrize("stale", [3, 40])
+def test_stale_lines_before_a_log_are_no_gesture(stale):
+    rows = lines(gesture("", 0, stale), "{time},{row}") + lines(repeated("poke", 5), "{time},{row}", start=60000)
     write(Path("in/poke.csv"), rows, f"ms,{HEADER}")
     plan = plan_of()
-    assert gestures_in(plan) == {"poke": 5} and "1 recording of poke" in plan.warnings[0]
+    assert gestures_in(plan) == {"poke": 5} and "1 recording of poke" in " ".join([*plan.notes, *plan.warnings])
 
 
 def test_a_class_without_pauses_is_named():
@@ -168,7 +169,9 @@ def test_a_table_with_codes_and_a_single_state_stay_rows():
     coded = np.column_stack([readings, np.where(np.abs(readings[:, 0]) > 0.5, 10, 20)])
     write(Path("coded.csv"), lines(coded, "{time},{row}"), f"ms,{HEADER},k")
     write_log("walk", gesture("wave", 0, 900))
-    assert [read_signals([Path(name)], Request(), print) for name in ("coded.csv", "walk.csv")] == [None, None]
+    rows = [f"{row},{'hit' if at % 200 == 99 else 'ok'}" for at, row in enumerate(lines(readings, "{time},{row}"))]
+    write(Path("rare.csv"), rows, f"ms,{HEADER},label")
+    assert not any(read_signals([Path(f"{name}.csv")], Request(), print) for name in ("coded", "walk", "rare"))
 
 
 @pytest.mark.parametrize(

@@ -75,6 +75,8 @@ def named_beside_rest(files: Sequence[Path], classes: list[str]) -> list[str]:
 
 
 def _may_hold_classes(signals: Signals) -> bool:
-    """Tell whether the first or the last column has a few whole numbers, as the classes of a table do."""
+    """Tell whether short runs of rows have other labels, or the first or last column has a few whole numbers."""
+    if any(scrap.label != signals.recordings[0].label for scrap in signals.scraps):
+        return True
     ends = np.concatenate([recording.readings[:, [0, -1]] for recording in signals.recordings])
     return any(1 < len(np.unique(column)) <= _CODES_MAX and not (column % 1).any() for column in ends.T)

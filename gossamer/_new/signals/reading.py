@@ -41,6 +41,7 @@ from gossamer.models.files import (
 _T = TypeVar("_T")
 _EXPORTS: Final = (".json", ".cbor")
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
+_IN_LOGS_MIN: Final = 0.95
 _TUTORIAL_READINGS: Final = 119  # Arduino's gesture tutorial records one second at this rate.
 
 
@@ -129,10 +130,12 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
     warnings = _align(read, channels, choices)
     recordings = _labelled(read, channels, request, notes)
     whole = [recording for recording in recordings if len(recording.readings) >= READINGS_MIN]
-    if 2 * len(whole) <= len(recordings):
+    # A board's buffer often puts a few stale lines before a long log.
+    in_logs = sum(len(recording.readings) for recording in whole if not recording.source)
+    if 2 * len(whole) <= len(recordings) and in_logs < _IN_LOGS_MIN * sum(len(one.readings) for one in recordings):
         what = f"most recordings have fewer than {READINGS_MIN} consecutive readings of one class"
         raise RunError(what, str(files[0]), "keep the readings in their order, or use --as rows")
-    if short := [recording.label for recording in recordings if len(recording.readings) < READINGS_MIN]:
+    if short := [one.label or files[0].name for one in recordings if len(one.readings) < READINGS_MIN]:
         what = f"{counted(len(short), 'recording')} of {listed(sorted(set(short)))}"
         notes.append(f"left out {what} with fewer than {READINGS_MIN} readings")
     labels = {recording.label for recording in whole}
