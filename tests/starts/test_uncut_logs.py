@@ -54,6 +54,7 @@ def test_each_movement_is_found_where_it_is(pause):
 
 def test_two_strokes_with_a_short_hold_are_one_gesture():
     assert len(find_movements(joined([("", 250), ("poke", 60), ("", 70), ("wave", 60)] * 4), 100)) == 4
+    assert len(find_movements(joined([("", 500), ("poke", 60), ("", 150), ("poke", 60)] * 4), 100)) == 8
 
 
 @pytest.mark.parametrize(
@@ -74,12 +75,14 @@ def test_logs_are_cut_and_counted_but_rest_is_not():
         write_log(f"in/{name}", readings)
     plan = plan_of()
     assert plan.has_events and gestures_in(plan) == {"poke": 9, "wave": 3} and not plan.warnings
-    assert mentions(" ".join(plan.notes), "9 gestures", "3 gestures")
+    assert mentions(" ".join(plan.notes), "9 gestures of 0.8 to 0.8 s", "3 gestures")
     pokes, waves = plan.logs
     assert [piece.label for piece in waves] == ["idle", "wave"] * 3 + ["idle"]
     assert np.array_equal(np.concatenate([piece.readings for piece in pokes]), repeated("poke", 9))
     assert pokes[1] in plan.split.training and pokes[-2] in plan.split.tests
     assert not plan_of(kind="states").has_events
+    write_log("in/still", gesture("", 0, 900))
+    assert plan_of().classes == ("poke", "still", "wave")
 
 
 def test_handling_and_a_gesture_that_is_cut_off_are_left_out():
@@ -105,6 +108,8 @@ def test_a_class_without_pauses_is_named():
     assert not plan.has_events and mentions(plan.warnings[0], "walk", "poke", "rest")
     with pytest.raises(RunError, match="pauses in walk"):
         plan_of(kind="events")
+    write_log("in/walk_2", gesture("wave", 1, 1500))
+    assert not plan_of().has_events
 
 
 def test_very_short_pauses_count_on_request_or_beside_clear_ones():
@@ -155,7 +160,7 @@ def test_numbered_logs_get_a_warning_whose_advice_works():
     assert gestures_in(plan_of(label="foldername")) == {"poke": 9}
 
 
-@pytest.mark.parametrize("rest", ["in/rest", "more/rest_1"])
+@pytest.mark.parametrize("rest", ["in/rest", "more/rest1"])
 @pytest.mark.parametrize("names", [("g1", "g2"), ("poke", "wave")])
 def test_a_file_of_rest_does_not_merge_the_gestures(names, rest):
     write_log(f"in/{names[0]}", repeated("poke", 4))

@@ -6,7 +6,15 @@ from gossamer._new.signals.reading import read_signals
 from gossamer._new.signals.recordings import Request
 from gossamer._new.signals.spares import add_spares
 from gossamer._new.signals.traces import UNTAUGHT, Stretch, write_trace
-from gossamer._new.signals.training import flat_weights, inputs_of, train
+from gossamer._new.signals.training import (
+    Background,
+    event_samples,
+    flat_weights,
+    inputs_of,
+    train_events,
+    train_states,
+)
+from gossamer._new.signals.validation import Trial, compare_networks
 from gossamer._new.signals.writing import write_checks, write_project
 
 __all__ = [
@@ -21,7 +29,12 @@ __all__ = [
     "make_plan",
     "preview",
     "read_signals",
-    "train",
+    "train_events",
+    "train_states",
+    "Background",
+    "Trial",
+    "compare_networks",
+    "event_samples",
     "write_checks",
     "write_project",
     "write_trace",

@@ -78,6 +78,10 @@ def make_plan(signals: Signals, request: Request) -> Plan:
     if set(activity) == {rest}:
         raise RunError(f"the only class, {rest!r}, is taken for rest", None, "add the recordings of a gesture")
     cuts = find_cuts([one for one in recordings if one.label not in (rest, *named)], rate_hz, request.kind, warnings)
+    if cuts and named[1:]:  # Such a log would otherwise be learned as one long gesture.
+        notes.append(f"the recordings of {listed(named[1:])} count as {rest!r}")
+        recordings = [replace(one, label=named[0]) if one.label in named else one for one in recordings]
+        activity = activity_by_class(recordings)
     logs = labelled_logs([one for one in (*recordings, *scraps) if one not in cuts and one.label in (*activity, REST)])
     recordings, cut_logs = cut(recordings, cuts, rest or REST)
     notes += describe_cuts(cuts, rate_hz)
