@@ -254,13 +254,26 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
     return gs_signals_result(fleet, label_recent(fleet, label, last_ms));
 }
 
+/* Whether a window of motion is about as still as the stillest one that the board remembers. */
+static bool is_still(const gs_fleet_t *fleet, const gs_recent_window_t *window)
+{
+    for (uint32_t place = 0; place < gs_recent_held(&fleet->recent); ++place) {
+        if (window->lively > 2.0f * fleet->recent.windows[place].lively) {
+            return false;
+        }
+    }
+    return fleet->fleet.front == GS_FRONT_MOTION && fleet->fleet.meaning == GS_MEANING_EVENT;
+}
+
 /* Whether a window may be of the background. One that looks like an event by now was one that nobody named, more often than
-   not: as background it would teach the board to miss events. */
-static bool is_quiet(const gs_fleet_t *fleet, const uint8_t *features)
+   not: as background it would teach the board to miss events. But until the background has a sample, every window looks
+   like an event. */
+static bool is_quiet(const gs_fleet_t *fleet, const gs_recent_window_t *window)
 {
     gossamer_guess_t guess;
-    gs_fleet_answer(fleet, features, &guess);
-    return guess.round == 0 || guess.likeliest == fleet->fleet.background;
+    gs_fleet_answer(fleet, gs_recent_features(&fleet->recent, window), &guess);
+    return guess.round == 0 || guess.likeliest == fleet->fleet.background ||
+           (fleet->lacks_background && is_still(fleet, window));
 }
 
 /* Given weights that come with outlines have learned a signal's background, so on an untaught board, quiet samples
@@ -283,7 +296,7 @@ static void keep_background(gs_fleet_t *fleet)
     }
     const uint8_t *features = gs_recent_features(&fleet->recent, window);
     gs_rng_init(&rng, fleet->config->seed, GS_STREAM_SPLIT, UINT32_MAX, fleet->id);
-    if (gs_rng_chance(gs_rng_at(&rng, fleet->recent.count), BACKGROUND24) && is_quiet(fleet, features)) {
+    if (gs_rng_chance(gs_rng_at(&rng, fleet->recent.count), BACKGROUND24) && is_quiet(fleet, window)) {
         (void)gs_fleet_wish(fleet, (gs_wish_t){.label = (uint8_t) class, .quiet = true}, features);
     }
 }

@@ -123,8 +123,9 @@ struct gs_fleet {
     uint8_t *wished; /* their features */
     uint32_t wishes_first;
     uint32_t wishes_count;
-    uint32_t last_number; /* of a sample */
-    uint8_t lesson;       /* of the samples that are queued from now on; it wraps */
+    uint32_t last_number;  /* of a sample */
+    bool lacks_background; /* The board answers by means, and none is of the background. */
+    uint8_t lesson;        /* of the samples that are queued from now on; it wraps */
     uint32_t trouble;
     int32_t guess; /* as gs_status_t has it */
     gs_show_t show;

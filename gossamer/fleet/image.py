@@ -110,6 +110,8 @@ def build_fleet_image(
         behind += pack_block(Block.REACH, struct.pack("<f", own.unknown_beyond))
     if hold_ms := own.hold_ms or own.debounce_ms:
         behind += pack_block(Block.HOLD, struct.pack("<I", hold_ms))
+    if own.spacing_ms:
+        behind += pack_block(Block.SPACING, struct.pack("<I", own.spacing_ms))
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
     if own.sensitivity_percent != 100:

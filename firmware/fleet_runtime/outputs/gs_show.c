@@ -5,6 +5,8 @@
 #define FAST_GUESS_MS 2000u /* only the guess, of a board that guesses more often than every NEWS_MS */
 #define FIGURES_MS 10000u   /* only the distance or the learning time */
 #define DISTANCE_MAX 1e6f
+/* The end of a long gesture can resemble a short one, but seldom as clearly as a gesture that is repeated. */
+#define REPEAT_LIKENESS 0.8f
 
 static uint32_t ms_of(const gs_fleet_config_t *form, uint32_t readings)
 {
@@ -58,14 +60,17 @@ static uint8_t spot_event(gs_fleet_t *fleet, const gossamer_guess_t *guess, uint
         show->verdict = guess->verdict;
     }
     const uint32_t event_ms = has_waited ? before.ms : now_ms;
-    if (event == GOSSAMER_UNKNOWN || !gs_wake_hear(&show->wake, verdict, event_ms, spot->span_ms)) {
+    if (event == GOSSAMER_UNKNOWN ||
+        !gs_wake_hear(&show->wake, verdict, event_ms, ms_of(&fleet->fleet, fleet->fleet.span))) {
         return GOSSAMER_UNKNOWN;
     }
     if (verdict != GOSSAMER_VERDICT_CLEAR) {
         gs_signals_verdict(fleet, verdict);
         return GOSSAMER_UNKNOWN;
     }
-    if (show->events > 0 && event == show->event && event_ms - show->event_ms < fleet->fleet.hold_ms) {
+    const float best = has_waited ? before.likeness : likeness;
+    const bool may_be_echo = fleet->fleet.spacing_ms ? best < REPEAT_LIKENESS : event == show->event;
+    if (show->events > 0 && may_be_echo && event_ms - show->event_ms < fleet->fleet.hold_ms) {
         return GOSSAMER_UNKNOWN; /* For events, the hold time is `debounce_s`. */
     }
     show->event_ms = event_ms;
@@ -76,7 +81,7 @@ static uint8_t spot_event(gs_fleet_t *fleet, const gossamer_guess_t *guess, uint
 static void apply_wake_word(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
     gs_show_t *show = &fleet->show;
-    if (gs_wake_allows(&show->wake, gs_fleet_now(fleet), show->spot.span_ms)) {
+    if (gs_wake_allows(&show->wake, gs_fleet_now(fleet), ms_of(&fleet->fleet, fleet->fleet.span))) {
         return;
     }
     guess->label = guess->event;
@@ -92,7 +97,7 @@ void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     const bool has_normal = fleet->learner->normal != NULL;
     const bool has_distance = !fleet->learner->trains || fleet->config->bursts.has_means;
     const float likeness = has_distance ? 1.0f - guess->distance : guess->probability;
-    show->spot.span_ms = ms_of(form, form->span);
+    show->spot.span_ms = form->spacing_ms ? form->spacing_ms : ms_of(form, form->span);
     show->spot.step_ms = ms_of(form, form->step);
     show->spot.is_state = has_normal || form->meaning == GS_MEANING_STATE;
     const bool is_held = show->held || (form->hold_ms > 0 && show->spot.is_state);

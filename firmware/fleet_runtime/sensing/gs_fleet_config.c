@@ -52,13 +52,13 @@ static bool read_front(gs_fleet_config_t *fleet, const gs_config_t *config)
     return (!block || is_whole) && fleet->mean_of >= 1 && fleet->mean_of <= MEAN_OF_MAX;
 }
 
-/* Likewise for the block HOLD. */
-static bool read_hold(gs_fleet_config_t *fleet, const gs_config_t *config)
+/* Likewise for a block that holds a duration. */
+static bool read_duration(const gs_config_t *config, uint32_t tag, uint32_t *ms)
 {
     size_t bytes;
-    const uint8_t *block = gs_config_block(config, GS_BLOCK_HOLD, &bytes);
-    fleet->hold_ms = bytes == 4 ? gs_load_u32(block) : 0;
-    return !block || (fleet->hold_ms >= 1 && fleet->hold_ms <= GS_HOLD_MS_MAX);
+    const uint8_t *block = gs_config_block(config, tag, &bytes);
+    *ms = bytes == 4 ? gs_load_u32(block) : 0;
+    return !block || (*ms >= 1 && *ms <= GS_HOLD_MS_MAX);
 }
 
 static void check_shape(const gs_fleet_config_t *fleet, const gs_front_plan_t *plan, gs_words_t *reader)
@@ -119,7 +119,8 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
         *bad_word = reader.bad_word;
         return GS_ERR_CONFIG;
     }
-    const bool has_options = read_front(fleet, config) && read_hold(fleet, config);
+    const bool has_options = read_front(fleet, config) && read_duration(config, GS_BLOCK_HOLD, &fleet->hold_ms) &&
+                             read_duration(config, GS_BLOCK_SPACING, &fleet->spacing_ms);
     const gs_front_plan_t plan = front->plan(fleet);
     check_shape(fleet, &plan, &reader);
     if (fleet->background > config->model.classes) {

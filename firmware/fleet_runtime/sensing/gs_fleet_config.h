@@ -36,8 +36,9 @@ typedef struct {
     uint32_t span;                 /* readings that an answer covers */
     const gs_backbone_t *backbone; /* the program's; whoever runs the front end sets it */
     bool has_background;
-    uint32_t hold_ms; /* the block HOLD; 0 without it */
-    uint32_t copies;  /* of each window that are taught beside it; whoever knows the learner sets it */
+    uint32_t hold_ms;    /* the block HOLD; 0 without it */
+    uint32_t spacing_ms; /* the block SPACING; 0 without it */
+    uint32_t copies;     /* of each window that are taught beside it; whoever knows the learner sets it */
 } gs_fleet_config_t;
 
 /* Bytes of the features of a window, followed by those of its copies. */
@@ -47,7 +48,7 @@ static inline size_t gs_fleet_window_bytes(const gs_fleet_config_t *fleet)
 }
 
 /* Read the block of an image that was loaded. GS_ERR_CONFIG: there is none, or word *bad_word of it (GS_FLEET_...) is out of
-   range; GS_FLEET_WORDS: it is the block's length, or the block FRONT or HOLD. */
+   range; GS_FLEET_WORDS: it is the block's length, or the block FRONT, HOLD or SPACING. */
 gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *config, uint32_t *bad_word);
 
 /* Write the boards that are linked to board `own`, ascending, `peers` at most; returns how many. */

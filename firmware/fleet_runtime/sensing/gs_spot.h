@@ -11,7 +11,7 @@
 
 /* The first three fields are settings; the others start as zeros. */
 typedef struct {
-    uint32_t span_ms; /* of the readings that one guess depends on */
+    uint32_t span_ms; /* of the readings that one guess depends on, or `fleet.spacing_s` */
     uint32_t step_ms; /* between guesses */
     bool is_state;
     uint8_t label; /* this and the next two: of the candidate, or of the last window of a state */

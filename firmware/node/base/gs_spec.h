@@ -500,6 +500,7 @@
 #define GS_BLOCK_NO_OUTLINES 1280265799u
 #define GS_BLOCK_PLAN 1313624135u
 #define GS_BLOCK_SPLITS 1280332615u
+#define GS_BLOCK_SPACING 1129337671u
 /* clang-format off */
 #define GS_EACH_BLOCK(X) \
     X(FLEET, fleet) \
@@ -532,7 +533,8 @@
     X(OUTLINES, outlines) \
     X(NO_OUTLINES, no_outlines) \
     X(PLAN, plan) \
-    X(SPLITS, splits)
+    X(SPLITS, splits) \
+    X(SPACING, spacing)
 /* clang-format on */
 
 /* What a model is trained for: its targets, loss and score (SPEC.md 3.5). */

@@ -148,6 +148,10 @@ class FleetSection(LearnerOptions):
     class of its tables."""
     debounce_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """An event is not reported if the last reported one has its class, and lies less than this many seconds back."""
+    spacing_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
+    """The least time between two events of any class, in seconds. Windows that are closer belong to one event.
+    0 stands for the duration of a window. With this option, `debounce_s` drops the events of any class whose
+    confidence is below 0.8, and no others."""
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None
@@ -222,6 +226,11 @@ class FleetSection(LearnerOptions):
     def hold_ms(self) -> int:
         """Return the hold time as the image has it."""
         return round(1000 * self.hold_s)
+
+    @property
+    def spacing_ms(self) -> int:
+        """`spacing_s` as the image stores it."""
+        return round(1000 * self.spacing_s)
 
     @property
     def debounce_ms(self) -> int:
@@ -442,8 +451,9 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
         )
     elif fleet.peers_max > PEERS_MAX:
         found.append((("fleet", "links"), f"gives a board {fleet.peers_max} neighbours", f"allowed {PEERS_MAX}"))
-    if fleet.debounce_s and (fleet.labels != "event" or fleet.learn_normal_s is not None):
-        found.append((("fleet", "debounce_s"), "applies only to events", "use hold_s"))
+    for option in "debounce_s", "spacing_s":
+        if getattr(fleet, option) and (fleet.labels != "event" or fleet.learn_normal_s is not None):
+            found.append((("fleet", option), "applies only to events", "use hold_s"))
     if fleet.hold_s and fleet.labels == "event" and fleet.learn_normal_s is None:
         found.append((("fleet", "hold_s"), "does not apply to events", 'remove it, or set labels = "state"'))
     elif fleet.hold_s and fleet.ask is not None:

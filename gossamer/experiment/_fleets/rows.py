@@ -14,7 +14,17 @@ _RATE_HZ: Final = 10  # `fleet try` plays this many rows per second.
 _HIDDEN: Final = 32
 _FLOAT_MAX: Final = 1e37
 _SPAN_MIN: Final = 1e-30
-_FOR_SENSORS: Final = ("background", "hold_s", "debounce_s", "ask", "actions", "device", "lessons", "typed")
+_FOR_SENSORS: Final = (
+    "background",
+    "hold_s",
+    "debounce_s",
+    "spacing_s",
+    "ask",
+    "actions",
+    "device",
+    "lessons",
+    "typed",
+)
 _FOR_TRACES: Final = ("counts_per_unit", "time", "time_unit", "rate_hz", "truth", "rows", "teach")
 
 

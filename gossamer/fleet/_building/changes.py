@@ -235,6 +235,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool
     if Block.COMMANDS in added:
         yield f"firmware from before version 0.10.0, which brought margin, variants and wake_word, {refuses}"
     yield from _reworded(before, fleet)
+    if Block.SPACING in added:
+        yield f"firmware from before fleet.spacing_s {refuses}"
     if Block.HOLD in added:
         yield f"firmware from before fleet.hold_s {refuses}"
     elif Block.DRIFT in added:

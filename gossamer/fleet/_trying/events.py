@@ -19,6 +19,7 @@ from gossamer.spec import Verdict, heard_awake, spot_events
 LIMITS: Final = tuple(number / 100 for number in range(100))
 _HOUR_MS: Final = 3_600_000
 _ALARMS_PER_HOUR: Final = 1.0  # that a suggested limit allows
+_REPEAT_LIKENESS: Final = np.float32(0.8)
 _COVER: Final = 0.75  # of the greatest overlap with an event: such windows decide its class
 
 
@@ -94,7 +95,8 @@ def event_pairs(truths: Sequence[int], guessed: Sequence[int], alarms: Sequence[
 
 def _utterances(guesses: Guesses, limit: float) -> tuple[NDArray[np.int64], NDArray[np.uint8], NDArray[np.bool_]]:
     """Return the best window of each scored utterance, its verdict, and whether the board was awake for it."""
-    at = spot_events(guesses.ms, _naming(guesses, limit), guesses.likeness, guesses.span_ms, guesses.step_ms)
+    spacing_ms = guesses.spacing_ms or guesses.span_ms
+    at = spot_events(guesses.ms, _naming(guesses, limit), guesses.likeness, spacing_ms, guesses.step_ms)
     verdicts = np.zeros(len(at), np.uint8) if guesses.verdicts is None else guesses.verdicts[at]
     is_meant = np.ones(len(at), np.bool_)
     if guesses.has_wake_word:
@@ -110,12 +112,19 @@ def _bounces(guesses: Guesses, events: NDArray[np.int64]) -> list[int]:
     bounces = []
     last = None
     for event in events.tolist():
-        is_soon = last is not None and guesses.ms[event] - guesses.ms[last] < guesses.debounce_ms
-        if is_soon and guesses.likeliest[event] == guesses.likeliest[last]:
+        if last is not None and _is_bounce(guesses, last, event):
             bounces.append(event)
         else:
             last = event
     return bounces
+
+
+def _is_bounce(guesses: Guesses, last: int, event: int) -> bool:
+    if guesses.ms[event] - guesses.ms[last] >= guesses.debounce_ms:
+        return False
+    if guesses.spacing_ms:
+        return bool(guesses.likeness[event] < _REPEAT_LIKENESS)
+    return bool(guesses.likeliest[event] == guesses.likeliest[last])
 
 
 def explain_ignored(guesses: Guesses, events: Truths, limit: float) -> Iterator[str]:

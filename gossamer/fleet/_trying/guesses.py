@@ -28,6 +28,7 @@ class Guesses:
     verdicts: NDArray[np.uint8] | None = None  # None stands for `Verdict.CLEAR` in all windows.
     has_wake_word: bool = False
     debounce_ms: int = 0
+    spacing_ms: int = 0  # 0 stands for `span_ms`.
 
 
 @dataclass(frozen=True)

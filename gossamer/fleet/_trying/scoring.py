@@ -248,10 +248,12 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
             verdicts,
             bool(own.wake_word),
             own.debounce_ms,
+            own.spacing_ms,
         )
         _count_events(score, guesses, events, own.unknown_below)
         if own.traces.scored_from_s is not None and (repeats := count_repeats(guesses, events, own.unknown_below)):
-            score.notes += (f"gave {counted(repeats, 'answer')} to events that had one; raise fleet.debounce_s",)
+            option = "spacing_s" if own.spacing_ms else "debounce_s"
+            score.notes += (f"gave {counted(repeats, 'answer')} to events that had one; raise fleet.{option}",)
     return score
 
 

@@ -37,6 +37,7 @@ static void bursts_answer(gs_fleet_t *fleet)
         }
         gs_coach_classifier(&network->coach, knows && result->basis == census->basis ? fleet->node.w : NULL,
                             fleet->copy);
+        fleet->lacks_background = fleet->fleet.has_background && !network->coach.counts[fleet->fleet.background];
         knows = census->classes >= (fleet->learning.unknown_below > 0.0f ? 1u : 2u);
     } else {
         memcpy(fleet->copy, fleet->node.w, sizeof(float) * fleet->config->model.parameters);
