@@ -6,28 +6,57 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from gossamer._new.signals import Plan, Preview, preview, train, write_checks, write_project
+from gossamer._new.signals import (
+    Background,
+    Plan,
+    Preview,
+    Trial,
+    add_spares,
+    compare_networks,
+    event_samples,
+    preview,
+    quickest_repeat,
+    spacing_of,
+    train_events,
+    train_states,
+    write_checks,
+    write_project,
+)
 from gossamer._new.starts import STARTS, begin
 from gossamer._new.tables import listed, write_weights
 from gossamer._util.text import counted
 from gossamer.experiment import WEIGHTS_FILE, load_fleet
+from gossamer.fleet import read_given
 
 _MARGIN: Final = 0.1  # The project's checks fail this far below the simulated accuracy.
 _BLANK_ACCURACY: Final = 0.5
 _FAR_BEHIND: Final = 0.1
+_FOUND_MIN: Final = 0.8
+_ALARMS_PER_HOUR_MAX: Final = 10
+_EVERYDAY_MIN_H: Final = 1 / 60
+_RECORD_REST: Final = "record five minutes or more of walking with the board and handling it, and add them as rest.csv"
+_FITS: Final = "fits a classic ESP32 or a C3 with up to six channels"
 
 
-def learn_signals(fleet_file: Path, plan: Plan, is_blank: bool) -> list[str]:
-    """Write the project with its starting weights, unless `is_blank`, and return the lines of the report."""
-    write_project(fleet_file, plan, is_blank)
+def learn_signals(fleet_file: Path, plan: Plan, is_blank: bool, network: str | None = None, seed: int = 0) -> list[str]:
+    """Write the project with its starting weights, unless `is_blank`, and return the lines of the report.
+
+    `network` is narrow or wide. Without it, validation decides for events.
+    """
     lines = _describe(plan)
     if is_blank:
+        write_project(fleet_file, plan, is_blank)
+        add_spares(fleet_file, plan.spares)
         write_checks(fleet_file, plan, _BLANK_ACCURACY)
+        if plan.has_events:
+            lines.append("warning: blank boards take most movement for a gesture; to save RAM, use --network narrow")
         return [*lines, "boards start blank, so expect false alarms; `gossamer fleet try` teaches one, and scores all"]
-    found = _learn(fleet_file, plan)
+    found, choice = _learn(fleet_file, plan, network, seed)
     write_checks(fleet_file, plan, max(0, found.board - _MARGIN))
-    weights = fleet_file.with_name(WEIGHTS_FILE)
-    return [*lines, *_scores(plan, found), f"boards start from what was learned, which is in {weights}"]
+    lines += [*choice, *_scores(plan, found)]
+    if plan.has_events:
+        lines += [*_repeats(plan), *_false_alarms(found)]
+    return [*lines, f"boards start from what was learned, which is in {fleet_file.with_name(WEIGHTS_FILE)}"]
 
 
 def fails_on_postures(plan: Plan) -> bool:
@@ -37,25 +66,84 @@ def fails_on_postures(plan: Plan) -> bool:
     with tempfile.TemporaryDirectory() as scratch:
         fleet_file = Path(scratch, "trial", STARTS["arduino"].file)
         begin(fleet_file.parent, "arduino", with_data=False)
-        write_project(fleet_file, plan, is_blank=False)
-        found = _learn(fleet_file, plan)
+        found, _ = _learn(fleet_file, plan, "wide", seed=0)
     return found.forest - found.board > _FAR_BEHIND
 
 
-def _learn(fleet_file: Path, plan: Plan) -> Preview:
-    given = train(load_fleet(fleet_file), plan)
-    write_weights(fleet_file, given.dumps())
-    return preview(load_fleet(fleet_file), plan, given)
+def _learn(fleet_file: Path, plan: Plan, network: str | None, seed: int) -> tuple[Preview, list[str]]:
+    """Write and score the project. Also return the lines about the choice of its network."""
+    background = Background.of(plan, seed) if plan.has_events else None
+    is_narrow = network == "narrow"
+    lines: list[str] = []
+    if background and not network:
+        is_narrow, lines = _choose_network(compare_networks(plan, background, seed))
+    write_project(fleet_file, plan, is_blank=False, is_narrow=is_narrow)
+    fleet = load_fleet(fleet_file)
+    if background:
+        trained = train_events(fleet, event_samples(plan, background, seed), seed)
+    else:
+        trained = train_states(fleet, plan, seed)
+    write_weights(fleet_file, trained.dumps())
+    add_spares(fleet_file, plan.spares)
+    fleet = load_fleet(fleet_file)
+    given = read_given(fleet)  # These weights also have the outputs of the spare classes.
+    assert given is not None
+    return preview(fleet, plan, given), lines
+
+
+def _choose_network(trials: tuple[Trial, Trial] | None) -> tuple[bool, list[str]]:
+    """Return whether to take the narrow network, and the lines that say why."""
+    wide_line = f"network: wide; --network narrow {_FITS}"
+    if trials is None:
+        return False, [wide_line, "  there are too few recordings to measure what that costs"]
+    narrow, wide = trials
+    cost = (
+        f"  in validation, narrow finds {narrow.found:.1%} with {counted(narrow.alarms, 'false alarm')}, "
+        f"and wide {wide.found:.1%} with {wide.alarms}"
+    )
+    if narrow.is_as_good_as(wide):
+        return True, [f"network: narrow, which {_FITS}; --network wide stores twice as many lessons", cost]
+    return False, [wide_line, cost]
+
+
+def _repeats(plan: Plan) -> list[str]:
+    """Say if the shortest gesture needs a pause of clearly more than half a second."""
+    spacing = spacing_of(plan)
+    quickest = quickest_repeat(plan)
+    if spacing <= quickest + 2 * plan.step:
+        return []
+    return [
+        f"note: gestures must begin {spacing / plan.rate_hz:.1f} s apart, so that the long ones get one answer; "
+        f"to repeat short ones faster, lower fleet.spacing_s to {quickest / plan.rate_hz:.1f}"
+    ]
+
+
+def _false_alarms(found: Preview) -> list[str]:
+    """Say what the false alarms mean for a board that is carried around."""
+    everyday = found.everyday
+    lines = [f"note: a board {note}" for note in found.score.notes]
+    if everyday:
+        lines.append(
+            f"your held-out rest gives {counted(everyday.alarms, 'false alarm')} in {3600 * everyday.quiet_h:.0f} s"
+        )
+    if not everyday or everyday.quiet_h < _EVERYDAY_MIN_H:
+        lines.append(f"note: most of the rest is made up, so the count of false alarms shows little; {_RECORD_REST}")
+    rates = [score.alarms / score.quiet_h for score in (found.score, everyday) if score and score.alarms]
+    if max(rates, default=0) > _ALARMS_PER_HOUR_MAX:
+        fix = "record more of the movement that is no gesture as rest, or raise fleet.unknown_below"
+        lines.append(f"warning: that is about {max(rates):.0f} false alarms an hour; {fix}")
+    return lines
 
 
 def _describe(plan: Plan) -> list[str]:
+    classes = (*plan.classes, *plan.spares)
     return [
         plan.origin,
         f"If that is wrong, add --as {'states' if plan.has_events else 'events'} or --as rows.",
         *(f"note: {note}" for note in plan.notes),
         *(f"warning: {warning}" for warning in plan.warnings),
         f"{counted(len(plan.channels), 'channel')} at {plan.rate_hz} Hz: {listed(plan.channels)}",
-        f"{len(plan.classes)} classes: {listed(plan.classes)}",
+        f"{len(classes)} classes: {listed(classes)}",
         f"front end: motion, on windows of {plan.window} readings ({plan.window / plan.rate_hz:.1f} s)",
         f"held out: {plan.split.method} (to choose, put files into a folder `test`)",
     ]
@@ -70,6 +158,12 @@ def _scores(plan: Plan, found: Preview) -> list[str]:
     lines = [
         f"simulated accuracy on {counted(found.count, f'held-out {unit}')}:",
         f"  {found.board:6.1%}  board: {board}",
+    ]
+    if plan.has_events and found.constant == 1:  # With one gesture, naming it is no achievement.
+        if found.board < _FOUND_MIN:
+            lines.append("warning: boards miss many gestures; record more, and make them alike")
+        return lines
+    lines += [
         f"  {found.forest:6.1%}  forest: a random forest has each {unit}'s means, spreads, minima and maxima",
         f"  {found.constant:6.1%}  for comparison: always answering the commonest class",
     ]

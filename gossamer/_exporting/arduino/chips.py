@@ -13,6 +13,7 @@ from gossamer.fleet import board_sizes, image_of
 from gossamer.fleet.image import scaling_of
 from gossamer.native import BuildError
 
+_C3_BLOCK_BYTES: Final = 114_000  # Source: espressif/arduino-esp32, issue 10900.
 # Wi-Fi takes ADC2. Source: ESP-IDF's soc/adc_channel.h and the core's variants. Most ESP32 modules lack 37 and 38.
 _ADC1_PINS: Final = {
     "ESP32": (32, 33, 34, 35, 36, 39),
@@ -40,7 +41,7 @@ def pins_table() -> str:
 
 
 def check_classic_memory(fleet: Fleet, image: bytes) -> Iterator[str]:
-    """Yield a note if a classic ESP32 without PSRAM cannot allocate a board's memory."""
+    """Yield a note if a classic ESP32 without PSRAM, or a C3, cannot allocate a board's memory."""
     try:
         needed_bytes = board_sizes(image)[0]
     except BuildError:
@@ -49,7 +50,8 @@ def check_classic_memory(fleet: Fleet, image: bytes) -> Iterator[str]:
     if needed_bytes > CLASSIC_BLOCK_BYTES:
         yield (
             f"note: a board needs {needed_bytes:,} bytes of RAM in one block, and a classic ESP32 has about "
-            f"{CLASSIC_BLOCK_BYTES:,}; for that chip, use a board with PSRAM, or {_remedy(fleet, image)}"
+            f"{CLASSIC_BLOCK_BYTES:,}, a C3 {_C3_BLOCK_BYTES:,}; "
+            f"use an S3 or a classic board with PSRAM, or {_remedy(fleet, image)}"
         )
 
 
@@ -63,5 +65,5 @@ def _remedy(fleet: Fleet, image: bytes) -> str:
     if fleet.rules.model.weights is None:
         return "choose a smaller model and a lower fleet.keep"
     if fleet.own.features is None:
-        return "run `gossamer new` again with fewer channels (--column -NAME), or with --blank"
+        return "run `gossamer new` again with --network narrow, or with fewer channels (--column -NAME)"
     return "run `gossamer new` again with fewer features (--column -NAME)"

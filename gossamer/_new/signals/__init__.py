@@ -4,6 +4,7 @@ from gossamer._new.signals.planning import Plan, make_plan
 from gossamer._new.signals.preview import Preview, preview
 from gossamer._new.signals.reading import read_signals
 from gossamer._new.signals.recordings import Request
+from gossamer._new.signals.spacing import quickest_repeat, spacing_of
 from gossamer._new.signals.spares import add_spares
 from gossamer._new.signals.traces import UNTAUGHT, Stretch, write_trace
 from gossamer._new.signals.training import (
@@ -33,6 +34,8 @@ __all__ = [
     "train_states",
     "Background",
     "Trial",
+    "quickest_repeat",
+    "spacing_of",
     "compare_networks",
     "event_samples",
     "write_checks",

@@ -9,13 +9,15 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._new.signals.logs import held_out_passages
 from gossamer._new.signals.planning import Plan
-from gossamer._new.signals.traces import UNTAUGHT
+from gossamer._new.signals.traces import UNTAUGHT, Stretch, as_trace
 from gossamer._new.signals.training import inputs_of
 from gossamer.experiment import Fleet
 from gossamer.fleet import Answers, Given, Line, Windows, judge_boards, read_recordings
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
+from gossamer.fleet.trace import Trace
 from gossamer.models.files import F64, Recording
 from gossamer.spec import UNKNOWN
 from gossamer.spec.nn import F32
@@ -33,25 +35,37 @@ class Preview:
     forest: float
     constant: float
     score: Score
+    everyday: Score | None  # on the held-out recordings of everyday movement, if there are any
 
 
 def preview(fleet: Fleet, plan: Plan, given: Given) -> Preview:
     """Compute the scores without a C compiler. Raises GossamerError."""
     from sklearn.ensemble import RandomForestClassifier  # This import takes a second.
 
-    score = _board_score(fleet, given)
+    traces = read_recordings(fleet, None, lambda note: None)
+    score = board_score(fleet, given, next(trace for path, trace in traces.items() if path.name == UNTAUGHT))
     right, count = (score.found, score.events) if plan.has_events else (score.right, score.windows)
     x, y = _statistics(plan, plan.split.training)
     samples = _TREE_SAMPLES_MAX if len(y) > _TREE_SAMPLES_MAX else None
     forest = RandomForestClassifier(_TREES, max_samples=samples, random_state=0).fit(x, y)
     tests = [recording for recording in plan.split.tests if not (plan.has_events and recording.label == plan.rest)]
     x, y = _statistics(plan, tests)
-    return Preview(count, right / max(1, count), float(forest.score(x, y)), max(Counter(y).values()) / len(y), score)
+    shares = right / max(1, count), float(forest.score(x, y)), max(Counter(y).values()) / len(y)
+    return Preview(count, *shares, score, _everyday_score(fleet, plan, given))
 
 
-def _board_score(fleet: Fleet, given: Given) -> Score:
-    traces = read_recordings(fleet, None, lambda note: None)
-    trace = next(trace for path, trace in traces.items() if path.name == UNTAUGHT)
+def _everyday_score(fleet: Fleet, plan: Plan, given: Given) -> Score | None:
+    """Score the held-out rest that is no mere pause. In the whole trace, made-up rest dilutes its false alarms."""
+    if not plan.has_events:
+        return None
+    alone = [passage[0] for passage in held_out_passages(plan) if len(passage) == 1]
+    rests = [one for one in alone if one.label == plan.rest and len(one.readings) >= plan.window]
+    stretches = [Stretch(one.readings, one.label, gap_s=1) for one in rests]
+    return board_score(fleet, given, as_trace(plan, stretches)) if rests else None
+
+
+def board_score(fleet: Fleet, given: Given, trace: Trace) -> Score:
+    """Return the score of an untaught board."""
     windows = Windows(fleet, trace)
     inputs = inputs_of(windows.features(np.arange(len(windows)), given.scaling))
     answers = Answers()

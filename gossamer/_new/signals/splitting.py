@@ -11,6 +11,7 @@ from gossamer._new.tables import listed
 from gossamer.models.files import Recording, by_class
 
 _TEST_SHARE: Final = 4  # One in so many is held out.
+_LONG_WINDOWS: Final = 8  # A rest of this length is no mere pause between two events.
 
 
 @dataclass(frozen=True)
@@ -46,13 +47,39 @@ def hold_out(recordings: Sequence[Recording], window: int, divisible: Sequence[s
             training += group[:-count]
             tests += group[-count:]
         elif label in divisible and len(readings) >= 2 * window:
-            count = max(window, len(readings) // _TEST_SHARE)
-            training.append(replace(group[0], readings=readings[:-count]))
-            tests.append(replace(group[0], readings=readings[-count:]))
+            start, end = _divided(group[0], window)
+            training.append(start)
+            tests.append(end)
             method = "the last quarter of each class, even within its only recording, which flatters the result"
         else:
             training += group
     return Split(training, tests, method)
+
+
+def hold_out_events(recordings: Sequence[Recording], window: int, rest: str | None) -> Split:
+    """Hold out events likewise. Each long rest may show another activity, so it gives only its last quarter.
+
+    Rest that is held out as a test file, or with its person, stays whole.
+    """
+    split = hold_out(recordings, window, [rest] if rest else [])
+    long = [one for one in recordings if is_long_rest(one, rest, window)]
+    persons = {one.person for one in split.tests} - {one.person for one in split.training} - {""}
+    if not long or any(one in split.tests and (one.is_test or one.person in persons) for one in long):
+        return split
+    split = hold_out([one for one in recordings if one not in long], window, [])
+    training, tests = zip(*(_divided(one, window) for one in long), strict=True)
+    return Split([*split.training, *training], [*split.tests, *tests], f"{split.method}, and the end of each long rest")
+
+
+def is_long_rest(recording: Recording, rest: str | None, window: int) -> bool:
+    """Tell whether a recording shows rest for its own sake, such as a walk."""
+    return recording.label == rest and len(recording.readings) >= _LONG_WINDOWS * window
+
+
+def _divided(recording: Recording, window: int) -> tuple[Recording, Recording]:
+    readings = recording.readings
+    count = max(window, len(readings) // _TEST_SHARE)
+    return replace(recording, readings=readings[:-count]), replace(recording, readings=readings[-count:])
 
 
 def _test_persons(recordings: Sequence[Recording]) -> list[str]:

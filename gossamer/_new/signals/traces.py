@@ -5,16 +5,18 @@ from __future__ import annotations
 import csv
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 from pathlib import Path
 from typing import Final
 
 import numpy as np
 
+from gossamer._new.signals.logs import held_out_passages
 from gossamer._new.signals.planning import Plan
 from gossamer._new.signals.windows import between_rests
 from gossamer._util.text import as_cell
+from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.models.files import F64, Recording, by_class
 
 UNTAUGHT: Final = "untaught.csv"
@@ -60,32 +62,48 @@ def _in_turns(recordings: Sequence[Recording], most: int | None = None) -> Itera
         yield from filter(None, turn)
 
 
-def _event(plan: Plan, recording: Recording, rng: np.random.Generator, lesson: str = "") -> Iterator[Stretch]:
+def _taught_event(plan: Plan, recording: Recording, rng: np.random.Generator) -> Iterator[Stretch]:
     margin = 3 * plan.window // 2 + int(rng.integers(plan.step))
     scene = between_rests(plan, recording.readings, [plan.sensor.pose_near(recording.readings)] * 2, margin, rng)
     soon = plan.window // 2 - margin
     yield Stretch(scene[:margin])
     yield Stretch(recording.readings, recording.label)
-    yield Stretch(scene[-margin:soon], lesson=lesson)
-    yield Stretch(scene[soon:], gap_s=_LESSON_S if lesson else 0)
+    yield Stretch(scene[-margin:soon], lesson=recording.label)
+    yield Stretch(scene[soon:], gap_s=_LESSON_S)
 
 
 def _tests(plan: Plan, rng: np.random.Generator) -> Iterator[Stretch]:
-    for recording in _in_turns(plan.split.tests):
-        if plan.has_events:
-            yield from _event(plan, recording, rng)
-        else:
-            yield Stretch(recording.readings, recording.label, gap_s=1)
-    if plan.has_events:
-        count = min(_POSE_S * plan.rate_hz, _POSE_READINGS_MAX)
-        for _ in range(_POSES):
-            yield Stretch(plan.sensor.rest(plan.sensor.any_pose(rng), count, rng))
+    if not plan.has_events:
+        yield from (Stretch(one.readings, one.label, gap_s=1) for one in _in_turns(plan.split.tests))
+        return
+    yield from held_out_events(plan, rng)
+    count = min(_POSE_S * plan.rate_hz, _POSE_READINGS_MAX)
+    for _ in range(_POSES):
+        yield Stretch(plan.sensor.rest(plan.sensor.any_pose(rng), count, rng))
+
+
+def held_out_events(plan: Plan, rng: np.random.Generator) -> Iterator[Stretch]:
+    """Yield the held-out parts of logs as they were recorded, and single events between made-up rests.
+
+    Recorded rest has its class as the truth, and made-up rest has none.
+    """
+    passages = {passage[0]: passage for passage in held_out_passages(plan)}
+    for first in _in_turns(list(passages)):
+        passage = [one for one in passages[first] if len(one.readings)]
+        readings = np.concatenate([one.readings for one in passage])
+        margin = 3 * plan.window // 2 + int(rng.integers(plan.step))
+        scene = between_rests(plan, readings, [plan.sensor.pose_near(readings)] * 2, margin, rng)
+        stretches = [Stretch(one.readings, one.label) for one in passage]
+        if any(one.label != plan.rest for one in passage):
+            stretches = [Stretch(scene[:margin]), *stretches, Stretch(scene[-margin:])]
+        yield from stretches[:-1]
+        yield replace(stretches[-1], gap_s=1)  # Without a gap, the seam would look like a movement.
 
 
 def _lessons(plan: Plan, rng: np.random.Generator) -> Iterator[Stretch]:
     for recording in _in_turns(plan.split.training, _LESSONS):
         if plan.has_events:
-            yield from _event(plan, recording, rng, recording.label)
+            yield from _taught_event(plan, recording, rng)
         else:
             readings = recording.readings[: plan.window + _LESSON_S * plan.rate_hz]
             yield Stretch(readings, recording.label, recording.label, _LESSON_S)
@@ -94,6 +112,23 @@ def _lessons(plan: Plan, rng: np.random.Generator) -> Iterator[Stretch]:
             readings = plan.sensor.rest(plan.sensor.any_pose(rng), plan.window + plan.step, rng)
             yield Stretch(readings, plan.rest, plan.rest, _LESSON_S)
     yield Stretch(_rest(plan, plan.window, rng), gap_s=_BURST_S)
+
+
+def as_trace(plan: Plan, stretches: Sequence[Stretch]) -> Trace:
+    """Return stretches without lessons as a board gets them."""
+    lengths = [len(stretch.readings) for stretch in stretches]
+    gaps_s = np.repeat(np.cumsum([0, *(stretch.gap_s for stretch in stretches[:-1])]), lengths)
+    count = sum(lengths)
+    truths = [plan.classes.index(stretch.truth) if stretch.truth else NOBODY for stretch in stretches]
+    return Trace(
+        name=UNTAUGHT,
+        ms=(1000 * np.arange(count) // plan.rate_hz + 1000 * gaps_s).astype(np.uint32),
+        readings=plan.sensor.counts(np.concatenate([stretch.readings for stretch in stretches])),
+        is_read=np.ones(count, np.bool_),
+        pins=np.zeros(count, np.uint64),
+        said=np.full(count, NOBODY, np.uint8),
+        truth=np.repeat(truths, lengths).astype(np.uint8),
+    )
 
 
 def _write(path: Path, plan: Plan, stretches: Sequence[Stretch]) -> list[int]:

@@ -2,57 +2,149 @@
 
 from __future__ import annotations
 
-from itertools import islice
-from typing import Final
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import chain, islice
+from typing import Final, Self
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._new.signals.movement import movements
 from gossamer._new.signals.planning import Plan
-from gossamer._new.signals.windows import training_windows
+from gossamer._new.signals.sizing import front_of
+from gossamer._new.signals.windows import recorded_windows, resting_windows
 from gossamer.experiment import Fleet
 from gossamer.fleet import BYTES_PER_UNIT, Given, scaling_for_spread
+from gossamer.models.files import F64
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32
 
 _BATCH_WINDOWS: Final = 512
 _EPOCHS: Final = 21
 _RATE: Final = 0.002
-_WEIGHT_DECAY: Final = 0.1
-_INPUT_NOISE: Final = 0.4  # in standard deviations of a feature
+_STATE_DECAY: Final = 0.1
+_EVENT_DECAY: Final = 0.3
+_STATE_NOISE: Final = 0.4  # in standard deviations of a feature
+_EVENT_NOISE: Final = 0.3
 _REST_IN_SCALING: Final = 0.1  # With all windows of rest, the differences between movements would look small.
+_MOVEMENT_BATCHES: Final = 32
+_MOVEMENTS_PER_EPOCH: Final = 4000
+_MEMORY: Final = 0.7  # So much of a movement's difficulty remains from one epoch to the next.
+_DIFFICULTY_MIN: Final = 0.002
 
 
-def train(fleet: Fleet, plan: Plan, seed: int = 0) -> Given:
+@dataclass(frozen=True, eq=False)
+class Background:
+    """The features of made-up rest and of made-up movement. All networks for one plan share them."""
+
+    resting: F32
+    moving: F32
+
+    @classmethod
+    def of(cls, plan: Plan, seed: int) -> Self:
+        """Make them up for a plan with events."""
+        rng = np.random.default_rng([seed, 1])
+        moving = [_features(plan, movements(plan, _BATCH_WINDOWS, plan.window, rng)) for _ in range(_MOVEMENT_BATCHES)]
+        return cls(_labelled(plan, resting_windows(plan, rng))[0], np.concatenate(moving))
+
+
+@dataclass(frozen=True, eq=False)
+class Samples:
+    """Windows as a board stores them, with their classes, and windows of movement that are all rest."""
+
+    scaling: F32
+    stored: NDArray[np.uint8]
+    names: list[str]
+    moving: NDArray[np.uint8]
+
+
+def event_samples(plan: Plan, background: Background, seed: int) -> Samples:
+    """Return all that a network for events is trained on."""
+    assert plan.rest is not None
+    rng = np.random.default_rng([seed, 2])
+    features, names = _labelled(plan, recorded_windows(plan, rng))
+    names += [plan.rest] * len(background.resting)
+    return _scaled(plan, np.concatenate([features, background.resting]), names, background.moving, rng)
+
+
+def train_states(fleet: Fleet, plan: Plan, seed: int) -> Given:
     """Train the fleet's network, and outline its classes so that later lessons do not displace them."""
-    from sklearn.neural_network import MLPClassifier  # This import takes a second.
-
     rng = np.random.default_rng(seed)
-    windows = training_windows(plan, rng)
+    features, names = _labelled(plan, chain(recorded_windows(plan, rng), resting_windows(plan, rng)))
+    samples = _scaled(plan, features, names, features[:0], rng)
+    inputs = inputs_of(samples.stored)
+    network = _Network(fleet, names, _STATE_DECAY, seed)
+    for _ in range(_EPOCHS):
+        network.learn(inputs + _STATE_NOISE * rng.standard_normal(inputs.shape, np.float32))
+    return network.given(samples)
+
+
+def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
+    """Train likewise. Few movements resemble a gesture, so each epoch prefers those that were taken for one."""
+    rest = fleet.own.background
+    assert rest is not None
+    rng = np.random.default_rng([seed, 3])
+    inputs = inputs_of(samples.stored)
+    moving = inputs_of(samples.moving)
+    names = [*samples.names, *[rest] * _MOVEMENTS_PER_EPOCH]
+    network = _Network(fleet, names, _EVENT_DECAY, seed)
+    # Drawing noise takes as long as training, so each epoch shifts the same noise by one row.
+    noise = _EVENT_NOISE * rng.standard_normal((len(names) + _EPOCHS, inputs.shape[1]), np.float32)
+    difficulty = np.zeros(len(moving))
+    for epoch in range(_EPOCHS):
+        odds = difficulty + _DIFFICULTY_MIN
+        drawn = rng.choice(moving, _MOVEMENTS_PER_EPOCH, p=odds / odds.sum())
+        network.learn(np.concatenate([inputs, drawn]) + noise[epoch : epoch + len(names)])
+        difficulty = _MEMORY * difficulty + (1 - _MEMORY) * (1 - network.probability(moving, rest))
+    return network.given(samples)
+
+
+class _Network:
+    """A fleet's network in scikit-learn, for inputs whose classes are `names` in every epoch."""
+
+    def __init__(self, fleet: Fleet, names: list[str], decay: float, seed: int) -> None:
+        from sklearn.neural_network import MLPClassifier  # This import takes a second.
+
+        hidden = fleet.rules.values()["model"]["layers"][1:-1]
+        state = np.random.RandomState(seed)
+        self._fleet = fleet
+        self._labels = np.array([fleet.own.classes.index(name) for name in names])
+        self._model = MLPClassifier(hidden, alpha=decay, learning_rate_init=_RATE, random_state=state)
+        self._history: list[F32] = []
+
+    def learn(self, inputs: F32) -> None:
+        self._model.partial_fit(inputs, self._labels, classes=np.arange(len(self._fleet.own.classes)))
+        self._history.append(flat_weights(self._model.coefs_, self._model.intercepts_))
+
+    def probability(self, inputs: F32, name: str) -> F32:
+        probability: F32 = self._model.predict_proba(inputs)[:, self._fleet.own.classes.index(name)]
+        return probability
+
+    def given(self, samples: Samples) -> Given:
+        # The mean of the last epochs has less noise than any one of them.
+        weights = np.asarray(np.mean(self._history[2 * _EPOCHS // 3 :], axis=0), np.float32)
+        given = Given.of_fleet(self._fleet, samples.scaling, weights)
+        return given.with_outlines(samples.stored, np.array(samples.names))
+
+
+def _features(plan: Plan, windows: F64) -> F32:
+    return front_of(plan).read(plan.sensor.counts(windows))[0]
+
+
+def _labelled(plan: Plan, windows: Iterator[tuple[F64, str]]) -> tuple[F32, list[str]]:
     batches = []
     names = []
     while batch := list(islice(windows, _BATCH_WINDOWS)):
-        counts = plan.sensor.counts(np.stack([window for window, _ in batch]))
-        batches.append(fleet.own.front.definition.read(counts)[0])
+        batches.append(_features(plan, np.stack([window for window, _ in batch])))
         names += [name for _, name in batch]
-    features = np.concatenate(batches)
+    return np.concatenate(batches), names
+
+
+def _scaled(plan: Plan, features: F32, names: list[str], moving: F32, rng: np.random.Generator) -> Samples:
     measured = features[(np.array(names) != plan.rest) | (rng.random(len(names)) < _REST_IN_SCALING)].astype(np.float64)
     scaling = np.array(scaling_for_spread(measured.mean(axis=0), measured.std(axis=0)))
-    samples = to_bytes(features, *scaling)
-    inputs = inputs_of(samples)
-    labels = np.array([plan.classes.index(name) for name in names])
-
-    hidden = fleet.rules.values()["model"]["layers"][1:-1]
-    state = np.random.RandomState(seed)
-    network = MLPClassifier(hidden, alpha=_WEIGHT_DECAY, learning_rate_init=_RATE, random_state=state)
-    late_weights = []
-    for epoch in range(_EPOCHS):
-        noisy = inputs + _INPUT_NOISE * rng.standard_normal(inputs.shape, np.float32)
-        network.partial_fit(noisy, labels, classes=np.arange(len(plan.classes)))
-        if 3 * epoch >= 2 * _EPOCHS:  # The mean of the last epochs has less noise than any one of them.
-            late_weights.append(flat_weights(network.coefs_, network.intercepts_))
-    weights = np.asarray(np.mean(late_weights, axis=0), np.float32)
-    return Given.of_fleet(fleet, scaling, weights).with_outlines(samples, np.array(names))
+    return Samples(scaling, to_bytes(features, *scaling), names, to_bytes(moving, *scaling))
 
 
 def inputs_of(samples: NDArray[np.uint8]) -> F32:

@@ -1,41 +1,50 @@
 """Make the training windows, as a board would see the recordings within an endless signal.
 
 A board judges overlapping windows, most of which hold only a part of a gesture. Those in which the gesture is far off
-centre are trained as rest. The others then lie within one window's length, in which the firmware reports one event.
+centre are trained as rest. The others then lie within `fleet.spacing_s`, in which the firmware reports one event.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
+from gossamer._new.signals.logs import Passage, training_passages
 from gossamer._new.signals.planning import Plan
 from gossamer._new.signals.sensor import eased
+from gossamer._new.signals.spacing import movement_in, quickest_repeat
+from gossamer._new.signals.splitting import is_long_rest
 from gossamer.models.files import F64, Recording, by_class
 
 _SCENES: Final = 1500  # The recordings are varied until all classes together have at least so many.
 _STATE_WINDOWS: Final = 4000
 _REST_WINDOWS: Final = 3600
-# These two are offsets from the centred window, in windows.
+# These two are offsets from the centred window, in windows and in spacings.
 _REACH: Final = np.repeat([0.2, 0.6, 1.0], [3, 5, 2])  # of each window that is drawn from a scene
-_FADING: Final = (0.15, 0.45)  # In this range, the chance of the gesture's label falls from 1 to 0.
-_MOVING: Final = 0.01  # of a recording's high energies
-_VARIATION: Final = 0.12  # The standard deviation of the logarithms of a gesture's speed and strength.
+_FADING: Final = (0.2, 0.4)  # In this range, the chance of the gesture's label falls from 1 to 0.
+_VARIATION: Final = (0.2, 0.12)  # The standard deviations of the logarithms of a gesture's speed and strength.
+_LONG_REST_WINDOWS: Final = 3000
+_AS_RECORDED: Final = 0.4  # In this share of its scenes, a gesture from a log keeps its real surroundings.
+_IN_A_ROW: Final = 0.25  # This is the chance of another gesture on each side of a made-up scene.
+_PAUSE_S: Final = (0.3, 0.9)
 
 
-def training_windows(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F64, str]]:
+def recorded_windows(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F64, str]]:
     """Yield windows [window, channels] with their classes. Classes with few recordings get more variations of each."""
+    if plan.has_events:
+        yield from _windows_of_events(plan, rng)
+        return
     groups = by_class(plan.split.training)
     for label, group in groups.items():
-        if plan.has_events and label != plan.rest:
-            for index in range(max(len(group), _SCENES // len(groups))):
-                yield from _event_windows(plan, group[index % len(group)], rng)
-        else:
-            for window in _state_windows(plan, group, _STATE_WINDOWS // len(groups), rng):
-                yield window, label
+        for window in _state_windows(plan, group, _STATE_WINDOWS // len(groups), rng):
+            yield window, label
+
+
+def resting_windows(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F64, str]]:
+    """Yield windows of made-up rest, if the plan has a class for it."""
     if plan.rest:
         for _ in range(_REST_WINDOWS):
             yield _rest_window(plan, rng), plan.rest
@@ -61,34 +70,72 @@ def _some_pose(plan: Plan, readings: F64, edge: int, rng: np.random.Generator) -
     return pose
 
 
-def _varied(readings: F64, rng: np.random.Generator) -> F64:
-    speed, strength = np.exp(rng.normal(0, _VARIATION, 2))
-    times = np.arange(0, len(readings) - 1, speed)
-    stretched = np.column_stack([np.interp(times, np.arange(len(readings)), channel) for channel in readings.T])
+def varied(plan: Plan, readings: F64, rng: np.random.Generator) -> F64:
+    """Return a movement at another speed, strength and tilt."""
+    speed, strength = rng.lognormal(0, _VARIATION)
     mean = readings.mean(axis=0)
-    # Interpolation also smooths the noise, so some variations keep their speed.
-    varied: F64 = mean + strength * ((stretched if rng.random() < 0.5 else readings) - mean)
-    return varied
+    if rng.random() < 0.5:  # Interpolation also smooths the noise, so some variations keep their speed.
+        times = np.arange(0, len(readings) - 1, speed)
+        readings = np.column_stack([np.interp(times, np.arange(len(readings)), channel) for channel in readings.T])
+    return plan.sensor.tilted(mean + strength * (readings - mean), rng)
 
 
-def _middle_of_movement(plan: Plan, readings: F64) -> int:
-    """Return the index halfway between the start and the end of a movement. Its peak would vary far more."""
-    energy = np.square((readings - np.median(readings, axis=0)) * plan.sensor.counts_per_unit).sum(axis=1)
-    moving = np.flatnonzero(energy >= _MOVING * np.quantile(energy, 0.95))
-    return int(moving[0] + moving[-1]) // 2
-
-
-def _event_windows(plan: Plan, recording: Recording, rng: np.random.Generator) -> Iterator[tuple[F64, str]]:
+def _windows_of_events(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F64, str]]:
     assert plan.rest is not None
-    window = plan.window
-    readings = plan.sensor.tilted(_varied(recording.readings, rng), rng)
+    passages = training_passages(plan)
+    surroundings = {one: row[max(0, at - 2) : at + 3] for row in passages for at, one in enumerate(row)}
+    groups = by_class(list(surroundings))
+    rests = groups.pop(plan.rest, [])
+    middles = {one: float(np.mean(movement_in(plan, one.readings))) for group in groups.values() for one in group}
+    events = list(middles)
+    spacing = min(quickest_repeat(plan), plan.window)
+    for group in groups.values():
+        for index in range(max(len(group), _SCENES // len(groups))):
+            event = group[index % len(group)]
+            passage = surroundings[event]
+            if len(passage) == 1 or rng.random() >= _AS_RECORDED:
+                passage = _in_a_row(plan, event, group if rng.random() < 0.5 else events, rng)
+            scene, centres = _scene(plan, passage, middles, rng)
+            own = rng.choice([centre for centre, one in centres.items() if one is event])
+            for middle in own + plan.window * rng.uniform(-_REACH, _REACH):
+                distance, label = min((abs(centre - middle), one.label) for centre, one in centres.items())
+                is_centred = distance < spacing * rng.uniform(*_FADING)
+                first = int(middle) - plan.window // 2
+                yield scene[first : first + plan.window], label if is_centred else plan.rest
+    long = [one for one in rests if is_long_rest(one, plan.rest, plan.window)]
+    short = [one for one in rests if one not in long and len(one.readings)]
+    for window in _state_windows(plan, short, _STATE_WINDOWS // (len(groups) + 1), rng):
+        yield window, plan.rest
+    for window in _state_windows(plan, long, _LONG_REST_WINDOWS, rng):
+        mean = window.mean(axis=0)  # Other persons move more, or less.
+        yield plan.sensor.tilted(mean + (window - mean) * rng.lognormal(0, 0.3, len(mean)), rng), plan.rest
+
+
+def _in_a_row(plan: Plan, event: Recording, others: Sequence[Recording], rng: np.random.Generator) -> Passage:
+    """Return a gesture, now and then with another one shortly before or after it."""
+    before, after = ([others[rng.integers(len(others))]] if rng.random() < _IN_A_ROW else [] for _ in range(2))
+    first, *later = *before, event, *after
+    row = [first]
+    for following in later:
+        count = max(1, int(rng.uniform(*_PAUSE_S) * plan.rate_hz))
+        pause = plan.sensor.rest(_some_pose(plan, row[-1].readings, -1, rng), count, rng)
+        for edge in row[-1].readings[-1], following.readings[0]:
+            pause = eased(pause, edge, int(rng.uniform(0, 0.5) * count))[::-1]
+        row += [Recording(pause), following]
+    return row
+
+
+def _scene(
+    plan: Plan, passage: Passage, middles: Mapping[Recording, float], rng: np.random.Generator
+) -> tuple[F64, dict[float, Recording]]:
+    """Return a variation of a passage between made-up rests, and its events by the indices of their middles."""
+    starts = np.cumsum([0, *(len(one.readings) for one in passage)])
+    readings = varied(plan, np.concatenate([one.readings for one in passage]), rng)
     poses = [_some_pose(plan, readings, edge, rng) for edge in (0, -1)]
-    scene = between_rests(plan, readings, poses, 2 * window, rng)
-    best = 2 * window + _middle_of_movement(plan, readings) - window // 2
-    for offset in rng.uniform(-_REACH, _REACH):
-        label = recording.label if abs(offset) < rng.uniform(*_FADING) else plan.rest
-        first = best + int(offset * window)
-        yield scene[first : first + window], label
+    margin = 2 * plan.window
+    stretch = len(readings) / starts[-1]
+    centres = {margin + stretch * (starts[at] + middles[one]): one for at, one in enumerate(passage) if one in middles}
+    return between_rests(plan, readings, poses, margin, rng), centres
 
 
 def _state_windows(plan: Plan, group: Sequence[Recording], wanted: int, rng: np.random.Generator) -> Iterator[F64]:

@@ -7,20 +7,16 @@ from typing import Final
 
 from gossamer._new.ci import write_ci
 from gossamer._new.signals.planning import Plan
+from gossamer._new.signals.sizing import front_of, size_of
+from gossamer._new.signals.spacing import DEBOUNCE_WINDOWS, spacing_of
 from gossamer._new.signals.traces import UNTAUGHT, write_traces
 from gossamer.experiment import as_toml, as_toml_line
-from gossamer.spec import Motion
 
-_HIDDEN: Final = (8, 32)
-_WEIGHTS_MAX: Final = 6500  # So many fit into a board's RAM beside Wi-Fi.
-_WEIGHTS_PER_FEATURE: Final = 6  # A feature's samples and buffers take as much RAM as so many weights.
-_KEEP: Final = 100
 _CONFIDENCE_MIN: Final = 0.5
-_DEBOUNCE_WINDOWS: Final = 1.3  # A long gesture may still be recognized one window after its best one.
 _README: Final = """\
 # Boards that recognize a signal in an Arduino sketch
 
-{origin} Held out: {method}. `data/{trace}` plays these to an untaught board. The rest around them is synthetic.
+{origin} Held out: {method}. `data/{trace}` plays these to an untaught board. Rest without a `truth` is made up.
 
 ```console
 $ gossamer fleet try fleet.toml                        # runs the boards' firmware on that trace
@@ -52,24 +48,28 @@ def test_an_untaught_board_recognizes_the_held_out_recordings(tmp_path):
 '''
 
 
-def write_project(fleet_file: Path, plan: Plan, is_blank: bool) -> None:
+def write_project(fleet_file: Path, plan: Plan, is_blank: bool, is_narrow: bool = False) -> None:
     """Write the traces, the README and a fleet file that does not name its weights yet. Raises OSError."""
     folder = fleet_file.parent
-    scored_from_s = write_traces(folder / "data", plan, is_blank)
+    write_fleet_file(fleet_file, plan, is_blank, is_narrow, write_traces(folder / "data", plan, is_blank))
+    readme = _README.format(origin=plan.origin, method=plan.split.method, trace=UNTAUGHT)
+    (folder / "README.md").write_text(readme, "utf-8", newline="\n")
+
+
+def write_fleet_file(fleet_file: Path, plan: Plan, is_blank: bool, is_narrow: bool, scored_from_s: int = 0) -> None:
+    """Write only the fleet file. Raises OSError."""
     lines = [
         "# Boards that recognize a signal, and teach each other. README.md has the steps.",
-        f"name = {as_toml(folder.resolve().name)}",
+        f"name = {as_toml(fleet_file.parent.resolve().name)}",
         "\n[model]",
-        *_model_lines(plan, is_blank),
+        *_model_lines(plan, is_blank, is_narrow),
         "\n[fleet]",
-        *_fleet_lines(plan, is_blank),
+        *_fleet_lines(plan, is_blank, is_narrow),
         "\n[fleet.traces]",
         *_traces_lines(plan),
         f"scored_from_s = {scored_from_s} # the held-out recordings begin here\n",
     ]
     fleet_file.write_text("\n".join(lines), "utf-8", newline="\n")
-    readme = _README.format(origin=plan.origin, method=plan.split.method, trace=UNTAUGHT)
-    (folder / "README.md").write_text(readme, "utf-8", newline="\n")
 
 
 def write_checks(fleet_file: Path, plan: Plan, accuracy: float) -> None:
@@ -81,37 +81,36 @@ def write_checks(fleet_file: Path, plan: Plan, accuracy: float) -> None:
     write_ci(fleet_file.parent, fleet_file.name, f"{option} {accuracy:.2f}", has_chip_job=False)
 
 
-def _model_lines(plan: Plan, is_blank: bool) -> list[str]:
+def _model_lines(plan: Plan, is_blank: bool, is_narrow: bool) -> list[str]:
     if is_blank:
         return ["means = true # one dense layer, which needs only a few lessons per class"]
-    front = Motion(len(plan.channels), plan.window, pose=True, shape=plan.has_events)
-    classes = len(plan.classes)
-    hidden = min(
-        max(_HIDDEN[0], (_WEIGHTS_MAX - _WEIGHTS_PER_FEATURE * front.features) // (front.features + classes)),
-        _HIDDEN[1],
-    )
+    layers = [front_of(plan).features, size_of(plan, is_narrow).hidden, len(plan.classes)]
     return [
         "bursts = true # after a lesson, the boards train the network together, with Gist and AdaStair",
-        f"layers = [{front.features}, {hidden}, {classes}] # features, hidden units and classes",
+        f"layers = {layers} # features, hidden units and classes",
     ]
 
 
-def _fleet_lines(plan: Plan, is_blank: bool) -> list[str]:
+def _fleet_lines(plan: Plan, is_blank: bool, is_narrow: bool) -> list[str]:
     sizes = f"channels = {len(plan.channels)}, rate_hz = {plan.rate_hz}, window = {plan.window}, step = {plan.step}"
     lines = [
         f"classes = {as_toml_line(plan.classes)} # the sketch teaches them by these names",
         f'front = {{ kind = "motion", {sizes}, pose = true }}',
         'scaling = "data" # the traces that `fleet try` plays',
-        f"keep = {_KEEP} # samples that each board stores",
+        f"keep = {size_of(plan, is_narrow).keep} # samples that each board stores",
     ]
     if not plan.has_events:
         return [*lines, 'labels = "state" # every window gets an answer']
     lines += ['labels = "event" # one answer per event', f"background = {as_toml(plan.rest)} # it is never reported"]
-    debounce_s = _DEBOUNCE_WINDOWS * plan.window / plan.rate_hz
-    lines.append(f"debounce_s = {debounce_s:.3g} # the same class again within this time is the same event")
-    if not is_blank:
-        lines.append(f"unknown_below = {_CONFIDENCE_MIN} # raise it for fewer false alarms")
-    return lines
+    debounce_s = DEBOUNCE_WINDOWS * plan.window / plan.rate_hz
+    if is_blank:
+        return [*lines, f"debounce_s = {debounce_s:.3g} # the same class again within this time is the same event"]
+    return [
+        *lines,
+        f"spacing_s = {spacing_of(plan) / plan.rate_hz:.3g} # between events; raise it if one gesture gets two answers",
+        f"debounce_s = {debounce_s:.3g} # this soon after an event, only a clear one counts",
+        f"unknown_below = {_CONFIDENCE_MIN} # raise it for fewer false alarms",
+    ]
 
 
 def _traces_lines(plan: Plan) -> list[str]:

@@ -1,0 +1,64 @@
+"""Compare the narrow network with the wide one on a part of the training recordings. The tests take no part."""
+
+from __future__ import annotations
+
+import tempfile
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from gossamer._new.signals.movement import movements
+from gossamer._new.signals.planning import Plan
+from gossamer._new.signals.preview import board_score
+from gossamer._new.signals.splitting import Split, hold_out_events
+from gossamer._new.signals.traces import Stretch, as_trace, held_out_events
+from gossamer._new.signals.training import Background, event_samples, train_events
+from gossamer._new.signals.windows import varied
+from gossamer._new.signals.writing import write_fleet_file
+from gossamer.experiment import load_fleet
+
+_VARIATIONS: Final = 200  # A few recordings alone would let any two networks tie.
+_MOVEMENTS: Final = 300  # Each lasts two windows.
+_FOUND_TOLERANCE: Final = 0.01
+_ALARMS_TOLERANCE: Final = 2
+
+
+@dataclass(frozen=True)
+class Trial:
+    """The share of the validation events that a network finds, and its false alarms."""
+
+    found: float
+    alarms: int
+
+    def is_as_good_as(self, other: Trial) -> bool:
+        """Tell whether neither figure is clearly worse than the other's."""
+        return self.found >= other.found - _FOUND_TOLERANCE and self.alarms <= other.alarms + _ALARMS_TOLERANCE
+
+
+def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Trial, Trial] | None:
+    """Return the trials of the narrow and the wide network, or None if no event can be spared for them."""
+    inner = replace(plan, split=hold_out_events(plan.split.training, plan.window, plan.rest))
+    events = [recording for recording in inner.split.tests if recording.label != plan.rest]
+    if not events:
+        return None
+    rng = np.random.default_rng(seed)
+    copies = [replace(one, readings=varied(plan, one.readings, rng)) for one in events * (_VARIATIONS // len(events))]
+    stretches = [
+        *held_out_events(replace(inner, split=Split([], [*inner.split.tests, *copies], "")), rng),
+        *(Stretch(readings, gap_s=1) for readings in movements(inner, _MOVEMENTS, 2 * plan.window, rng)),
+    ]
+    trace = as_trace(plan, stretches)
+    samples = event_samples(inner, background, seed)
+
+    def trial(is_narrow: bool) -> Trial:
+        with tempfile.TemporaryDirectory() as scratch:
+            fleet_file = Path(scratch, "trial", "fleet.toml")
+            fleet_file.parent.mkdir()
+            write_fleet_file(fleet_file, inner, is_blank=False, is_narrow=is_narrow)
+            fleet = load_fleet(fleet_file)
+        score = board_score(fleet, train_events(fleet, samples, seed), trace)
+        return Trial(score.found / score.events, score.alarms)
+
+    return trial(is_narrow=True), trial(is_narrow=False)
