@@ -484,6 +484,21 @@ static void show(board_t *board, const char *hex)
            guess.round);
 }
 
+/* Take one reading, given as decimal counts, and let its time pass. Print the event that it completes, if any. */
+static void sense_reading(board_t *board, const char *counts)
+{
+    int16_t channels[64];
+    for (uint32_t channel = 0; channel < board->fleet.fleet.channels; ++channel) {
+        char *end;
+        channels[channel] = (int16_t)strtol(counts, &end, 10);
+        counts = end;
+    }
+    if (gs_fleet_sense(&board->fleet, channels, &board->guess) && board->guess.event != GOSSAMER_UNKNOWN) {
+        printf("%u", board->guess.event);
+    }
+    run(1000 / board->fleet.fleet.rate_hz);
+}
+
 /* Overwrite bytes of the flash, given as "OFFSET COUNT VALUE". The value 256 stands for random bytes that differ from the old ones. */
 static void damage(board_t *board, const char *arguments)
 {
@@ -564,6 +579,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%u %u %u", data_frames, heres, now_ms);
     } else if (!strcmp(verb, "show")) {
         show(board, rest);
+    } else if (!strcmp(verb, "sense")) {
+        sense_reading(board, rest);
     } else if (!strcmp(verb, "floats")) {
         pass_floats(board, (uint8_t)b, strchr(rest, ' ') + 1);
     } else if (!strcmp(verb, "verdict")) {
