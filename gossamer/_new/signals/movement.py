@@ -5,24 +5,29 @@ from __future__ import annotations
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer._new.signals.planning import Plan
 from gossamer.models.files import F64
 
-_STRENGTH: Final = (0.05, 1.5)  # relative to the gestures
+_Shape = tuple[int, int, int]  # movements, channels and readings
+# Strengths are relative to the standard deviation of the gestures, whose peaks are about three times as high.
+_STRENGTH: Final = (0.05, 1.5)
 _CORNER_HZ: Final = (0.3, 5.0)  # Irregular movement fades above this frequency.
 _STRIDE_HZ: Final = (0.5, 2.5)
 _HARMONICS: Final = 4
 _PERIODIC_SHARE: Final = 0.4
 _PASSING_SHARE: Final = 0.4  # So many movements begin and end within a window, as a gesture does.
-_PASSING_WINDOWS: Final = (0.07, 0.6)
-_USUAL_POSE_SHARE: Final = 0.5
+_PASSING_WINDOWS: Final = (0.1, 0.6)
+_ANY_POSE_SHARE: Final = 0.5
 _TURNED_SHARE: Final = 0.5
 _TURN_RAD: Final = (0.1, 1.2)  # The standard deviation of the angle.
-_ONE_AXIS_SHARE: Final = 0.3
+_NUDGED_SHARE: Final = 0.35
+_NUDGE_PEAK: Final = 2.0
+_TREMOR: Final = (0.05, 0.3)
 _FAINT_SHARE: Final = 0.1
 _FAINT: Final = (0.02, 0.2)  # relative to the gesture
-_FILTERED_SHARE: Final = 0.5
+_FILTERED_SHARE: Final = 0.7
 _UNEVEN: Final = 0.6  # The standard deviation of the logarithm of a channel's strength.
 _NOISE: Final = (0.001, 0.1)
 
@@ -31,38 +36,62 @@ def movements(plan: Plan, count: int, length: int, rng: np.random.Generator) -> 
     """Return readings [count, length, channels] of movements in any orientation, from faint to violent."""
     events = [recording.readings for recording in plan.split.training if recording.label != plan.rest]
     spread = np.sqrt(np.mean([readings.var(axis=0) for readings in events], axis=0))
-    shape = count, len(spread), length
+    moving = _any_movement(plan, (count, len(spread), length), rng)
+    nudged = _some(_NUDGED_SHARE, count, rng)
+    moving[nudged] = _nudges(plan, (len(nudged), len(spread), length), rng)
+    for index in _some(_FAINT_SHARE, count, rng):
+        moving[index] = _faint(events[rng.integers(len(events))] / np.where(spread > 0, spread, 1), length, rng)
+    moving += _log_uniform(_NOISE, count, rng) * rng.standard_normal(moving.shape, np.float32)
+    filtered = _some(_FILTERED_SHARE, count, rng)
+    moving[filtered] = _filtered(moving[filtered], rng)
+
+    usual = np.array([plan.sensor.pose_near(events[index]) for index in rng.integers(len(events), size=32)])
+    poses = rng.choice(usual, count)
+    for index in _some(_ANY_POSE_SHARE, count, rng):
+        poses[index] = plan.sensor.any_pose(rng)
+    readings: F64 = poses[:, None] + spread * moving.swapaxes(1, 2)
+    if len(steady := plan.sensor.steady) == 3:
+        turned = _some(_TURNED_SHARE, count, rng)
+        # Turning a board moves gravity between its axes, but hardly accelerates it.
+        gravity = poses[turned][:, None, steady]
+        shaking = (readings[turned][..., steady] - gravity) * _log_uniform((0.1, 1), len(turned), rng)
+        readings[np.ix_(turned, range(length), steady)] = _turned(gravity, moving[turned], rng) + shaking
+    return readings
+
+
+def _any_movement(plan: Plan, shape: _Shape, rng: np.random.Generator) -> F64:
+    """Return periodic movements, then lasting irregular ones, and then passing ones."""
+    count, channels, length = shape
     moving = _irregular(shape, plan.rate_hz, rng)
     periodic = int(_PERIODIC_SHARE * count)
     moving[:periodic] *= _log_uniform((0.03, 0.7), periodic, rng)
-    moving[:periodic] += _periodic((periodic, *shape[1:]), plan.rate_hz, rng)
+    moving[:periodic] += _periodic((periodic, channels, length), plan.rate_hz, rng)
     # The axes of a limb move together.
-    mixing = np.eye(len(spread)) + rng.random((count, 1, 1)) * rng.normal(size=(count, len(spread), len(spread)))
+    mixing = np.eye(channels) + rng.random((count, 1, 1)) * rng.normal(size=(count, channels, channels))
     moving = _normalized(mixing @ moving)
     passing = int(_PASSING_SHARE * count)
-    distance = (np.arange(length) - rng.uniform(0, length, (passing, 1, 1))) / plan.window
-    moving[count - passing :] *= np.exp(-np.square(distance / _log_uniform(_PASSING_WINDOWS, passing, rng)))
-    moving *= _log_uniform(_STRENGTH, count, rng) * rng.lognormal(0, _UNEVEN, (count, len(spread), 1))
-    along_one = np.flatnonzero(rng.random(count) < _ONE_AXIS_SHARE)
-    is_main = np.arange(len(spread))[:, None] == rng.integers(len(spread), size=(len(along_one), 1, 1))
-    moving[along_one] *= np.where(is_main, 1.5, _log_uniform((0.05, 0.5), len(along_one), rng))
-    for index in np.flatnonzero(rng.random(count) < _FAINT_SHARE):
-        moving[index] = _faint(events[rng.integers(len(events))] / np.where(spread > 0, spread, 1), length, rng)
-    moving += _log_uniform(_NOISE, count, rng) * rng.standard_normal(shape, np.float32)
-    is_filtered = rng.random(count) < _FILTERED_SHARE
-    moving[is_filtered] = _filtered(moving[is_filtered], rng)
-    poses = np.array([plan.sensor.any_pose(rng) for _ in range(count)])
-    usual = np.array([plan.sensor.pose_near(events[index]) for index in rng.integers(len(events), size=32)])
-    is_usual = rng.random(count) < _USUAL_POSE_SHARE
-    poses[is_usual] = rng.choice(usual, is_usual.sum())
-    readings: F64 = poses[:, None] + spread * moving.swapaxes(1, 2)
-    if len(steady := plan.sensor.steady) == 3:
-        turned = np.flatnonzero(rng.random(count) < _TURNED_SHARE)
-        # Turning a board moves gravity between its axes, but hardly accelerates it.
-        gravity = poses[turned][:, None, steady]
-        shaking = (readings[turned][..., steady] - gravity) * _log_uniform((0.05, 1), len(turned), rng)
-        readings[np.ix_(turned, range(length), steady)] = _turned(gravity, moving[turned], rng) + shaking
-    return readings
+    moving[count - passing :] *= _bells(plan, passing, length, rng)
+    return moving * _log_uniform(_STRENGTH, count, rng) * rng.lognormal(0, _UNEVEN, (count, channels, 1))
+
+
+def _nudges(plan: Plan, shape: _Shape, rng: np.random.Generator) -> F64:
+    """Return gentle pushes or turns in one channel, by a hand that trembles in all."""
+    count, channels, length = shape
+    tremor = _irregular(shape, plan.rate_hz, rng) + rng.random((count, 1, 1)) * rng.normal(size=shape)
+    tremor *= _log_uniform(_TREMOR, count, rng) * rng.lognormal(0, _UNEVEN, (count, channels, 1))
+    is_pushed = np.arange(channels)[:, None] == rng.integers(channels, size=(count, 1, 1))
+    peaks = rng.uniform(-_NUDGE_PEAK, _NUDGE_PEAK, (count, 1, 1))
+    return tremor + np.where(is_pushed, peaks * _bells(plan, count, length, rng), 0)
+
+
+def _bells(plan: Plan, count: int, length: int, rng: np.random.Generator) -> F64:
+    distance = (np.arange(length) - rng.uniform(0, length, (count, 1, 1))) / plan.window
+    bells: F64 = np.exp(-np.square(distance / _log_uniform(_PASSING_WINDOWS, count, rng)))
+    return bells
+
+
+def _some(share: float, count: int, rng: np.random.Generator) -> NDArray[np.intp]:
+    return np.flatnonzero(rng.random(count) < share)
 
 
 def _filtered(moving: F64, rng: np.random.Generator) -> F64:
@@ -84,18 +113,19 @@ def _faint(event: F64, length: int, rng: np.random.Generator) -> F64:
 
 
 def _turned(gravity: F64, moving: F64, rng: np.random.Generator) -> F64:
-    """Turn each vector [count, 1, 3] about some axis, at the pace of its movement's strongest channel."""
+    """Turn each vector [count, 1, 3] roughly about the axis, and at the pace, of its movement's strongest channel."""
     count = len(gravity)
-    angles = moving[np.arange(count), moving.var(axis=2).argmax(axis=1)].cumsum(axis=1)[..., None]
+    strongest = moving.var(axis=2).argmax(axis=1)
+    angles = moving[np.arange(count), strongest].cumsum(axis=1)[..., None]
     angles = _normalized(angles - angles.mean(axis=1, keepdims=True)) * _log_uniform(_TURN_RAD, count, rng)
-    axes = rng.normal(size=gravity.shape) ** 3  # Most turns are nearly about one axis of the board.
+    axes = np.eye(3)[strongest % 3, None] + _log_uniform((0.03, 3), count, rng) * rng.normal(size=gravity.shape)
     axes /= np.linalg.norm(axes, axis=2, keepdims=True)
     along = axes * (axes * gravity).sum(axis=2, keepdims=True)
     turned: F64 = along + (gravity - along) * np.cos(angles) + np.cross(axes, gravity) * np.sin(angles)
     return turned
 
 
-def _irregular(shape: tuple[int, int, int], rate_hz: int, rng: np.random.Generator) -> F64:
+def _irregular(shape: _Shape, rate_hz: int, rng: np.random.Generator) -> F64:
     """Return low-pass noise. It is half of a longer period, so that it need not end where it began."""
     count, channels, length = shape
     hz = np.fft.rfftfreq(2 * length, 1 / rate_hz)
@@ -104,7 +134,7 @@ def _irregular(shape: tuple[int, int, int], rate_hz: int, rng: np.random.Generat
     return _normalized(np.fft.irfft(gain * spectrum)[..., :length])
 
 
-def _periodic(shape: tuple[int, int, int], rate_hz: int, rng: np.random.Generator) -> F64:
+def _periodic(shape: _Shape, rate_hz: int, rng: np.random.Generator) -> F64:
     """Return swings with overtones, in which all channels keep one pace."""
     count, channels, length = shape
     orders = np.arange(1, _HARMONICS + 1)

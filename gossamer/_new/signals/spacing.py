@@ -13,15 +13,15 @@ from gossamer.models.files import F64, by_class
 DEBOUNCE_WINDOWS: Final = 1.3  # A long gesture may still be recognized one window after its best one.
 _LEAST_WINDOWS: Final = 0.4
 _PAUSE_S: Final = 0.45  # A gesture should count again after half a second.
-_SETTLING_S: Final = 0.25
-_MOVING: Final = 0.01  # of a recording's high energies
+_SETTLING_S: Final = 0.15
+_ENERGY_SHARES: Final = np.array([0.02, 0.97])  # A threshold would count the tremor after a brief gesture too.
 
 
 def movement_in(plan: Plan, readings: F64) -> range:
     """Return the indices from the start of a movement to its end. Their middle varies far less than the peak."""
     energy = np.square((readings - np.median(readings, axis=0)) * plan.sensor.counts_per_unit).sum(axis=1)
-    moving = np.flatnonzero(energy >= _MOVING * np.quantile(energy, 0.95))
-    return range(moving[0], moving[-1] + 1)
+    first, last = np.searchsorted(energy.cumsum(), _ENERGY_SHARES * energy.sum())
+    return range(first, last + 1)
 
 
 def quickest_repeat(plan: Plan) -> float:

@@ -22,14 +22,15 @@ from gossamer.spec.nn import F32
 
 _BATCH_WINDOWS: Final = 512
 _EPOCHS: Final = 21
-_RATE: Final = 0.002
+_STATE_RATE: Final = 0.002
+_EVENT_RATE: Final = 0.005
 _STATE_DECAY: Final = 0.1
-_EVENT_DECAY: Final = 0.3
+_EVENT_DECAY: Final = 0.4
 _STATE_NOISE: Final = 0.4  # in standard deviations of a feature
-_EVENT_NOISE: Final = 0.3
+_EVENT_NOISE: Final = 0.25
 _REST_IN_SCALING: Final = 0.1  # With all windows of rest, the differences between movements would look small.
 _MOVEMENT_BATCHES: Final = 32
-_MOVEMENTS_PER_EPOCH: Final = 4000
+_MOVEMENTS_PER_EPOCH: Final = 6000
 _MEMORY: Final = 0.7  # So much of a movement's difficulty remains from one epoch to the next.
 _DIFFICULTY_MIN: Final = 0.002
 
@@ -74,7 +75,7 @@ def train_states(fleet: Fleet, plan: Plan, seed: int) -> Given:
     features, names = _labelled(plan, chain(recorded_windows(plan, rng), resting_windows(plan, rng)))
     samples = _scaled(plan, features, names, features[:0], rng)
     inputs = inputs_of(samples.stored)
-    network = _Network(fleet, names, _STATE_DECAY, seed)
+    network = _Network(fleet, names, _STATE_RATE, _STATE_DECAY, seed)
     for _ in range(_EPOCHS):
         network.learn(inputs + _STATE_NOISE * rng.standard_normal(inputs.shape, np.float32))
     return network.given(samples)
@@ -88,7 +89,7 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
     inputs = inputs_of(samples.stored)
     moving = inputs_of(samples.moving)
     names = [*samples.names, *[rest] * _MOVEMENTS_PER_EPOCH]
-    network = _Network(fleet, names, _EVENT_DECAY, seed)
+    network = _Network(fleet, names, _EVENT_RATE, _EVENT_DECAY, seed)
     # Drawing noise takes as long as training, so each epoch shifts the same noise by one row.
     noise = _EVENT_NOISE * rng.standard_normal((len(names) + _EPOCHS, inputs.shape[1]), np.float32)
     difficulty = np.zeros(len(moving))
@@ -103,14 +104,14 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
 class _Network:
     """A fleet's network in scikit-learn, for inputs whose classes are `names` in every epoch."""
 
-    def __init__(self, fleet: Fleet, names: list[str], decay: float, seed: int) -> None:
+    def __init__(self, fleet: Fleet, names: list[str], rate: float, decay: float, seed: int) -> None:
         from sklearn.neural_network import MLPClassifier  # This import takes a second.
 
         hidden = fleet.rules.values()["model"]["layers"][1:-1]
         state = np.random.RandomState(seed)
         self._fleet = fleet
         self._labels = np.array([fleet.own.classes.index(name) for name in names])
-        self._model = MLPClassifier(hidden, alpha=decay, learning_rate_init=_RATE, random_state=state)
+        self._model = MLPClassifier(hidden, alpha=decay, learning_rate_init=rate, random_state=state)
         self._history: list[F32] = []
 
     def learn(self, inputs: F32) -> None:

@@ -15,7 +15,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from gossamer._new.signals.logs import Passage, training_passages
 from gossamer._new.signals.planning import Plan
 from gossamer._new.signals.sensor import eased
-from gossamer._new.signals.spacing import movement_in, quickest_repeat
+from gossamer._new.signals.spacing import movement_in, spacing_of
 from gossamer._new.signals.splitting import is_long_rest
 from gossamer.models.files import F64, Recording, by_class
 
@@ -24,7 +24,7 @@ _STATE_WINDOWS: Final = 4000
 _REST_WINDOWS: Final = 3600
 # These two are offsets from the centred window, in windows and in spacings.
 _REACH: Final = np.repeat([0.2, 0.6, 1.0], [3, 5, 2])  # of each window that is drawn from a scene
-_FADING: Final = (0.2, 0.4)  # In this range, the chance of the gesture's label falls from 1 to 0.
+_FADING: Final = (0.2, 0.35)  # In this range, the chance of the gesture's label falls from 1 to 0.
 _VARIATION: Final = (0.2, 0.12)  # The standard deviations of the logarithms of a gesture's speed and strength.
 _LONG_REST_WINDOWS: Final = 3000
 _AS_RECORDED: Final = 0.4  # In this share of its scenes, a gesture from a log keeps its real surroundings.
@@ -88,7 +88,7 @@ def _windows_of_events(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F
     rests = groups.pop(plan.rest, [])
     middles = {one: float(np.mean(movement_in(plan, one.readings))) for group in groups.values() for one in group}
     events = list(middles)
-    spacing = min(quickest_repeat(plan), plan.window)
+    spacing = min(spacing_of(plan), plan.window)
     for group in groups.values():
         for index in range(max(len(group), _SCENES // len(groups))):
             event = group[index % len(group)]

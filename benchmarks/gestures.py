@@ -1,0 +1,268 @@
+"""Measure gesture projects in daily use: held-out gestures, false alarms, repeats, lessons and RAM.
+
+Run: python benchmarks/gestures.py DATA [--forth FOLDER] [--seeds 3] [--network narrow] [--only PART...]
+
+DATA has the folders `wands` and `makers/gestures` of tests/outside.toml. FOLDER is a checkout of
+github.com/spl-icsforth/FORTH_TRACE_DATASET, of which the right wrists of participants 8 to 10 are played. Projects are
+made as by `gossamer new`, and every board's figure comes from the firmware. docs/results/senses.md has the results.
+"""
+
+from __future__ import annotations
+
+import argparse
+import tempfile
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+from scipy.ndimage import uniform_filter1d
+from scipy.signal import resample_poly
+from sklearn.ensemble import RandomForestClassifier
+
+from gossamer._new.signals import Plan, Request, Stretch, make_plan, read_signals, write_trace
+from gossamer._new.signals.windows import between_rests
+from gossamer._new.starts import begin
+from gossamer.cli._new_signals import learn_signals
+from gossamer.experiment import load_fleet
+from gossamer.fleet import Line, board_sizes, image_of
+from gossamer.fleet.boards import Event
+from gossamer.fleet.score import Score
+from gossamer.models.files import F64, Recording, by_class
+from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.spec import UNKNOWN
+
+Figures = Iterator[tuple[str, float]]
+LESSONS = 3
+BURST_S = 120
+GRAVITY = 9.81
+
+
+@dataclass(frozen=True)
+class Project:
+    """A folder that `gossamer new` has written."""
+
+    plan: Plan
+    file: Path
+
+    def play(self, *boards: Sequence[Stretch], from_s: int = 0) -> tuple[Score, int]:
+        """Return the last board's score, and the answers of all. Without boards, play the project's own trace."""
+        events: list[Event] = []
+        with tempfile.TemporaryDirectory() as scratch:
+            traces = Path(scratch, "traces")
+            traces.mkdir()
+            for number, stretches in enumerate(boards):
+                write_trace(traces / f"{number}.csv", self.plan.channels, self.plan.rate_hz, 4, stretches)
+            options = [f"fleet.traces.scored_from_s={from_s}"]
+            request = TryRequest(
+                self.file, options, None, traces if boards else None, None, None, Path(scratch, "run"), 0.8
+            )
+            score = try_boards(request, lambda _: None, lambda event, _: events.append(event)).scores[-1]
+        return score, sum(event.kind == Line.WINDOW and event.more[-1] != UNKNOWN for event in events)
+
+    def alarms_per_hour(self, logs: Sequence[F64]) -> float:
+        """Play logs that hold no gesture."""
+        score, _ = self.play([Stretch(log, "rest", gap_s=1) for log in logs])
+        return score.alarms / score.quiet_h
+
+
+@dataclass(frozen=True)
+class Setting:
+    """The command's arguments, with one seed."""
+
+    data: Path
+    forth: Path | None
+    network: str | None
+    seed: int
+    folder: Path
+
+    def project(self, name: str, *files: str | Path) -> Project:
+        """Return a project, which is made at its first use."""
+        project = Project(plan_of(*(self.data / file for file in files)), self.folder / f"{name}{self.seed}/fleet.toml")
+        if not project.file.exists():
+            begin(project.file.parent, "arduino", with_data=False)
+            learn_signals(project.file, project.plan, False, self.network, self.seed)
+        return project
+
+    def wand(self) -> Project:
+        """Return the project of one person's ten gestures."""
+        return self.project("wand", "wands/persons/p2.csv.gz")
+
+    def log(self, file: str | Path) -> F64:
+        """Return the six channels of a file in `wands`."""
+        return np.loadtxt(self.data / "wands" / file, delimiter=",", skiprows=1, usecols=range(1, 7))
+
+    def wrists(self, rate_hz: int, has_gravity: bool) -> Iterator[F64]:
+        """Yield FORTH-TRACE in g and degrees per second, or else in m/s² without gravity and radians per second."""
+        assert self.forth
+        for person in 8, 9, 10:
+            log = np.loadtxt(self.forth / f"part{person}/part{person}dev2.csv", delimiter=",", usecols=range(1, 7))
+            forces, turns = np.hsplit(resample_poly(log, 10 * rate_hz, 512, padtype="edge"), 2)
+            if has_gravity:
+                yield np.hstack([forces / GRAVITY, turns])
+            else:
+                yield np.hstack([forces - uniform_filter1d(forces, 2 * rate_hz, axis=0), np.radians(turns)])
+
+
+def plan_of(*files: Path) -> Plan:
+    """Read recordings without any option."""
+    signals = read_signals(files, Request(), print)
+    assert signals
+    return make_plan(signals, Request())
+
+
+def gestures_in(recordings: Sequence[Recording]) -> list[Recording]:
+    """Leave out the rest."""
+    return [recording for recording in recordings if recording.label != "rest"]
+
+
+def statistics(cuts: Sequence[F64]) -> F64:
+    """Return the forest's features."""
+    return np.array([np.concatenate([cut.mean(0), cut.std(0), cut.min(0), cut.max(0)]) for cut in cuts])
+
+
+def forest_answers(training: Sequence[Recording], cuts: Sequence[F64], seed: int) -> list[str]:
+    """Train the forest on whole recordings, and name some others."""
+    forest = RandomForestClassifier(100, random_state=seed)
+    forest.fit(statistics([one.readings for one in training]), [one.label for one in training])
+    return list(forest.predict(statistics(cuts)))
+
+
+def forest_percent(training: Sequence[Recording], tests: Sequence[Recording], seed: int) -> float:
+    """Score the forest on gestures that are cut out for it."""
+    answers = forest_answers(gestures_in(training), [one.readings for one in tests], seed)
+    return 100 * float(np.mean([answer == one.label for answer, one in zip(answers, tests, strict=True)]))
+
+
+def forest_alarms_per_hour(plan: Plan, logs: Sequence[F64], seed: int) -> float:
+    """Count the adjoining windows that a forest, which has learned the recorded pauses too, takes for a gesture."""
+    cuts = [cut.T for log in logs for cut in sliding_window_view(log, plan.window, axis=0)[:: plan.window]]
+    answers = forest_answers(plan.split.training, cuts, seed)
+    return (1 - answers.count("rest") / len(answers)) * 3600 * plan.rate_hz / plan.window
+
+
+def in_a_stream(plan: Plan, gestures: Sequence[Recording], pause_s: float) -> list[Stretch]:
+    """Put made-up pauses between gestures."""
+    rng = np.random.default_rng(0)
+    half = int(pause_s * plan.rate_hz / 2)
+    stretches = []
+    for one in gestures:
+        scene = between_rests(plan, one.readings, [plan.sensor.pose_near(one.readings)] * 2, half, rng)
+        stretches += [Stretch(scene[:half]), Stretch(one.readings, one.label), Stretch(scene[-half:])]
+    return [*stretches, Stretch(plan.sensor.rest(stretches[-1].readings[-1], plan.window, rng))]
+
+
+def percent(score: Score) -> float:
+    """Return the share of the events that were found."""
+    return 100 * score.found / score.events
+
+
+def untaught(setting: Setting) -> Figures:
+    """Score two projects as they are after their first upload."""
+    for name, project, everyday in (
+        ("ten gestures", setting.wand(), "walking/arm.csv.gz"),
+        ("five gestures", setting.project("tutorial", "makers/gestures"), "handling/hand.csv.gz"),
+    ):
+        plan = project.plan
+        tests = gestures_in(plan.split.tests)
+        score, answers = project.play()
+        yield f"{name}: held out, %", percent(score)
+        yield f"{name}: answers beyond one per gesture", answers - score.found - score.mistaken
+        yield f"{name}: forest, %", forest_percent(plan.split.training, tests, setting.seed)
+        repeated = [one for one in tests for _ in range(3)]
+        yield f"{name}: repeated after 0.5 s, %", percent(project.play(in_a_stream(plan, repeated, 0.5))[0])
+        for up, down in (3, 2), (2, 1):
+            slow = [replace(one, readings=resample_poly(one.readings, up, down, padtype="edge")) for one in tests]
+            yield f"{name}: {up / down} times as long, %", percent(project.play(in_a_stream(plan, slow, 3))[0])
+        yield f"{name}: {everyday}, alarms/h", project.alarms_per_hour([setting.log(everyday)])
+        if setting.forth:
+            logs = list(setting.wrists(plan.rate_hz, bool(plan.sensor.steady)))
+            yield f"{name}: FORTH-TRACE, alarms/h", project.alarms_per_hour(logs)
+            if "rest" in by_class(plan.split.training):
+                yield f"{name}: FORTH-TRACE, forest's alarms/h", forest_alarms_per_hour(plan, logs, setting.seed)
+        yield f"{name}: RAM, kB", board_sizes(image_of(load_fleet(project.file), {}))[0] / 1000
+
+
+def supplied(setting: Setting) -> Figures:
+    """Supply the first and third quarters of the walking as rest, and play the others."""
+    quarters = np.array_split(setting.log("walking/arm.csv.gz"), 4)
+    own = np.concatenate(quarters[::2])
+    file = setting.folder / "rest.csv"
+    rows = np.column_stack([np.arange(len(own)) * 1000 / 30, own])
+    np.savetxt(file, rows, "%.2f", ",", header="ms,ax,ay,az,gx,gy,gz", comments="")
+    project = setting.project("walked", "wands/persons/p2.csv.gz", file)
+    yield "with walking as rest: held out, %", percent(project.play()[0])
+    yield "with walking as rest: the others' walking, alarms/h", project.alarms_per_hour(quarters[1::2])
+    if setting.forth:
+        yield "with walking as rest: FORTH-TRACE, alarms/h", project.alarms_per_hour(list(setting.wrists(30, False)))
+
+
+def uncut(setting: Setting) -> Figures:
+    """Play the logs that a project was made from."""
+    project = setting.project("uncut", "wands/uncut")
+    logs = [Stretch(setting.log(file), gap_s=2) for file in sorted(setting.data.glob("wands/uncut/*"))]
+    yield "uncut logs: answers to 40 gestures", project.play(logs)[1]
+    yield "uncut logs: RAM, kB", board_sizes(image_of(load_fleet(project.file), {}))[0] / 1000
+
+
+def taught(setting: Setting) -> Figures:
+    """Let each other person teach the first gestures of each class, and play the others to a second board."""
+    project = setting.wand()
+    figures = defaultdict(list)
+    for person in "p1", "p3", "p4", "p5":
+        log = [piece for log in plan_of(setting.data / f"wands/persons/{person}.csv.gz").logs for piece in log]
+        lessons = [group[turn] for turn in range(LESSONS) for group in by_class(gestures_in(log)).values()]
+        teacher = []
+        for lesson in lessons:
+            before, _, after = log[log.index(lesson) - 1 :][:3]
+            readings = np.concatenate([before.readings[-30:], lesson.readings, after.readings[:20]])
+            teacher.append(Stretch(readings, lesson=lesson.label, gap_s=3))
+        from_s = sum(len(one.readings) for one in teacher) // 30 + 3 * len(teacher) + BURST_S
+        waiting = Stretch(log[0].readings[:2], gap_s=from_s)
+        played = [
+            Stretch(one.readings[:1], gap_s=1) if one in lessons else Stretch(one.readings, one.label) for one in log
+        ]
+        tests = [one for one in gestures_in(log) if one not in lessons]
+        known = project.plan.split.training
+        figures["before, %"].append(percent(project.play(played)[0]))
+        figures["after, %"].append(percent(project.play(teacher, [waiting, *played], from_s=from_s)[0]))
+        figures["forest before, %"].append(forest_percent(known, tests, setting.seed))
+        figures["forest after, %"].append(forest_percent([*known, *lessons], tests, setting.seed))
+        everyday = {"walking": [setting.log("walking/arm.csv.gz")]}
+        if setting.forth:
+            everyday["FORTH-TRACE"] = list(setting.wrists(30, False))
+        for name, logs in everyday.items():
+            score, _ = project.play(teacher, [waiting, *(Stretch(one, "rest", gap_s=1) for one in logs)], from_s=from_s)
+            figures[f"{name} afterwards, alarms/h"].append(score.alarms / score.quiet_h)
+    for name, values in figures.items():
+        yield f"new persons: {name}", float(np.mean(values))
+
+
+def main() -> None:
+    """Print each figure's mean, and its value for each seed."""
+    parts = {part.__name__: part for part in (untaught, supplied, uncut, taught)}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("data", type=Path, nargs="?")
+    parser.add_argument("--forth", type=Path)
+    parser.add_argument("--seeds", type=int, default=3)
+    parser.add_argument("--network", choices=["narrow", "wide"])
+    parser.add_argument("--only", nargs="+", choices=list(parts), default=list(parts))
+    arguments = parser.parse_args()
+    if arguments.data is None:
+        print("skipped: name the folder of the recordings")
+        return
+    with tempfile.TemporaryDirectory() as scratch:
+        for part in arguments.only:
+            figures = defaultdict(list)
+            for seed in range(arguments.seeds):
+                setting = Setting(arguments.data.resolve(), arguments.forth, arguments.network, seed, Path(scratch))
+                for name, value in parts[part](setting):
+                    figures[name].append(value)
+            for name, values in figures.items():
+                print(f"| {name} | {np.mean(values):.1f} | {', '.join(f'{one:.1f}' for one in values)} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()
