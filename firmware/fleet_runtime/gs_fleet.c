@@ -266,7 +266,7 @@ static bool is_still(const gs_fleet_t *fleet, const gs_recent_window_t *window)
 }
 
 /* Whether a window may be of the background. One that looks like an event by now was one that nobody named, more often than
-   not: as background it would teach the board to miss events. But until the background has a sample, every window looks
+   not: as background it would teach the board to miss events. But until the background has samples, every window looks
    like an event. */
 static bool is_quiet(const gs_fleet_t *fleet, const gs_recent_window_t *window)
 {

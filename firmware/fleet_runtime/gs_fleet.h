@@ -124,7 +124,7 @@ struct gs_fleet {
     uint32_t wishes_first;
     uint32_t wishes_count;
     uint32_t last_number;  /* of a sample */
-    bool lacks_background; /* The board answers by means, and none is of the background. */
+    bool lacks_background; /* The board answers by means, and that of the background has few samples. */
     uint8_t lesson;        /* of the samples that are queued from now on; it wraps */
     uint32_t trouble;
     int32_t guess; /* as gs_status_t has it */

@@ -99,7 +99,7 @@ def _choose_network(trials: tuple[Trial, Trial] | None) -> tuple[bool, list[str]
     narrow, wide = trials
     cost = (
         f"  in validation, narrow finds {narrow.found:.1%} with {counted(narrow.alarms, 'false alarm')}, "
-        f"and wide {wide.found:.1%} with {wide.alarms}"
+        f"and wide {wide.found:.1%} with {wide.alarms}; {narrow.lost_against(wide):.1%} are found only by wide"
     )
     if narrow.is_as_good_as(wide):
         return True, [f"network: narrow, which {_FITS}; --network wide stores twice as many lessons", cost]

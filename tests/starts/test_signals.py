@@ -135,7 +135,7 @@ def test_options_overrule_the_guesses(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("channels", "has_full_width"), [(1, True), (9, False)])
 def test_the_network_narrows_to_fit_a_board(tmp_path: Path, channels: int, has_full_width: bool) -> None:
     plan = replace(plan_of(write_blocks(tmp_path)), channels=tuple("abcdefghi"[:channels]))
-    features, hidden, classes = tomllib.loads("\n".join(_model_lines(plan, is_blank=False)))["layers"]
+    features, hidden, classes = tomllib.loads("\n".join(_model_lines(plan, False, is_narrow=False)))["layers"]
     assert hidden <= 32 and (hidden == 32) == has_full_width and hidden * (features + classes) <= 6500
 
 
@@ -165,12 +165,14 @@ def test_an_untaught_board_finds_real_gestures_as_previewed(tmp_path: Path, caps
     assert f"{score.found / 65:.1%}  board" in printed and "89.2%  forest" in printed
     assert score.events == 65 and score.found >= 0.93 * 65
     assert score.alarms == score.rounds == 0 and score.quiet_h > 10 / 60
+    handled = gossamer.try_fleet(request.file, traces=outside("wands/handling"), out=tmp_path / "handled")
+    assert handled.scores[0].alarms <= 2  # Without made-up movement, there are about ten.
 
 
 @pytest.mark.long
 def test_lessons_on_one_board_reach_another_and_keep_the_rest(tmp_path: Path) -> None:
     fleet = tmp_path / "p/fleet.toml"
-    assert main(["new", str(fleet.parent), "--from", "arduino", str(write_blocks(tmp_path / "in"))]) == 0
+    assert main(["new", str(fleet.parent), "--from=arduino", "--network=narrow", str(write_blocks(tmp_path / "in"))]) == 0
     # The teacher is told that a lift, which no recording shows, is a wave too.
     for board, label in ("taught", "wave"), ("untaught", ""):
         parts = []

@@ -12,7 +12,7 @@ from gossamer.models.files import F64
 
 _Shape = tuple[int, int, int]  # movements, channels and readings
 # Strengths are relative to the standard deviation of the gestures, whose peaks are about three times as high.
-_STRENGTH: Final = (0.05, 1.5)
+_STRENGTH: Final = (0.05, 1.0)
 _CORNER_HZ: Final = (0.3, 5.0)  # Irregular movement fades above this frequency.
 _STRIDE_HZ: Final = (0.5, 2.5)
 _HARMONICS: Final = 4
@@ -22,7 +22,7 @@ _PASSING_WINDOWS: Final = (0.1, 0.6)
 _ANY_POSE_SHARE: Final = 0.5
 _TURNED_SHARE: Final = 0.5
 _TURN_RAD: Final = (0.1, 1.2)  # The standard deviation of the angle.
-_NUDGED_SHARE: Final = 0.35
+_NUDGED_SHARE: Final = 0.4
 _NUDGE_PEAK: Final = 2.0
 _TREMOR: Final = (0.05, 0.3)
 _FAINT_SHARE: Final = 0.1

@@ -12,8 +12,8 @@ from gossamer.models.files import F64, by_class
 
 DEBOUNCE_WINDOWS: Final = 1.3  # A long gesture may still be recognized one window after its best one.
 _LEAST_WINDOWS: Final = 0.4
-_PAUSE_S: Final = 0.45  # A gesture should count again after half a second.
-_SETTLING_S: Final = 0.15
+_PAUSE_S: Final = 0.5  # A gesture should count again after this pause.
+_SETTLING_S: Final = 0.25
 _ENERGY_SHARES: Final = np.array([0.02, 0.97])  # A threshold would count the tremor after a brief gesture too.
 
 
@@ -43,4 +43,6 @@ def spacing_of(plan: Plan) -> float:
 def _shortest_with_pause(plan: Plan, length_of: Callable[[F64], int]) -> float:
     groups = by_class([recording for recording in plan.split.training if recording.label != plan.rest])
     shortest = min(float(np.median([length_of(one.readings) for one in group])) for group in groups.values())
-    return max(shortest + _PAUSE_S * plan.rate_hz, _LEAST_WINDOWS * plan.window)
+    # A board waits for whole steps. Any excess would add up over a series, until a gesture is lost.
+    steps = (shortest + _PAUSE_S * plan.rate_hz) // plan.step
+    return max((steps - 0.5) * plan.step, _LEAST_WINDOWS * plan.window)

@@ -17,6 +17,7 @@ from gossamer._new.signals.windows import recorded_windows, resting_windows
 from gossamer.experiment import Fleet
 from gossamer.fleet import BYTES_PER_UNIT, Given, scaling_for_spread
 from gossamer.models.files import F64
+from gossamer.spec.constants import FRONT_BANDS
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32
 
@@ -25,12 +26,13 @@ _EPOCHS: Final = 21
 _STATE_RATE: Final = 0.002
 _EVENT_RATE: Final = 0.005
 _STATE_DECAY: Final = 0.1
-_EVENT_DECAY: Final = 0.4
+_EVENT_DECAY: Final = 0.35
 _STATE_NOISE: Final = 0.4  # in standard deviations of a feature
-_EVENT_NOISE: Final = 0.25
+_EVENT_NOISE: Final = 0.35
+_BAND_NOISE: Final = 0.17  # from one band to the next
 _REST_IN_SCALING: Final = 0.1  # With all windows of rest, the differences between movements would look small.
 _MOVEMENT_BATCHES: Final = 32
-_MOVEMENTS_PER_EPOCH: Final = 6000
+_MOVEMENTS_PER_EPOCH: Final = 8000
 _MEMORY: Final = 0.7  # So much of a movement's difficulty remains from one epoch to the next.
 _DIFFICULTY_MIN: Final = 0.002
 
@@ -91,7 +93,7 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
     names = [*samples.names, *[rest] * _MOVEMENTS_PER_EPOCH]
     network = _Network(fleet, names, _EVENT_RATE, _EVENT_DECAY, seed)
     # Drawing noise takes as long as training, so each epoch shifts the same noise by one row.
-    noise = _EVENT_NOISE * rng.standard_normal((len(names) + _EPOCHS, inputs.shape[1]), np.float32)
+    noise = _event_noise(fleet, len(names) + _EPOCHS, rng)
     difficulty = np.zeros(len(moving))
     for epoch in range(_EPOCHS):
         odds = difficulty + _DIFFICULTY_MIN
@@ -99,6 +101,15 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
         network.learn(np.concatenate([inputs, drawn]) + noise[epoch : epoch + len(names)])
         difficulty = _MEMORY * difficulty + (1 - _MEMORY) * (1 - network.probability(moving, rest))
     return network.given(samples)
+
+
+def _event_noise(fleet: Fleet, count: int, rng: np.random.Generator) -> F32:
+    """Return noise for all inputs. It also tilts the spectra of all channels alike, as another grip or sensor does."""
+    front = fleet.own.front
+    noise = _EVENT_NOISE * rng.standard_normal((count, front.features), np.float32)
+    tilts = np.pad(rng.normal(0, _BAND_NOISE, (count, FRONT_BANDS - 1)).cumsum(axis=1), ((0, 0), (2, 0)))
+    noise[:, : front.channels * (1 + FRONT_BANDS)] += np.tile(tilts, front.channels)  # Each begins with its energy.
+    return noise
 
 
 class _Network:

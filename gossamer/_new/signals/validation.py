@@ -18,23 +18,34 @@ from gossamer._new.signals.training import Background, event_samples, train_even
 from gossamer._new.signals.windows import varied
 from gossamer._new.signals.writing import write_fleet_file
 from gossamer.experiment import load_fleet
+from gossamer.fleet.trace import NOBODY
 
 _VARIATIONS: Final = 200  # A few recordings alone would let any two networks tie.
 _MOVEMENTS: Final = 300  # Each lasts two windows.
-_FOUND_TOLERANCE: Final = 0.01
+_LOST_MAX: Final = 0.01
 _ALARMS_TOLERANCE: Final = 2
 
 
 @dataclass(frozen=True)
 class Trial:
-    """The share of the validation events that a network finds, and its false alarms."""
+    """The number of validation events, the start times of those that a network misses, and its false alarms."""
 
-    found: float
+    events: int
+    missed_ms: frozenset[int]
     alarms: int
 
+    @property
+    def found(self) -> float:
+        """The share of the events that it finds."""
+        return 1 - len(self.missed_ms) / self.events
+
+    def lost_against(self, other: Trial) -> float:
+        """Return the share of the events that only the other finds. Luck with other events does not offset these."""
+        return len(self.missed_ms - other.missed_ms) / self.events
+
     def is_as_good_as(self, other: Trial) -> bool:
-        """Tell whether neither figure is clearly worse than the other's."""
-        return self.found >= other.found - _FOUND_TOLERANCE and self.alarms <= other.alarms + _ALARMS_TOLERANCE
+        """Tell whether it loses hardly any event, and adds hardly any false alarm."""
+        return self.lost_against(other) <= _LOST_MAX and self.alarms <= other.alarms + _ALARMS_TOLERANCE
 
 
 def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Trial, Trial] | None:
@@ -59,6 +70,7 @@ def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Tri
             write_fleet_file(fleet_file, inner, is_blank=False, is_narrow=is_narrow)
             fleet = load_fleet(fleet_file)
         score = board_score(fleet, train_events(fleet, samples, seed), trace)
-        return Trial(score.found / score.events, score.alarms)
+        missed_ms = frozenset(one.first_ms for one in score.confusion.wrong_events if one.truth != NOBODY)
+        return Trial(score.events, missed_ms, score.alarms)
 
     return trial(is_narrow=True), trial(is_narrow=False)

@@ -19,11 +19,11 @@ from gossamer._new.signals.spacing import movement_in, spacing_of
 from gossamer._new.signals.splitting import is_long_rest
 from gossamer.models.files import F64, Recording, by_class
 
-_SCENES: Final = 1500  # The recordings are varied until all classes together have at least so many.
+_SCENES: Final = 2000  # The recordings are varied until all classes together have at least so many.
 _STATE_WINDOWS: Final = 4000
 _REST_WINDOWS: Final = 3600
 # These two are offsets from the centred window, in windows and in spacings.
-_REACH: Final = np.repeat([0.2, 0.6, 1.0], [3, 5, 2])  # of each window that is drawn from a scene
+_REACH: Final = np.repeat([0.2, 0.6, 1.0], [5, 5, 2])  # of each window that is drawn from a scene
 _FADING: Final = (0.2, 0.35)  # In this range, the chance of the gesture's label falls from 1 to 0.
 _VARIATION: Final = (0.2, 0.12)  # The standard deviations of the logarithms of a gesture's speed and strength.
 _LONG_REST_WINDOWS: Final = 3000

@@ -12,7 +12,7 @@ from gossamer._new.signals.spacing import DEBOUNCE_WINDOWS, spacing_of
 from gossamer._new.signals.traces import UNTAUGHT, write_traces
 from gossamer.experiment import as_toml, as_toml_line
 
-_CONFIDENCE_MIN: Final = 0.6
+_CONFIDENCE_MIN: Final = 0.5
 _README: Final = """\
 # Boards that recognize a signal in an Arduino sketch
 

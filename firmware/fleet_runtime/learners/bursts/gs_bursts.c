@@ -2,7 +2,8 @@
 
 #include "gs_node_internal.h"
 
-#define BURSTS_UNFINISHED 3u /* starts, after which a board takes itself to be in a restart loop */
+#define BURSTS_BACKGROUND_MIN 8u /* The mean of fewer still windows is mostly noise. */
+#define BURSTS_UNFINISHED 3u     /* starts, after which a board takes itself to be in a restart loop */
 #define BURSTS_PROBATION_MS 15000u
 #define BURSTS_PROBATION_DOUBLINGS 8u
 
@@ -37,7 +38,8 @@ static void bursts_answer(gs_fleet_t *fleet)
         }
         gs_coach_classifier(&network->coach, knows && result->basis == census->basis ? fleet->node.w : NULL,
                             fleet->copy);
-        fleet->lacks_background = fleet->fleet.has_background && !network->coach.counts[fleet->fleet.background];
+        fleet->lacks_background =
+            fleet->fleet.has_background && network->coach.counts[fleet->fleet.background] < BURSTS_BACKGROUND_MIN;
         knows = census->classes >= (fleet->learning.unknown_below > 0.0f ? 1u : 2u);
     } else {
         memcpy(fleet->copy, fleet->node.w, sizeof(float) * fleet->config->model.parameters);
