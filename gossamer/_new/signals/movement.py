@@ -55,7 +55,7 @@ def movements(plan: Plan, count: int, length: int, rng: np.random.Generator) -> 
         # Turning a board moves gravity between its axes, but hardly accelerates it.
         gravity = poses[turned][:, None, steady]
         shaking = (readings[turned][..., steady] - gravity) * _log_uniform((0.1, 1), len(turned), rng)
-        readings[np.ix_(turned, range(length), steady)] = _turned(gravity, moving[turned], rng) + shaking
+        readings[np.ix_(turned, np.arange(length), np.array(steady))] = _turned(gravity, moving[turned], rng) + shaking
     return readings
 
 

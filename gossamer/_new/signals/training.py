@@ -26,13 +26,13 @@ _EPOCHS: Final = 21
 _STATE_RATE: Final = 0.002
 _EVENT_RATE: Final = 0.005
 _STATE_DECAY: Final = 0.1
-_EVENT_DECAY: Final = 0.35
+_EVENT_DECAY: Final = 0.45
 _STATE_NOISE: Final = 0.4  # in standard deviations of a feature
 _EVENT_NOISE: Final = 0.35
 _BAND_NOISE: Final = 0.17  # from one band to the next
 _REST_IN_SCALING: Final = 0.1  # With all windows of rest, the differences between movements would look small.
 _MOVEMENT_BATCHES: Final = 32
-_MOVEMENTS_PER_EPOCH: Final = 8000
+_MOVEMENTS_PER_EPOCH: Final = 9000
 _MEMORY: Final = 0.7  # So much of a movement's difficulty remains from one epoch to the next.
 _DIFFICULTY_MIN: Final = 0.002
 

@@ -111,10 +111,10 @@ def _windows_of_events(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F
         yield plan.sensor.tilted(mean + (window - mean) * rng.lognormal(0, 0.3, len(mean)), rng), plan.rest
 
 
-def _in_a_row(plan: Plan, event: Recording, others: Sequence[Recording], rng: np.random.Generator) -> Passage:
+def _in_a_row(plan: Plan, event: Recording, others: list[Recording], rng: np.random.Generator) -> Passage:
     """Return a gesture, now and then with another one shortly before or after it."""
     before, after = ([others[rng.integers(len(others))]] if rng.random() < _IN_A_ROW else [] for _ in range(2))
-    first, *later = *before, event, *after
+    first, *later = [*before, event, *after]
     row = [first]
     for following in later:
         count = max(1, int(rng.uniform(*_PAUSE_S) * plan.rate_hz))
