@@ -162,27 +162,31 @@ def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(
     assert [line for line in board.said.splitlines() if ":" not in line] == ["flex", "punch", "taught"]
 
 
-def test_gestures_start_in_a_classic_chips_memory_with_psram_or_blank(
+def test_gestures_start_in_a_classic_chips_memory_with_psram_or_narrow_or_blank(
     build: Build, plug: Plug, tutorial: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def example_of(project: Path) -> Path:
+    def example_of(option: str) -> Path:
+        project = tmp_path / re.sub(r"\W", "", option)
+        files = map(str, tutorial.glob("*.csv"))
+        assert main(["new", str(project), "--from=arduino", "--spare=circle", option, *files]) == 0
+        capsys.readouterr()
         library = tmp_path / f"{project.name}_fleet"
         assert main(["fleet", "build", str(project / "fleet.toml"), "--package=arduino", "-o", str(library)]) == 0
         return build.link(library / "examples/Learn/Learn.ino", library / "learn", library, "ESP32")
 
     board, classic = plug(None), {"STUB_LEVEL": "1", "STUB_RAM": "60000,110580,100000"}
-    program = example_of(tutorial / "wand")
-    (noted,) = re.findall(r"needs ([\d,]+) bytes of RAM in one block.*PSRAM.*--blank", capsys.readouterr().out)
+    program = example_of("--network=wide")
+    (noted,) = re.findall(r"needs ([\d,]+) bytes of RAM in one block.*PSRAM.*--network narrow", capsys.readouterr().out)
     board.upload(program, classic)
     board.wait_for("not enough free RAM")
     assert f"{noted.replace(',', '')} bytes are needed in one piece" in board.said and "PSRAM" in board.said
     board.upload(program, classic | {"STUB_PSRAM": "4000000"})
     board.wait_for("stored samples")
 
-    assert main(["new", str(tmp_path / "blank"), "--from=arduino", "--blank", *map(str, tutorial.glob("*.csv"))]) == 0
-    board.upload(example_of(tmp_path / "blank"), classic)
-    board.wait_for("stored samples")
-    assert "classic" not in capsys.readouterr().out
+    for option in "--network=narrow", "--blank":
+        board.upload(example_of(option), classic)
+        board.wait_for("stored samples")
+        assert "classic" not in capsys.readouterr().out
 
 
 def test_a_row_is_in_flash_when_teach_returns(build: Build, plug: Plug, tmp_path: Path) -> None:
