@@ -102,7 +102,7 @@ def _choose_network(trials: tuple[Trial, Trial] | None) -> tuple[bool, list[str]
         f"and wide {wide.found:.1%} with {wide.alarms}; {narrow.lost_against(wide):.1%} are found only by wide"
     )
     if narrow.is_as_good_as(wide):
-        return True, [f"network: narrow, which {_FITS}; --network wide stores twice as many lessons", cost]
+        return True, [f"network: narrow, which {_FITS}; --network wide has fewer false alarms after lessons", cost]
     return False, [wide_line, cost]
 
 

@@ -172,7 +172,9 @@ def test_an_untaught_board_finds_real_gestures_as_previewed(tmp_path: Path, caps
 @pytest.mark.long
 def test_lessons_on_one_board_reach_another_and_keep_the_rest(tmp_path: Path) -> None:
     fleet = tmp_path / "p/fleet.toml"
-    assert main(["new", str(fleet.parent), "--from=arduino", "--network=narrow", str(write_blocks(tmp_path / "in"))]) == 0
+    assert (
+        main(["new", str(fleet.parent), "--from=arduino", "--network=narrow", str(write_blocks(tmp_path / "in"))]) == 0
+    )
     # The teacher is told that a lift, which no recording shows, is a wave too.
     for board, label in ("taught", "wave"), ("untaught", ""):
         parts = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
+from typing import Final, Self
 
 import numpy as np
 
@@ -18,6 +18,7 @@ from gossamer._new.signals.training import Background, event_samples, train_even
 from gossamer._new.signals.windows import varied
 from gossamer._new.signals.writing import write_fleet_file
 from gossamer.experiment import load_fleet
+from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY
 
 _VARIATIONS: Final = 200  # A few recordings alone would let any two networks tie.
@@ -33,6 +34,12 @@ class Trial:
     events: int
     missed_ms: frozenset[int]
     alarms: int
+
+    @classmethod
+    def of(cls, score: Score) -> Self:
+        """Summarize a board's score."""
+        missed_ms = frozenset(one.first_ms for one in score.confusion.wrong_events if one.truth != NOBODY)
+        return cls(score.events, missed_ms, score.alarms)
 
     @property
     def found(self) -> float:
@@ -69,8 +76,6 @@ def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Tri
             fleet_file.parent.mkdir()
             write_fleet_file(fleet_file, inner, is_blank=False, is_narrow=is_narrow)
             fleet = load_fleet(fleet_file)
-        score = board_score(fleet, train_events(fleet, samples, seed), trace)
-        missed_ms = frozenset(one.first_ms for one in score.confusion.wrong_events if one.truth != NOBODY)
-        return Trial(score.events, missed_ms, score.alarms)
+        return Trial.of(board_score(fleet, train_events(fleet, samples, seed), trace))
 
     return trial(is_narrow=True), trial(is_narrow=False)
