@@ -114,9 +114,9 @@ def _windows_of_events(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F
 def _in_a_row(plan: Plan, event: Recording, others: list[Recording], rng: np.random.Generator) -> Passage:
     """Return a gesture, now and then with another one shortly before or after it."""
     before, after = ([others[rng.integers(len(others))]] if rng.random() < _IN_A_ROW else [] for _ in range(2))
-    first, *later = [*before, event, *after]
-    row = [first]
-    for following in later:
+    events = [*before, event, *after]
+    row = events[:1]
+    for following in events[1:]:
         count = max(1, int(rng.uniform(*_PAUSE_S) * plan.rate_hz))
         pause = plan.sensor.rest(_some_pose(plan, row[-1].readings, -1, rng), count, rng)
         for edge in row[-1].readings[-1], following.readings[0]:
