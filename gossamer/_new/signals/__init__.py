@@ -4,8 +4,18 @@ from gossamer._new.signals.planning import Plan, make_plan
 from gossamer._new.signals.preview import Preview, preview
 from gossamer._new.signals.reading import read_signals
 from gossamer._new.signals.recordings import Request
+from gossamer._new.signals.spacing import quickest_repeat, spacing_of
+from gossamer._new.signals.spares import add_spares
 from gossamer._new.signals.traces import UNTAUGHT, Stretch, write_trace
-from gossamer._new.signals.training import flat_weights, inputs_of, train
+from gossamer._new.signals.training import (
+    Background,
+    event_samples,
+    flat_weights,
+    inputs_of,
+    train_events,
+    train_states,
+)
+from gossamer._new.signals.validation import Trial, compare_networks
 from gossamer._new.signals.writing import write_checks, write_project
 
 __all__ = [
@@ -14,12 +24,20 @@ __all__ = [
     "Preview",
     "Request",
     "Stretch",
+    "add_spares",
     "flat_weights",
     "inputs_of",
     "make_plan",
     "preview",
     "read_signals",
-    "train",
+    "train_events",
+    "train_states",
+    "Background",
+    "Trial",
+    "quickest_repeat",
+    "spacing_of",
+    "compare_networks",
+    "event_samples",
     "write_checks",
     "write_project",
     "write_trace",

@@ -9,6 +9,7 @@ from typing import Final
 from gossamer.models.files import Recording
 
 CHANNELS_MAX: Final = 16
+DEFAULT_HZ: Final = 100
 REST: Final = "rest"
 
 
@@ -20,6 +21,15 @@ class Request:
     label: str | None = None
     columns: Sequence[str] = ()
     rate_hz: float | None = None
+    spares: Sequence[str] = ()  # Further classes, without recordings.
+
+
+@dataclass(frozen=True, eq=False)
+class Piece(Recording):
+    """A recording from a table. Pieces of one file with consecutive places were recorded without a break."""
+
+    file: str = ""
+    place: int = 0
 
 
 @dataclass
@@ -32,3 +42,4 @@ class Signals:
     is_rate_stated: bool = False  # Otherwise there is no clock, or its unit is a guess.
     notes: list[str] = field(default_factory=list)
     warnings: Sequence[str] = ()
+    scraps: Sequence[Recording] = ()  # They are too short to learn, but belong to their logs.
