@@ -58,7 +58,8 @@ class Door:
             )
         except OSError as error:
             mend = "choose another --listen HOST:PORT"
-            what = f"cannot listen there: {os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror}"
+            why = os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror
+            what = f"cannot listen there: {why}"
             raise RunError(what, _host_and_port(host, port), mend) from error
         self.port: int = self._listener.getsockname()[1]
         self.refused = 0  # connections that were no nodes of ours
