@@ -1,10 +1,13 @@
 """The log and the wait with which nodes return that somebody else restarts, and nodes that return late."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from gossamer.errors import NodeLostError
 from gossamer.link import Coordinator, Patience
 from gossamer.link._remote_recovery import RemoteRecovery
+from gossamer.link.remote_place import RemotePlace
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim.host import HostPlace
 from tests.link.test_checkpoints import Killer, assert_resumes, assert_simulated, crash_after, job_of, slots
@@ -139,3 +142,28 @@ def test_a_node_that_never_came_or_cannot_catch_up_is_not_awaited(tmp_path):
     empty.start()
     assert cluster.present(2) == cluster.present(3) == [0, 2]
     assert cluster.line.now_s == 20 and cluster.told == told
+
+
+@pytest.mark.parametrize(
+    ("has_gateway", "rounds", "error", "stops"),
+    [(True, 3, None, 1), (True, 2, None, 0), (True, 3, OSError(), 0), (False, 2, None, 1), (False, 2, OSError(), 1)],
+)
+def test_nodes_behind_a_gateway_get_stop_only_after_a_whole_run(tmp_path, has_gateway, rounds, error, stops):
+    job = job_of(tmp_path, 1, 3)
+    place = RemotePlace(job, tmp_path, job.experiment.emu, KEY)
+    place._coordinator, place._mqtt, place._rounds = Mock(), Mock(has_gateway=has_gateway), rounds
+    place.__exit__(None, error, None)
+    assert place._coordinator.stop.call_count == stops
+
+
+@pytest.mark.parametrize(
+    ("on_loss", "is_restarted", "goes_on"),
+    [(None, True, True), ("revive", True, False), ("continue", False, True), ("stop", False, False)],
+)
+def test_a_lost_node_is_restarted_unless_the_file_says_otherwise(tmp_path, on_loss, is_restarted, goes_on):
+    job = job_of(tmp_path, 1, emu={"on_loss": on_loss} if on_loss else {})
+    place = RemotePlace(job, tmp_path, job.experiment.emu, KEY)
+    place._mqtt = Mock()
+    with place:
+        place._on_lost(NodeLostError([2], "it is silent"))
+    assert (place._mqtt.hang_up.called, place.tolerant) == (is_restarted, goes_on)
