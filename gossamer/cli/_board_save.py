@@ -17,6 +17,7 @@ from gossamer.link.lines import Stream
 
 _READ_BYTES: Final = 1 << 12
 _POLL_S: Final = 0.01
+_FIRST_LOOK_S: Final = 3.0
 _NAME: Final = r"[^\W\d][\w()/^\[\]]*"
 _CELL: Final = re.compile(rf"(?:({_NAME})[:=])?([-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d+)?)")
 
@@ -54,8 +55,13 @@ def _listen(stream: Stream, time_s: float | None) -> list[str]:
     """Return the whole lines that arrive."""
     received = bytearray()
     deadline_s = float("inf") if time_s is None else time.monotonic() + time_s
+    look_at_s = time.monotonic() + _FIRST_LOOK_S
     with suppress(KeyboardInterrupt):
         while time.monotonic() < deadline_s:
+            if time.monotonic() >= look_at_s and (lines := _whole_lines(received)):
+                look_at_s = float("inf")
+                if not as_table(lines)[1]:
+                    print(f"note: no readings so far; the board prints {lines[-1][:80]!r}", flush=True)
             try:
                 data = stream.recv(_READ_BYTES)
             except BlockingIOError:
@@ -67,6 +73,10 @@ def _listen(stream: Stream, time_s: float | None) -> list[str]:
                 print("warning: the board is gone, so the recording ends here; check its cable")
                 break
             received += data
+    return _whole_lines(received)
+
+
+def _whole_lines(received: bytearray) -> list[str]:
     lines = [line.strip() for line in received.decode(errors="replace").split("\n")[:-1]]
     # The port may have been opened in the middle of a number.
     return lines if lines and _is_header(lines[0]) else lines[1:]

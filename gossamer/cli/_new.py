@@ -52,10 +52,10 @@ def new(
             _print_next(folder, made[1])
             return
     plan = _plan_for(kind, files, request)
+    tables = None if plan else _tables_for(kind, files, label, columns)  # This names a file that cannot be read.
     if signal_option and plan is None:
         fix = "name your recordings after --from arduino, or leave it out and edit the fleet file"
         raise RunError("applies only to recordings of a signal", signal_option, fix)
-    tables = None if plan else _tables_for(kind, files, label, columns)
     if plan and not (taken_as or rate_hz or is_blank or signal_option) and fails_on_postures(plan):
         with suppress(GossamerError):  # Not all recordings can be read as tables.
             tables = _tables_for(kind, files, label, columns)

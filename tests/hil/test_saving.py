@@ -5,10 +5,11 @@ from __future__ import annotations
 import shutil
 import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from gossamer.cli import main
+from gossamer.cli import _board_save, main
 from gossamer.cli._board_save import as_table
 from gossamer.cli._board_text import TextVoice
 from gossamer.hil import Port
@@ -123,3 +124,10 @@ def test_the_example_sketch_is_saved_with_its_names(monitor):
     assert b"check its wires" in printed and monitor(Sketch(printed, b""), "--save", "a.csv") == 0
     reading = "1.000,-0.500,2.000,10.000,-10.000,0.000"
     assert Path("a.csv").read_text().split() == ["ms,ax,ay,az,gx,gy,gz", f"40,{reading}", f"60,{reading}"]
+
+
+@pytest.mark.parametrize(("line", "notes"), [(b"check its wires\n", 1), (b"ms:20,ax:0.1\n", 0)])
+def test_a_sketch_without_readings_is_quoted_before_the_recording_ends(monkeypatch, capsys, line, notes):
+    monkeypatch.setattr(_board_save, "_FIRST_LOOK_S", 0)
+    _board_save._listen(Mock(recv=Mock(side_effect=[line] * 5 + [KeyboardInterrupt])), None)
+    assert capsys.readouterr().out.count(line.decode().strip()) == notes

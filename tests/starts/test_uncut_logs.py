@@ -196,3 +196,8 @@ def test_an_option_that_cannot_apply_is_refused_before_anything_is_written(optio
     write_blocks(Path("in"))
     assert main(["new", "p", "--from", "arduino", *options.split()]) == 2
     assert options.split()[-2] in capsys.readouterr().err and not Path("p").exists()
+
+
+def test_a_mistyped_file_is_named_beside_a_spare_class(tmp_path, capsys):
+    assert main(["new", str(tmp_path / "p"), "--from", "arduino", str(tmp_path / "pnuch.csv"), "--spare", "o"]) == 2
+    assert "pnuch.csv: does not exist" in capsys.readouterr().err

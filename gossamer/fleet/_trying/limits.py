@@ -91,7 +91,7 @@ def duration_text(hours: float) -> str:
 
 def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:
     """Name the limit. Boards may have sensed the same, so only the longest time of one board counts as evidence."""
-    more = "add 30 minutes or more of what boards sense between events, such as talk"
+    more = "add 30 minutes or more of what boards sense between events, such as talk or walking"
     if not hours:
         return f"no limit is suggested, as false alarms cannot be counted; {more}"
     if best is None:
