@@ -179,8 +179,11 @@ class LinePlace(ABC):
             self.forget()
             self._kept_file.unlink(missing_ok=True)
         kept = self._kept() if committed else {}
+        is_lockstep = self._job.experiment.experiment.pace == "lockstep"
         if kept:
             self._identity = RunIdentity(kept.get("run_id", 0), set(kept.get("unmarked", ())))
+        elif committed and is_lockstep and [*self._state.glob("node-*"), *self._state.glob("flash-*")]:
+            raise self._missing_state(committed)  # Without its id, the run's checkpoints would be erased as foreign.
         self._key = self.new_key()
         allow_files(self._nodes)
         self._carrier = self.carry(self._lines)
@@ -273,8 +276,11 @@ class LinePlace(ABC):
         try:
             self._coordinator.restore_crcs(kept["crcs"][str(rounds)])
         except (KeyError, TypeError, ValueError) as error:
-            mend = f"delete {self._state}; --resume then starts from the beginning"
-            raise RunError(f"no state was saved for round {rounds}", str(self._kept_file), mend) from error
+            raise self._missing_state(rounds) from error
+
+    def _missing_state(self, rounds: int) -> RunError:
+        mend = f"delete {self._state}; --resume then starts from the beginning"
+        return RunError(f"no state was saved for round {rounds}", str(self._kept_file), mend)
 
     # --- rounds ------------------------------------------------------------------------------------------------------
 
