@@ -165,7 +165,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             with stop.aborting(), recorder.untimed():
                 if weights is None:
                     is_repeatable = experiment.experiment.pace == "lockstep" and not (resumed and has_secret_noise(job))
-                    weights = _recovered_weights(job, recorder, watcher, is_repeatable)
+                    weights = _recovered_weights(job, recorder, watcher, is_repeatable and request.on != "sim")
                 if weights is not None:
                     recorder.keep(weights)
                 _score_absent_nodes(job, recorder, weights, watcher)
