@@ -38,6 +38,7 @@ RELEASED = (
     "983c9448",
     "3d78460e",
     "7837d1b6",
+    "fe2259a3",
 )
 ROOT = Path(__file__).parents[2]
 
