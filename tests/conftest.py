@@ -70,7 +70,6 @@ DEPRECATIONS: Final = (
 REALTIME_FILES: Final = {
     f"tests/{folder}/test_{name}.py"
     for folder, names in {
-        "arduino": ["sketches"],
         "emu": ["cluster_docker", "containers", "tutorial"],
         "esphome": ["host"],
         "fleet": ["on_usb", "releases_idf"],

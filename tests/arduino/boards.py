@@ -1,24 +1,22 @@
-"""Build sketches with Arduino's own builder for a stand-in core, and run them as boards.
-
-The core in `core` has only what the library and its examples call. Below it are the stand-ins for ESP-IDF.
-"""
+"""A board in a room (room.py): a program for the stand-in core, its flash, and its serial monitor."""
 
 from __future__ import annotations
 
+import ctypes
+import mmap
 import os
 import re
-import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Final, Self
+from typing import TYPE_CHECKING, Final
 
-import pytest
+import numpy as np
+from numpy.typing import ArrayLike
 
-from tests.hil.idf.project import HEADERS, STUBS
-from tests.link.test_mqtt import until
+if TYPE_CHECKING:
+    from tests.arduino.room import Room
 
-HERE: Final = Path(__file__).parent
 FLASH_BYTES: Final = 4 << 20
 FILES: Final = slice(0x290000, 0x3F0000)
 # Arduino's default scheme for 4 MB.
@@ -31,98 +29,78 @@ spiffs, data, spiffs, 0x290000, 0x160000,
 coredump, data, coredump, 0x3f0000, 0x10000,
 """
 PATIENCE_S: Final = 180
-_INCLUDES: Final = tuple(f"-I{folder}" for folder in HEADERS)
-_WRAPPED: Final = "-Wl,--wrap=xTaskCreatePinnedToCore,--wrap=esp_partition_erase_range"
-_LINKING: Final = ("-Wl,--gc-sections", _WRAPPED, "-pthread", "-lmbedcrypto")
-_BUILDER_FILES: Final = "/usr/share/arduino-builder"
-
-needs_builder = pytest.mark.skipif(
-    not shutil.which("arduino-builder") or not Path("/usr/include/psa/crypto.h").is_file(),
-    reason="arduino-builder or libmbedtls-dev is not installed",
-)
-
-
-def run(*words: object) -> None:
-    """Run a build tool. It gives way to the boards of other tests, which may be running in real time."""
-    done = subprocess.run(["nice", *map(str, words)], capture_output=True, text=True, timeout=900)
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
-def chip_flags(chip: str) -> list[str]:
-    """Return the options of a chip's sdkconfig.h that the library reads."""
-    flags = [f'-DCONFIG_IDF_TARGET="{chip.lower()}"', f"-DCONFIG_IDF_TARGET_{chip}"]
-    if chip not in ("ESP32H2", "ESP32P4"):
-        flags.append("-DCONFIG_SOC_WIFI_SUPPORTED")
-    if chip not in ("ESP32", "ESP32S3", "ESP32P4"):
-        flags.append("-DCONFIG_FREERTOS_UNICORE")
-    return flags
+NEVER: Final = 2**63 - 1
+# The times are assumptions for a small network, and an erase takes the typical time of flash data sheets.
+S3: Final = {
+    "cores": 2,
+    "boot_us": 300_000,
+    "step_us": 1000,
+    "window_us": 2000,
+    "erase_us": 45_000,
+    "wifi_start_us": 100_000,
+    "wifi_bytes": 50_000,
+    "router_channel": 6,
+}
+# A C3 has no unit for floats. A window of gestures takes it 7.8 million instructions at 160 MHz.
+C3: Final = {"cores": 1, "step_us": 25_000, "window_us": 49_000}
+_POWER_ON: Final = 1  # of esp_reset_reason_t
+_FIELDS: Final = re.findall(r"int64_t (\w+);", (Path(__file__).parent / "core/chip.h").read_text("utf-8"))
 
 
-class Build:
-    """A library's example, as Arduino's builder compiles it."""
+class Chip(ctypes.Structure):
+    """The settings and the totals that core/chip.h describes."""
 
-    def __init__(self, library: Path, folder: Path) -> None:
-        self.library = library
-        self._folder = folder / "build"
-        self._folder.mkdir()
-        platform = folder / "hardware/standin/esp32"
-        self._core = shutil.copytree(HERE / "core", platform / "cores/standin")
-        for name in "air.c", "board.c", "freertos.c", "heap.c", "stub.h", "../gpio.c":
-            shutil.copy(STUBS / name, self._core)
-        shutil.move(self._core / "platform.txt", platform)
-        (platform / "boards.txt").write_text("pc.name=PC\npc.build.core=standin\npc.build.board=PC\n")
-        run(
-            *("arduino-builder", "-compile", "-fqbn", "standin:esp32:pc", "-build-path", self._folder),
-            *("-hardware", _BUILDER_FILES, "-hardware", folder / "hardware", "-tools", _BUILDER_FILES),
-            *("-prefs", f"standin.includes={' '.join(_INCLUDES)}", "-prefs", f"standin.linking={' '.join(_LINKING)}"),
-            *("-libraries", library.parent, library / "examples/Learn/Learn.ino"),
-        )
-        self.example = self._folder / "sketch.elf"
-
-    def link(self, sketch: Path, program: Path, other: Path | None = None, chip: str = "ESP32S3") -> Path:
-        """Link another sketch with the compiled library, or with the fleet of an `other` one, which saves a build."""
-        library = other or self.library
-        objects = [path for path in self._folder.glob("libraries/**/*.o") if path.name != "gs_sketch_fleet.c.o"]
-        fleet = program.with_suffix(".o")
-        flags = ["-Wall", "-Wextra", "-Werror", f"-I{self._core}", *_INCLUDES, f"-I{library / 'src'}"]
-        run("gcc", *flags, "-c", library / "src/gossamer/gs_sketch_fleet.c", "-o", fleet)
-        source = [*chip_flags(chip), "-include", next(library.glob("src/*.h")), "-x", "c++", sketch, "-x", "none"]
-        flags += [f"-Wl,--wrap={name}" for name in re.findall(r"__wrap_(\w+)", sketch.read_text())]
-        run("g++", *flags, *source, fleet, *objects, self._folder / "core/core.a", *_LINKING, "-o", program)
-        return program
+    __slots__ = ()
+    _fields_ = [(name, ctypes.c_int64) for name in _FIELDS]
 
 
 class Board:
-    """A board with its flash, whose serial monitor the test types into. All boards in a folder hear each other."""
+    """Typing into a board that sleeps or has no power starts it."""
 
-    def __init__(self, folder: Path, mac: str, scheme: str = DEFAULT_SCHEME) -> None:
-        self.flash = folder / f"{mac}.bin"
+    def __init__(self, room: Room, scheme: str, hardware: Mapping[str, int]) -> None:
+        self.room = room
+        self.flash = room.folder / f"{hardware['mac']:012x}.bin"
         self.flash.write_bytes(b"\xff" * FLASH_BYTES)
-        self.button = folder / f"{mac}.boot"  # BOOT is held down while this file exists.
-        self._serial = folder / f"{mac}.log"
-        (folder / f"{mac}.csv").write_text(scheme)
-        (folder / "air").mkdir(exist_ok=True)
-        self._folder = folder
-        self._environment = {"STUB_FLASH": self.flash.name, "STUB_PARTITIONS": f"{mac}.csv", "STUB_MAC": mac}
+        self._files = {name: self.flash.with_suffix(f".{name.lower()}") for name in ("CHIP", "PARTITIONS", "SIGNAL")}
+        self._files["PARTITIONS"].write_text(scheme)
+        self._files["SIGNAL"].write_bytes(b"")
+        self._files["CHIP"].write_bytes(bytes(Chip(**{**S3, **hardware})))
+        with self._files["CHIP"].open("r+b") as file:
+            self.chip = Chip.from_buffer(mmap.mmap(file.fileno(), 0))
+        self.due_us = NEVER
+        self.is_awake = False
+        self.lines: list[tuple[float, str]] = []  # what the monitor shows, with the room's time in seconds
+        self.answers: list[str] = []  # the lines of the sketch, without those of the library
+        self.nonces: list[bytes] = []
+        self._unfinished_line = ""
+        self._news = b""
         self._process: subprocess.Popen[bytes] | None = None
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        if self._process is not None:
-            self._process.kill()
-            self._process.communicate()
-            self._process = None
 
     def upload(self, program: Path, environment: Mapping[str, str] | None = None) -> None:
         """Start a program with an empty serial monitor. The data in flash stays, as it does with the IDE's button."""
-        self.__exit__()
-        variables = {**os.environ, **self._environment, "STUB_AIR": "air", **(environment or {})}
-        with self._serial.open("wb") as serial:
-            self._process = subprocess.Popen(
-                [program], cwd=self._folder, env=variables, stdin=subprocess.PIPE, stdout=serial, stderr=serial
-            )
+        self.close()
+        files = {f"STUB_{name}": str(path) for name, path in (self._files | {"FLASH": self.flash}).items()}
+        variables = {**os.environ, **files, **(environment or {})}
+        self._process = subprocess.Popen([program], env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.lines, self.answers = [], []
+        self.chip.reset_reason = _POWER_ON
+        self.wake()
+
+    def close(self) -> None:
+        """End the program."""
+        if self._process is not None:
+            self._process.communicate()
+        self._process, self._news, self.due_us, self.is_awake = None, b"", NEVER, False
+        self.chip.channel = self.chip.power = 0
+
+    def wake(self) -> None:
+        """Start the board, unless it runs."""
+        self.is_awake = True
+        self.due_us = min(self.due_us, max(self.room.now_us, self.chip.now_us))
+
+    def cut_power(self) -> None:
+        self.tell("cut")
+        self.take_turn(self.due_us)
 
     def put(self, offset: int, data: bytes) -> None:
         """Write into the flash behind the program's back."""
@@ -130,29 +108,73 @@ class Board:
             flash.seek(offset)
             flash.write(data)
 
+    def play(self, signal: ArrayLike) -> None:
+        """Let `stub_read_signal` measure these rows from now on."""
+        np.asarray(signal, np.float32).tofile(self._files["SIGNAL"])
+        self.chip.signal_began_us = self.room.now_us
+
     @property
     def said(self) -> str:
-        return self._serial.read_text("utf-8", "replace")
+        return "".join(f"{line}\n" for _, line in self.lines)
 
-    def wait_for(self, text: str) -> None:
-        until(lambda: text in self.said or not self._runs(), PATIENCE_S)
-        assert text in self.said
+    def wait_for(self, text: str, seconds: float = PATIENCE_S) -> None:
+        self.room.until(lambda: text in self.said, seconds)
 
     def type(self, lines: Sequence[str]) -> None:
-        assert self._process is not None and self._process.stdin is not None
-        self._process.stdin.write("".join(f"{line}\r\n" for line in lines).encode())
-        self._process.stdin.flush()
+        self.tell("type", data="".join(f"{line}\r\n" for line in lines).encode())
 
     def send(self, lines: Sequence[str]) -> list[str]:
-        """Type lines, and return the sketch's answer to each. The library's own messages are left out."""
-        before = len(self._answers())
+        """Type lines, and return the sketch's answer to each, or those that came before it slept or lost its power."""
+        before = len(self.answers)
+
+        def is_done() -> bool:
+            return len(self.answers) >= before + len(lines) or not self.is_awake
+
         self.type(lines)
-        until(lambda: len(self._answers()) >= before + len(lines) or not self._runs(), PATIENCE_S)
-        assert self._runs(), self.said
-        return self._answers()[before:]
+        self.room.run(2 * PATIENCE_S, is_done)
+        assert is_done(), self.said
+        return self.answers[before:]
 
-    def _answers(self) -> list[str]:
-        return [line for line in self.said.split("\n")[:-1] if not line.startswith(("Gossamer: ", "stub: "))]
+    def do(self, *lines: str) -> None:
+        """Make calls of Calls.ino, which must all succeed."""
+        answers = self.send(lines)
+        assert answers == ["1"] * len(lines), f"{answers}\n{self.said[-2000:]}"
 
-    def _runs(self) -> bool:
-        return self._process is not None and self._process.poll() is None
+    def ask(self, line: str) -> int:
+        """Return the result of one call of Calls.ino."""
+        (answer,) = self.send([line])
+        return int(answer)
+
+    def tell(self, word: str, number: int = 0, data: bytes = b"") -> None:
+        """Keep a message of core/room.cpp for the next turn, which is due now."""
+        self._news += f"{word} {number} {len(data)}\n".encode() + data
+        self.wake()
+
+    def take_turn(self, horizon_us: int) -> None:
+        """Run the program, at most up to a time."""
+        assert self._process is not None and self._process.stdin is not None and self._process.stdout is not None
+        self._process.stdin.write(b"from %d 0\n%buntil %d 0\n" % (self.due_us, self._news, horizon_us))
+        self._process.stdin.flush()
+        self._news, self.is_awake = b"", True
+        while True:
+            word, number, length = self._process.stdout.readline().split()
+            data = self._process.stdout.read(int(length))
+            match word:
+                case b"due":
+                    self.due_us = int(number)
+                    return
+                case b"send":
+                    self.room.transmit(self, int(number), data)
+                case b"print":
+                    self._show(int(number) / 1e6, data.decode("utf-8", "replace"))
+                case b"nonce":
+                    self.nonces.append(data)
+                case b"down":
+                    self.is_awake = False
+                case _:
+                    raise AssertionError(f"{data.decode()}\n{self.said[-2000:]}")
+
+    def _show(self, time_s: float, text: str) -> None:
+        *lines, self._unfinished_line = (self._unfinished_line + text.replace("\r", "")).split("\n")
+        self.lines += [(time_s, line) for line in lines]
+        self.answers += [line for line in lines if not line.startswith("Gossamer: ")]

@@ -15,6 +15,13 @@ classes = ["dry", "fine", "wet"]
 features = ["moisture", "celsius"]
 ranges = [[0, 100], [0, 40]]
 """
+LESSONS: Final = [
+    f"{moisture + step},{15 + 3 * step},{name}"
+    for step in range(6)
+    for moisture, name in ((8, "dry"), (48, "fine"), (88, "wet"))
+]
+ROWS: Final = [f"row {lesson}" for lesson in LESSONS]  # for Calls.ino
+QUIZ: Final = ["knows 11,22,dry", "knows 51,22,fine", "knows 91,22,wet"]
 _LIGHT: Final = """\
 name = "light"
 model = { kind = "examples" }
@@ -56,3 +63,11 @@ def write_light_library(folder: Path) -> Path:
     readings = (f"{20 * row},{3000 if row // 50 % 2 else 100}" for row in range(500))
     (folder / "traces/0.csv").write_text("\n".join(["ms,light", *readings, ""]))
     return write_library(folder, _LIGHT)
+
+
+def write_project_library(project: Path, *arguments: object) -> Path:
+    """Make a project with `gossamer new`, and return its library."""
+    library = project.with_name(f"{project.name}_fleet")
+    assert main(["new", str(project), "--from=arduino", *map(str, arguments)]) == 0
+    assert main(["fleet", "build", str(project / "fleet.toml"), "--package=arduino", "-o", str(library)]) == 0
+    return library

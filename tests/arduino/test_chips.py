@@ -10,7 +10,7 @@ import pytest
 
 from gossamer.fleet import board_sizes
 from gossamer.native import BuildError
-from tests.arduino.boards import HERE, chip_flags
+from tests.arduino.building import HERE, chip_flags
 from tests.arduino.fleets import PLANTS, WIDE, WORDS, write_library, write_light_library
 from tests.hil.idf.project import HEADERS
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.arduino.boards import run
+from tests.arduino.building import run
 from tests.arduino.fleets import WIDE, WORDS, write_library, write_light_library
 
 pytestmark = [

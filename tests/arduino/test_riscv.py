@@ -11,7 +11,7 @@ import pytest
 
 from gossamer.native import FAST, FIRMWARE, core_sources, executable, fleet_sources
 from tests.arduino import riscv
-from tests.arduino.boards import HERE, chip_flags
+from tests.arduino.building import HERE, chip_flags
 from tests.arduino.fleets import write_library
 from tests.hil.idf.project import HEADERS
 

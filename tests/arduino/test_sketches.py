@@ -1,13 +1,11 @@
-"""Sketches with a fleet's library, built by Arduino's builder for a stand-in core: they learn, and name every fix."""
+"""Sketches with a fleet's library, on a stand-in core in virtual time: they learn, and name every fix."""
 
 from __future__ import annotations
 
 import gzip
 import re
+import shutil
 import struct
-import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack
 from pathlib import Path
 
 import numpy as np
@@ -15,20 +13,16 @@ import pytest
 from numpy.typing import NDArray
 
 from gossamer.cli import main
-from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
-from tests.arduino.fleets import PLANTS, write_library, write_light_library
+from tests.arduino.boards import DEFAULT_SCHEME, FILES, Board
+from tests.arduino.building import HERE, build, build_with_arduino, example, needs_core
+from tests.arduino.fleets import LESSONS, PLANTS, write_library, write_light_library
+from tests.arduino.room import Room
 from tests.docs.tutorials import BLOCK, follow
-from tests.link.test_mqtt import until
 from tests.pages import DOCS
 from tests.starts.signals import gesture, lines, write, write_blocks
 
-pytestmark = [pytest.mark.long, needs_builder]
+pytestmark = [pytest.mark.long, needs_core]
 
-LESSONS = [
-    f"{moisture + step},{15 + 3 * step},{name}"
-    for step in range(6)
-    for moisture, name in ((8, "dry"), (48, "fine"), (88, "wet"))
-]
 QUESTIONS = ["11,22", "51,22", "91,22"]
 # The first bytes that each file system leaves in a partition, by their offset.
 FILE_SYSTEMS = {
@@ -37,31 +31,6 @@ FILE_SYSTEMS = {
     "FAT": (4096, b"\xeb\xfe\x90MSDOS5.0"),
 }
 NUMBER = 2882171086 % 65534  # ESPHome's fnv1a_32bit_hash("f412fa000001")
-Plug = Callable[..., Board]
-
-
-@pytest.fixture(scope="module")
-def build(tmp_path_factory: pytest.TempPathFactory) -> Build:
-    folder = tmp_path_factory.mktemp("plants")
-    return Build(write_library(folder), folder)
-
-
-@pytest.fixture(scope="module")
-def calls(build: Build) -> Path:
-    return build.link(HERE / "Calls.ino", build.example.with_name("calls"))
-
-
-@pytest.fixture
-def plug(tmp_path: Path) -> Iterator[Plug]:
-    with ExitStack() as stack:
-
-        def plugged(program: Path | None, mac: str = "f412fa000001", scheme: str = DEFAULT_SCHEME) -> Board:
-            board = stack.enter_context(Board(tmp_path, mac, scheme))
-            if program is not None:
-                board.upload(program)
-            return board
-
-        yield plugged
 
 
 def classes(board: Board) -> list[str]:
@@ -69,17 +38,19 @@ def classes(board: Board) -> list[str]:
 
 
 def await_result(board: Board, call: str, result: int) -> None:
-    until(lambda: board.send([call]) == [str(result)], PATIENCE_S)
+    board.room.until(lambda: board.send([call]) == [str(result)])
 
 
-def test_an_untaught_board_learns_from_another_and_lessons_survive_an_upload(build: Build, plug: Plug) -> None:
-    teacher, pupil = plug(build.example), plug(build.example, "f412fa000005")
+@pytest.mark.skipif(not shutil.which("arduino-builder"), reason="arduino-builder is not installed")
+def test_an_untaught_board_learns_from_another_and_lessons_survive_an_upload(plants: Path, room: Room) -> None:
+    learn = build_with_arduino(plants, room.folder)
+    teacher, pupil = room.plug(learn), room.plug(learn)
     assert classes(pupil) == ["unknown"] * 3
     assert teacher.send(LESSONS) == [f"taught {line.split(',')[2]}" for line in LESSONS]
-    until(lambda: classes(pupil) == classes(teacher) == ["dry", "fine", "wet"], PATIENCE_S)
+    room.until(lambda: classes(pupil) == classes(teacher) == ["dry", "fine", "wet"])
     assert pupil.send(QUESTIONS)[0].endswith("peers: 1")
 
-    teacher.upload(build.example)
+    teacher.upload(learn)
     teacher.wait_for("with 18 stored samples")
     for board in teacher, pupil:
         flash = board.flash.read_bytes()
@@ -108,40 +79,33 @@ def tutorial(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def test_the_tutorial(build: Build, plug: Plug, tutorial: Path, tmp_path: Path) -> None:
+def test_the_tutorial(room: Room, tutorial: Path) -> None:
     (question, answer), lessons = (text.splitlines() for text in blocks_of_tutorial("text"))
     library = tutorial / "libraries/flowers_fleet"
-    example = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library)
-    teacher, pupil = plug(example), plug(example, "f412fa000005")
+    program = build(library, example(library))
+    teacher, pupil = room.plug(program), room.plug(program)
     _, *table = (tutorial / "flowers/data/board_0.csv").read_text("utf-8").splitlines()
     assert pupil.send([question])[0].split()[0] == answer.split()[0]
     nonsense = [",".join(map(str, row)) for row in np.random.default_rng(0).uniform(0, 20, (200, 4))]
     assert sum(not line.startswith("unknown") for line in pupil.send(nonsense)) <= 10
     assert not any(line.startswith("unknown") for line in pupil.send([row.rpartition(",")[0] for row in table]))
     assert set(lessons) <= set(table) and len(teacher.send([*lessons, "19,19,19,19,setosa"])) == 3
-    until(lambda: not pupil.send(["19,18.5,19,19"])[0].startswith("unknown"), PATIENCE_S)
+    room.until(lambda: not pupil.send(["19,18.5,19,19"])[0].startswith("unknown"))
 
 
 @pytest.mark.parametrize("chip", ["ESP32S3", "ESP32", "ESP32C3"])
-def test_the_tutorials_sensors_and_button_teach(
-    build: Build, plug: Plug, tutorial: Path, tmp_path: Path, chip: str
-) -> None:
-    (tmp_path / "own.ino").write_text(blocks_of_tutorial("cpp")[0])
-    program = build.link(tmp_path / "own.ino", tmp_path / "own", tutorial / "libraries/flowers_fleet", chip)
-    board = plug(None)
-    board.button.touch()
-    board.upload(program, {"STUB_LEVEL": "2000"})
-    until(lambda: len(board.said.splitlines()) > 3 or "ADC1" in board.said, PATIENCE_S)
-    board.upload(program, {"STUB_LEVEL": "2000"})
+def test_the_tutorials_sensors_and_button_teach(room: Room, tutorial: Path, chip: str) -> None:
+    program = build(tutorial / "libraries/flowers_fleet", blocks_of_tutorial("cpp")[0], chip)
+    board = room.plug(program, level=2000, is_pressed=True)
+    room.until(lambda: len(board.said.splitlines()) > 3)
+    board.upload(program)
     board.wait_for("stored sample")
     assert "with 0 stored" not in board.said
 
 
-def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(
-    build: Build, plug: Plug, tutorial: Path, tmp_path: Path
-) -> None:
+def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(room: Room, tutorial: Path) -> None:
     signal = np.concatenate([six_channels(name, 50, 119 if name else 400) for name in ("", "flex", "", "punch", "")])
-    (tmp_path / "own.ino").write_text(f"""
+    sketch = f"""
     const float readings[][6] = {str(signal.tolist()).replace("[", "{").replace("]", "}")};
     bool readSensor(float *channels) {{
       static int at;
@@ -149,21 +113,18 @@ def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(
       if (++at == {len(signal)}) at -= 400;
       return true;
     }}
-    // The port drops late readings, so a busy PC would lose a gesture.
-    #include "gossamer/gossamer.h"
-    extern "C" bool __wrap_gs_os_read(const gossamer_app_t *app, int16_t *out) {{ return app->read(app->ctx, out); }}
     #define teachLast(...) teachLast(__VA_ARGS__) && Serial.println("taught")
-    {blocks_of_tutorial("cpp")[1]}""")
-    board = plug(build.link(tmp_path / "own.ino", tmp_path / "own", tutorial / "libraries/wand_fleet", "ESP32C3"))
+    {blocks_of_tutorial("cpp")[1]}"""
+    board = room.plug(build(tutorial / "libraries/wand_fleet", sketch, "ESP32C3"), cores=1)
     board.wait_for("\npunch")
-    board.button.touch()
+    board.chip.is_pressed = True
     board.wait_for("\ntaught")
-    time.sleep(1)
+    room.run(1)
     assert [line for line in board.said.splitlines() if ":" not in line] == ["flex", "punch", "taught"]
 
 
 def test_gestures_start_in_a_classic_chips_memory_with_psram_or_narrow_or_blank(
-    build: Build, plug: Plug, tutorial: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    room: Room, tutorial: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def example_of(option: str) -> Path:
         project = tmp_path / re.sub(r"\W", "", option)
@@ -172,9 +133,9 @@ def test_gestures_start_in_a_classic_chips_memory_with_psram_or_narrow_or_blank(
         capsys.readouterr()
         library = tmp_path / f"{project.name}_fleet"
         assert main(["fleet", "build", str(project / "fleet.toml"), "--package=arduino", "-o", str(library)]) == 0
-        return build.link(library / "examples/Learn/Learn.ino", library / "learn", library, "ESP32")
+        return build(library, example(library), "ESP32")
 
-    board, classic = plug(None), {"STUB_LEVEL": "1", "STUB_RAM": "60000,110580,100000"}
+    board, classic = room.plug(level=1, wifi_bytes=0), {"STUB_RAM": "60000,110580,100000"}
     program = example_of("--network=wide")
     (noted,) = re.findall(r"needs ([\d,]+) bytes of RAM in one block.*PSRAM.*--network narrow", capsys.readouterr().out)
     board.upload(program, classic)
@@ -189,32 +150,31 @@ def test_gestures_start_in_a_classic_chips_memory_with_psram_or_narrow_or_blank(
         assert "classic" not in capsys.readouterr().out
 
 
-def test_a_row_is_in_flash_when_teach_returns(build: Build, plug: Plug, tmp_path: Path) -> None:
-    sketch = """#include <unistd.h>
+def test_a_row_is_in_flash_when_teach_returns(plants: Path, learn: Path, room: Room) -> None:
+    sketch = """
     void setup() {
       const float row[] = {20, 30};
       Gossamer.begin();
-      if (Gossamer.teach(row, "dry")) { _exit(0); } // as a deep sleep would
+      if (Gossamer.teach(row, "dry")) esp_deep_sleep_start();
     }
     void loop() {}"""
-    (tmp_path / "sleep.ino").write_text(sketch)
-    board = plug(build.link(tmp_path / "sleep.ino", tmp_path / "sleep"))
+    board = room.plug(build(plants, sketch))
     board.wait_for("stored samples")
-    until(lambda: not board._runs(), PATIENCE_S)
-    board.upload(build.example)
+    room.until(lambda: not board.is_awake)
+    board.upload(learn)
     board.wait_for("with 1 stored sample")
 
 
-def test_the_stored_lessons_of_a_release_are_found(build: Build, plug: Plug) -> None:
-    board = plug(None)
+def test_the_stored_lessons_of_a_release_are_found(learn: Path, room: Room) -> None:
+    board = room.plug()
     board.put(FILES.start, gzip.decompress((HERE.parent / "stored/arduino-lessons-1.bin.gz").read_bytes()))
-    board.upload(build.example)
+    board.upload(learn)
     board.wait_for("with 18 stored samples")
-    until(lambda: classes(board) == ["dry", "fine", "wet"], PATIENCE_S)
+    room.until(lambda: classes(board) == ["dry", "fine", "wet"])
 
 
-def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
-    board = plug(build.example)
+def test_a_line_that_is_no_row_is_skipped(learn: Path, room: Room) -> None:
+    board = room.plug(learn)
     wrong = ["moisture,celsius,class", "1", "1,,dry", "1,2,3,dry", "1 2", "1,2x,dry"]
     assert board.send(["\n".join([*wrong, "", " 1e1 , 2 , dry "]), '9,2,"wet"']) == ["taught dry", "taught wet"]
     assert board.said.count("send 2 numbers") == len(wrong)
@@ -222,10 +182,10 @@ def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
     board.wait_for('no class "5", dry"')
 
 
-def test_the_ide_pastes_a_table_as_one_line(build: Build, plug: Plug) -> None:
-    board = plug(build.example)
+def test_the_ide_pastes_a_table_as_one_line(learn: Path, room: Room) -> None:
+    board = room.plug(learn)
     board.type([" ".join(["moisture,celsius,class", *LESSONS, '1, 2, "wet"', "3,4,room 1", "5,6,'=a", *QUESTIONS])])
-    until(lambda: board.said.count("peers:") == len(QUESTIONS), PATIENCE_S)
+    room.until(lambda: board.said.count("peers:") == len(QUESTIONS))
     assert re.findall(r"taught (\w+)", board.said) == [*(line.split(",")[2] for line in LESSONS), "wet"]
     assert re.findall(r'no class "(.*?)"', board.said) == ["room 1", "=a"] and board.said.count("is skipped") == 1
 
@@ -234,21 +194,20 @@ def long_table(rows: int) -> list[str]:
     return [f"{row % 97}.125,{row % 37}.25,{('dry', 'fine', 'wet')[row % 3]}" for row in range(rows)]
 
 
-def test_a_uart_loses_no_row_of_a_long_table_while_flash_is_erased(build: Build, plug: Plug) -> None:
-    board = plug(None)
-    board.upload(build.example, {"STUB_BAUD": "115200"})
+def test_a_uart_loses_no_row_of_a_long_table_while_flash_is_erased(learn: Path, room: Room) -> None:
+    board = room.plug(learn, baud=115200, erase_us=70_000)
     board.wait_for("stored samples")
     assert board.send(long_table(600)) == [f"taught {line.split(',')[2]}" for line in long_table(600)]
-    assert "stub: erasing" in board.said and "stub: lost" not in board.said
+    assert board.chip.erases > 0 and board.chip.lost_bytes == 0
 
 
-def test_a_table_that_does_not_fit_the_memory_is_cut_at_a_stated_row(build: Build, plug: Plug) -> None:
-    board = plug(None)
-    board.upload(build.example, {"STUB_RAM": "100000"})
+def test_a_table_that_does_not_fit_the_memory_is_cut_at_a_stated_row(learn: Path, room: Room) -> None:
+    board = room.plug(wifi_bytes=0)
+    board.upload(learn, {"STUB_RAM": "100000"})
     board.type(long_table(3000))
     board.wait_for("fit the memory")
     (count,) = map(int, re.findall(r"first (\d+) rows", board.said))
-    until(lambda: len(re.findall("^taught", board.said, re.MULTILINE)) == count, PATIENCE_S)
+    room.until(lambda: len(re.findall("^taught", board.said, re.MULTILINE)) == count)
     assert 100 < count < 3000 and "is skipped" not in board.said
 
 
@@ -268,40 +227,40 @@ def test_a_table_that_does_not_fit_the_memory_is_cut_at_a_stated_row(build: Buil
         ("off", 1, "WIFI_STA"),
     ],
 )
-def test_a_mistake_prints_its_fix(calls: Path, plug: Plug, call: str, result: int, fix: str) -> None:
-    board = plug(calls)
+def test_a_mistake_prints_its_fix(calls: Path, room: Room, call: str, result: int, fix: str) -> None:
+    board = room.plug(calls)
     assert board.send(["begin", call]) == ["1", str(result)]
     board.wait_for(fix)
 
 
-def test_calls_before_begin_do_nothing(calls: Path, plug: Plug) -> None:
-    board = plug(calls)
+def test_calls_before_begin_do_nothing(calls: Path, room: Room) -> None:
+    board = room.plug(calls)
     assert board.send(["teach dry", "predict", "undo", "peers", "feed"]) == ["0", "-1", "0", "0", "0"]
     assert "call Gossamer.begin() in setup()" in board.said
     assert board.send(["begin", "begin", "samples"]) == ["1", "1", "0"]
 
 
-def test_a_board_without_memory_for_its_fleet_is_not_called_busy(calls: Path, plug: Plug) -> None:
-    board = plug(None)
+def test_a_board_without_memory_for_its_fleet_is_not_called_busy(calls: Path, room: Room) -> None:
+    board = room.plug(wifi_bytes=0)
     board.upload(calls, {"STUB_RAM": "17000,5000"})  # Only the inbox fits.
     assert board.send(["begin", "teach dry"]) == ["0", "0"]
     assert "not enough free RAM; enable Tools > PSRAM" in board.said
     assert "the board could not start" in board.said and "busy" not in board.said
 
 
-def test_a_lesson_is_taken_back(calls: Path, plug: Plug) -> None:
-    board = plug(calls)
+def test_a_lesson_is_taken_back(calls: Path, room: Room) -> None:
+    board = room.plug(calls)
     assert board.send(["begin", "teach dry", "teach-number 2"]) == ["1"] * 3
     await_result(board, "samples", 2)
     assert board.send(["undo"]) == ["1"]
     await_result(board, "samples", 1)
 
 
-def test_a_board_forgets_its_own_lessons_and_those_of_another(build: Build, plug: Plug, tmp_path: Path) -> None:
+def test_a_board_forgets_its_own_lessons_and_those_of_another(room: Room, tmp_path: Path) -> None:
     """A board withdraws only the lessons that it has heard of. With means, its answers show at once that it has."""
     library = write_library(tmp_path, PLANTS + "[model]\nlayers = [2, 3]\nmeans = true\n")
-    calls = build.link(HERE / "Calls.ino", tmp_path / "calls", library)
-    board, other = plug(calls), plug(calls, "f412fa000005")
+    calls = build(library)
+    board, other = room.plug(calls), room.plug(calls)
     assert board.send(["begin", "teach dry", "teach-other 2"]) == ["1"] * 3
     assert other.send(["begin", "teach fine", "teach-other 1"]) == ["1"] * 3
     for one in board, other:
@@ -316,9 +275,9 @@ def test_a_board_forgets_its_own_lessons_and_those_of_another(build: Build, plug
     await_result(board, "samples", 0)
 
 
-def test_classes_that_are_named_by_numbers_have_those_numbers(build: Build, plug: Plug, tmp_path: Path) -> None:
+def test_classes_that_are_named_by_numbers_have_those_numbers(room: Room, tmp_path: Path) -> None:
     text = PLANTS.replace('"dry", "fine", "wet"', '"1", "2", "5"') + '[model]\nkind = "examples"\n'
-    board = plug(build.link(HERE / "Calls.ino", tmp_path / "calls", write_library(tmp_path, text)))
+    board = room.plug(build(write_library(tmp_path, text)))
     assert board.send(["begin", "teach-number 0", "teach-number 5", "teach-far"]) == ["1", "0", "1", "0"]
     assert "from 1 to 5" in board.said
     assert board.send(["teach-other 1"]) == ["1"]
@@ -326,20 +285,20 @@ def test_classes_that_are_named_by_numbers_have_those_numbers(build: Build, plug
 
 
 @pytest.mark.parametrize("files", ["spiffs, data, spiffs, 0x3d0000, 0x20000,", ""])
-def test_a_scheme_without_room_is_refused(calls: Path, plug: Plug, files: str) -> None:
-    board = plug(calls, scheme=f"app0, app, ota_0, 0x10000, 0x1e0000,\n{files}\n")
+def test_a_scheme_without_room_is_refused(calls: Path, room: Room, files: str) -> None:
+    board = room.plug(calls, scheme=f"app0, app, ota_0, 0x10000, 0x1e0000,\n{files}\n")
     assert board.send(["begin", "teach dry"]) == ["0", "0"]
     assert "Tools > Partition Scheme" in board.said and set(board.flash.read_bytes()) == {0xFF}
 
 
 @pytest.mark.parametrize("system", FILE_SYSTEMS)
 def test_files_are_left_alone_and_the_offered_table_has_room_for_both(
-    build: Build, calls: Path, plug: Plug, system: str
+    plants: Path, calls: Path, room: Room, system: str
 ) -> None:
     offset, data = FILE_SYSTEMS[system]
     scheme = DEFAULT_SCHEME.replace("data, spiffs", "data, fat") if system == "FAT" else DEFAULT_SCHEME
-    refusing = plug(None, scheme=scheme)
-    working = plug(None, "f412fa000005", (build.library / "extras/partitions.csv").read_text())
+    refusing = room.plug(None, scheme=scheme)
+    working = room.plug(None, (plants / "extras/partitions.csv").read_text())
     working.put(0x150000, b"\xe9an earlier program")
     for board in refusing, working:
         board.put(FILES.start + offset, data)
@@ -354,8 +313,8 @@ def test_files_are_left_alone_and_the_offered_table_has_room_for_both(
 
 
 @pytest.mark.parametrize("system", FILE_SYSTEMS)
-def test_a_sketch_that_formats_the_partition_later_keeps_its_files(calls: Path, plug: Plug, system: str) -> None:
-    board = plug(calls)
+def test_a_sketch_that_formats_the_partition_later_keeps_its_files(calls: Path, room: Room, system: str) -> None:
+    board = room.plug(calls)
     assert board.send(["begin"]) == ["1"]
     offset, data = FILE_SYSTEMS[system]
     board.put(FILES.start + offset // 4096 * 4096, b"\xff" * 4096)
@@ -368,31 +327,31 @@ def test_a_sketch_that_formats_the_partition_later_keeps_its_files(calls: Path, 
     assert board.flash.read_bytes() == before and "`samples` partition" not in board.said
 
 
-def test_a_claim_that_a_power_cut_interrupted_is_completed(calls: Path, plug: Plug) -> None:
-    board = plug(None)
+def test_a_claim_that_a_power_cut_interrupted_is_completed(calls: Path, room: Room) -> None:
+    board = room.plug()
     board.put(FILES.start, b"Gossamer les")
     board.upload(calls)
     assert board.send(["begin"]) == ["1"]
 
 
 @pytest.mark.parametrize("order", [["join", "begin"], ["begin", "join"]])
-def test_a_sketch_may_join_a_network(calls: Path, plug: Plug, order: list[str]) -> None:
-    board, other = plug(calls), plug(calls, "f412fa000005")
-    assert board.send(order) == ["1", "1"] and "Gossamer.setChannel(6)" in board.said
+def test_a_sketch_may_join_a_network(calls: Path, room: Room, order: list[str]) -> None:
+    board, other = room.plug(calls), room.plug(calls)
+    assert board.send(order) == ["1", "1"]
+    board.wait_for("Gossamer.setChannel(6)", 1)
     assert other.send(["channel 14", "begin", "channel 6", "begin"]) == ["1", "0", "1", "1"]
     assert "from 1 to 11" in other.said and "runs on channel 6" in other.said
     await_result(board, "peers", 1)
 
 
-def test_the_transmit_power_can_be_lowered(calls: Path, plug: Plug) -> None:
-    board = plug(calls)
+def test_the_transmit_power_can_be_lowered(calls: Path, room: Room) -> None:
+    board = room.plug(calls)
     assert board.send(["power 72", "begin", "power 8", "begin"]) == ["1", "0", "1", "1"]
-    assert "2 to 20 dBm" in board.said and re.findall(r"(\d+) quarters", board.said) == ["32"]
+    assert "2 to 20 dBm" in board.said and board.chip.power == 32
 
 
-def test_a_radio_that_cannot_send_says_so_once(calls: Path, plug: Plug) -> None:
-    mute, other = plug(None), plug(calls, "f412fa000005")
-    mute.upload(calls, {"STUB_SEND_FAILS": "1"})
+def test_a_radio_that_cannot_send_says_so_once(calls: Path, room: Room) -> None:
+    mute, other = room.plug(calls, cannot_send=True), room.plug(calls)
     assert mute.send(["begin"]) == ["1"] and other.send(["begin", "teach dry", "teach-other 2"]) == ["1"] * 3
     mute.wait_for("ESP-NOW cannot send")
     assert mute.send(["teach dry", "teach-other 2"]) == ["1", "1"]
@@ -400,50 +359,50 @@ def test_a_radio_that_cannot_send_says_so_once(calls: Path, plug: Plug) -> None:
     assert mute.said.count("cannot send") == 1 and "cannot send" not in other.said
 
 
-def test_a_board_with_another_fleet_file_is_reported(build: Build, calls: Path, plug: Plug, tmp_path: Path) -> None:
+def test_a_board_with_another_fleet_file_is_reported(calls: Path, room: Room, tmp_path: Path) -> None:
     other = write_library(tmp_path, PLANTS.replace('"wet"', '"soaked"'))
-    boards = plug(calls), plug(build.link(HERE / "Calls.ino", tmp_path / "other", other), "f412fa000005")
+    boards = room.plug(calls), room.plug(build(other))
     for board in boards:
         assert board.send(["begin"]) == ["1"]
-    until(lambda: any("upload to both with the same library" in board.said for board in boards), PATIENCE_S)
+    room.until(lambda: any("upload to both with the same library" in board.said for board in boards))
     assert [board.send(["peers"]) for board in boards] == [["0"], ["0"]]
 
 
-def test_numbers_come_from_the_address_and_twins_are_reported(calls: Path, plug: Plug) -> None:
-    first, second = plug(calls), plug(calls, "f412fa000005")
+def test_numbers_come_from_the_address_and_twins_are_reported(calls: Path, room: Room) -> None:
+    first, second = room.plug(calls), room.plug(calls)
     first.send(["begin"])
     assert f"board {NUMBER} of the fleet plants" in first.said
     second.send([f"number {NUMBER}", "begin"])
-    until(lambda: "Gossamer.setNumber() with another number" in first.said + second.said, PATIENCE_S)
+    room.until(lambda: "Gossamer.setNumber() with another number" in first.said + second.said)
 
 
-def test_the_example_for_a_signal_learns_from_its_sensor(build: Build, plug: Plug, tmp_path: Path) -> None:
+def test_the_example_for_a_signal_learns_from_its_sensor(room: Room, tmp_path: Path) -> None:
     library = write_light_library(tmp_path)
-    program, board = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library), plug(None)
-    for name, level in ("dark", "100"), ("bright", "3000"):
-        board.upload(program, {"STUB_LEVEL": level})
+    program, board = build(library, example(library)), room.plug()
+    for name, level in ("dark", 100), ("bright", 3000):
+        board.chip.level = level
+        board.upload(program)
         board.wait_for("%)")
         board.type([name])
         board.wait_for(f"taught {name}")
         if name == "dark":  # With one class, there is no answer to wait for.
             board.wait_for("all samples are of one class")
     board.wait_for("bright (")
-    board.upload(program, {"STUB_LEVEL": "200"})
+    board.chip.level = 200
+    board.upload(program)
     board.wait_for("dark (")
     assert "bright (" not in board.said
 
 
-def test_a_sketch_passes_floats_and_gets_one_answer_per_gesture(build: Build, plug: Plug, tmp_path: Path) -> None:
+def test_a_sketch_passes_floats_and_gets_one_answer_per_gesture(room: Room, tmp_path: Path) -> None:
     project, library = tmp_path / "moves", tmp_path / "moves_fleet"
     assert main(["new", str(project), "--from", "arduino", str(write_blocks(tmp_path / "in"))]) == 0
     assert main(["fleet", "build", str(project / "fleet.toml"), "--package", "arduino", "-o", str(library)]) == 0
-    example = library / "examples/Learn/Learn.ino"
-    assert len(example.read_text().splitlines()) < 30
-    in_counts = plug(None)
-    in_counts.upload(build.link(example, tmp_path / "learn", library), {"STUB_LEVEL": "2000"})
+    assert len(example(library).read_text().splitlines()) < 30
+    in_counts = room.plug(build(library, example(library)), level=2000)
 
     signal = np.concatenate([gesture(name, 50, 60 if name else 200) for name in ("", "wave", "", "poke", "")])
-    (tmp_path / "own.ino").write_text(f"""
+    sketch = f"""
     const float readings[][3] = {str(signal.tolist()).replace("[", "{").replace("]", "}")};
     void setup() {{
       Serial.begin(115200);
@@ -456,8 +415,8 @@ def test_a_sketch_passes_floats_and_gets_one_answer_per_gesture(build: Build, pl
       }}
       Serial.println("end");
     }}
-    void loop() {{ delay(100); }}""")
-    board = plug(build.link(tmp_path / "own.ino", tmp_path / "own", library), "f412fa000005")
+    void loop() {{ delay(100); }}"""
+    board = room.plug(build(library, sketch))
     board.wait_for("\nend")
     assert [line for line in board.said.splitlines() if ":" not in line] == ["wave 1", "poke 1", "end"]
     in_counts.wait_for("in the unit")

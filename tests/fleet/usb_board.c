@@ -43,11 +43,6 @@ __attribute__((constructor)) static void boot(void)
     signal(SIGSEGV, panic);
 }
 
-esp_reset_reason_t esp_reset_reason(void)
-{
-    return (esp_reset_reason_t)atoi(stub_environment("STUB_RESET_REASON"));
-}
-
 void vPortEnterCritical(portMUX_TYPE *lock)
 {
     pthread_mutex_lock(&critical);

@@ -1,4 +1,4 @@
-// What the tests' sketches and the library use of arduino-esp32's header of this name, written anew. Serial is stdin and stdout.
+// What the tests' sketches and the library use of arduino-esp32's header of this name, written anew.
 #pragma once
 
 #include <stdint.h>
@@ -8,6 +8,7 @@
 
 extern "C" {
 #include "esp_err.h"
+#include "esp_sleep.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/queue.h"
 #include "freertos/task.h"
@@ -57,6 +58,9 @@ class Stream
     void begin(unsigned long)
     {
     }
+    void flush()
+    {
+    }
     void setRxBufferSize(size_t bytes);
     int available();
     int read();
@@ -93,6 +97,7 @@ constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 10;
 
 uint16_t stub_analog_level(bool is_adc1);
 bool stub_is_boot_pressed();
+bool stub_read_signal(float *reading, size_t channels, unsigned rate_hz); // what Board.play was given
 
 static inline uint16_t analogRead(int pin)
 {

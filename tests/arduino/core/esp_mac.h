@@ -1,4 +1,4 @@
-/* What the library uses of ESP-IDF 5.x's header of this name, written anew. STUB_MAC is the address, as a number. */
+/* What the library uses of ESP-IDF 5.x's header of this name, written anew. */
 #pragma once
 
 #include <Arduino.h>

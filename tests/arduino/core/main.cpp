@@ -1,67 +1,96 @@
-// The stand-in for arduino-esp32, on top of the stand-ins for ESP-IDF in tests/hil/idf/stubs.
-#include <Arduino.h>
-#include <WiFi.h>
-#include <stdarg.h>
-#include <stdlib.h>
+// The stand-in for arduino-esp32: starts, deep sleep and the loop. Each start is a child process, so it has fresh memory.
+#include <fcntl.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-#include "esp_mac.h"
+#include "parts.h"
+#include "psa/crypto.h"
 
 extern "C" {
-#include "esp_wifi.h"
-#include "stub.h"
+#include "esp_log.h"
 }
 
-constexpr int LOOP_CORE = 1; // The core and the priority of Arduino's loop task.
-constexpr unsigned LOOP_PRIORITY = 1;
-constexpr uint8_t NETWORK_CHANNEL = 6;
+constexpr int64_t SHORTEST_LOOP_US = 100;
+constexpr int64_t IDLE_LOOP_US = 10000;
+constexpr size_t RTC_BYTES = 8192;
 
-Stream Serial;
-WiFiClass WiFi;
+extern char __start_rtc_data[] __attribute__((weak)), __stop_rtc_data[] __attribute__((weak));
 
-static wifi_mode_t radio_mode;
-static uint8_t radio_channel = 1;
-static bool is_announcing; // The core's event task may still be calling the handlers of the radio's start.
-static bool is_joined;
-static bool may_sleep = true;
-static void (*handlers[ARDUINO_EVENT_MAX])(arduino_event_id_t);
+chip_t *chip;
+static void *rtc_memory;
+static int64_t sleep_us = NEVER;
 
-static void require(bool holds, const char *otherwise)
+static void run_sketch(void *)
 {
-    if (!holds) {
-        fprintf(stderr, "stub: %s\n", otherwise);
-        _exit(EXIT_FAILURE);
-    }
-}
-
-extern "C" {
-
-void app_main()
-{
+    chip_compute(chip->boot_us);
     setup();
     for (;;) {
+        const int64_t began_us = chip->now_us;
         loop();
+        if (chip->now_us == began_us) { // A loop that only polls would stop the clock.
+            tasks::await(began_us + (Serial.available() ? SHORTEST_LOOP_US : IDLE_LOOP_US));
+        }
     }
 }
 
-BaseType_t xPortGetCoreID()
+static void boot()
 {
-    return LOOP_CORE;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    const int64_t now_us = room::await_turn();
+    chip->now_us = std::max(chip->now_us, now_us);
+    ++chip->boots;
+    if (chip->reset_reason == ESP_RST_DEEPSLEEP && __start_rtc_data) {
+        memcpy(__start_rtc_data, rtc_memory, __stop_rtc_data - __start_rtc_data);
+    }
+    room::take_news();
+    xTaskCreatePinnedToCore(run_sketch, "loop", 0, nullptr, tasks::LOOP_PRIORITY, nullptr, tasks::LOOP_CORE);
+    tasks::run();
 }
 
-UBaseType_t uxTaskPriorityGet(TaskHandle_t)
+int main()
 {
-    return gettid() == getpid() ? LOOP_PRIORITY : 0;
+    const int file = open(stub_environment("STUB_CHIP"), O_RDWR);
+    chip = static_cast<chip_t *>(mmap(nullptr, sizeof *chip, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0));
+    rtc_memory = mmap(nullptr, RTC_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    require(chip != MAP_FAILED && rtc_memory != MAP_FAILED, "the chip's memory cannot be mapped");
+    psa_crypto_init(); // This saves each start the time.
+    int status = 0;
+    while (status == 0) {
+        if (fork() == 0) {
+            boot();
+        }
+        require(wait(&status) > 0, "the board cannot start");
+    }
+    stub_fail(WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "the board has stopped");
 }
 
-__typeof__(xTaskCreatePinnedToCore) __real_xTaskCreatePinnedToCore;
-
-BaseType_t __wrap_xTaskCreatePinnedToCore(TaskFunction_t code, const char *name, uint32_t stack_bytes, void *argument,
-                                          UBaseType_t priority, TaskHandle_t *task, BaseType_t core)
+void stub_fail(const char *what)
 {
-    require(core != LOOP_CORE || priority >= LOOP_PRIORITY, "a loop() without a delay would starve this task");
-    return __real_xTaskCreatePinnedToCore(code, name, stack_bytes, argument, priority, task, core);
+    chip_report("fault", 0, what, strlen(what));
+    fflush(stdout);
+    _exit(EXIT_FAILURE);
 }
+
+const char *stub_environment(const char *name)
+{
+    require(getenv(name), name);
+    return getenv(name);
+}
+
+// Arduino's builds drop ESP-IDF's log.
+void gs_pc_log(char, const char *, const char *, ...)
+{
+}
+
+const char *esp_err_to_name(esp_err_t code)
+{
+    static char name[16];
+    snprintf(name, sizeof name, "0x%x", code);
+    return name;
 }
 
 unsigned long millis()
@@ -72,115 +101,34 @@ unsigned long millis()
 void delay(uint32_t ms)
 {
     vTaskDelay(ms);
-    is_announcing = false;
 }
 
-bool stub_is_boot_pressed()
+esp_reset_reason_t esp_reset_reason()
 {
-    return access((std::string(stub_environment("STUB_MAC")) + ".boot").c_str(), F_OK) == 0;
+    return static_cast<esp_reset_reason_t>(chip->reset_reason);
 }
 
-// Every pin has the level STUB_LEVEL, and a little noise.
-uint16_t stub_analog_level(bool is_adc1)
+void esp_restart()
 {
-    require(is_adc1, "beside Wi-Fi, only the pins of ADC1 can be measured");
-    return static_cast<uint16_t>(atoi(stub_environment("STUB_LEVEL")) + rand() % 8);
+    room::power_down(ESP_RST_SW, chip->now_us);
 }
 
-esp_err_t esp_read_mac(uint8_t *mac, esp_mac_type_t)
+esp_err_t esp_sleep_enable_timer_wakeup(uint64_t time_in_us)
 {
-    const unsigned long long address = strtoull(stub_environment("STUB_MAC"), nullptr, 16);
-    for (int i = 0; i < 6; ++i) {
-        mac[i] = static_cast<uint8_t>(address >> (40 - 8 * i));
-    }
+    sleep_us = time_in_us;
     return ESP_OK;
 }
 
-esp_err_t esp_wifi_set_max_tx_power(int8_t power)
+void esp_deep_sleep_start()
 {
-    dprintf(STDERR_FILENO, "stub: %d quarters of a dBm\n", power);
-    return radio_mode == WIFI_MODE_NULL ? ESP_FAIL : ESP_OK;
-}
-
-size_t Stream::write(const uint8_t *bytes, size_t len)
-{
-    return static_cast<size_t>(::write(STDOUT_FILENO, bytes, len));
-}
-
-size_t Stream::printf(const char *format, ...)
-{
-    va_list more;
-    va_start(more, format);
-    const int len = vdprintf(STDOUT_FILENO, format, more);
-    va_end(more);
-    return static_cast<size_t>(len);
-}
-
-static void post(arduino_event_id_t event)
-{
-    if (handlers[event]) {
-        handlers[event](event);
+    if (__start_rtc_data) {
+        memcpy(rtc_memory, __start_rtc_data, __stop_rtc_data - __start_rtc_data);
     }
+    room::power_down(ESP_RST_DEEPSLEEP, sleep_us == NEVER ? NEVER : chip->now_us + sleep_us);
 }
 
-bool WiFiClass::mode(wifi_mode_t mode)
+void esp_deep_sleep(uint64_t time_in_us)
 {
-    const bool stops = (radio_mode & WIFI_MODE_STA) && !(mode & WIFI_MODE_STA);
-    is_announcing = is_announcing || (radio_mode == WIFI_MODE_NULL && mode != WIFI_MODE_NULL);
-    radio_mode = mode;
-    if (stops) {
-        is_joined = false;
-        post(ARDUINO_EVENT_WIFI_STA_STOP);
-    }
-    return mode == WIFI_MODE_NULL || stub_start_radio();
-}
-
-wifi_mode_t WiFiClass::getMode()
-{
-    return radio_mode;
-}
-
-bool WiFiClass::enableSTA(bool enable)
-{
-    return mode(static_cast<wifi_mode_t>(enable ? radio_mode | WIFI_MODE_STA : radio_mode & ~WIFI_MODE_STA));
-}
-
-bool WiFiClass::setSleep(bool sleeps)
-{
-    may_sleep = sleeps;
-    return true;
-}
-
-int WiFiClass::setChannel(uint8_t channel)
-{
-    require(!is_joined, "another channel would end the sketch's connection");
-    if (radio_mode == WIFI_MODE_NULL || channel < 1 || channel > 11) {
-        return ESP_FAIL;
-    }
-    radio_channel = channel;
-    return ESP_OK;
-}
-
-int32_t WiFiClass::channel()
-{
-    require(!is_joined || !may_sleep, "a station that sleeps misses frames");
-    return radio_channel;
-}
-
-void WiFiClass::begin(const char *, const char *)
-{
-    is_joined = enableSTA(true);
-    radio_channel = NETWORK_CHANNEL;
-    post(ARDUINO_EVENT_WIFI_STA_CONNECTED);
-}
-
-bool WiFiClass::isConnected()
-{
-    return is_joined;
-}
-
-void WiFiClass::onEvent(void (*handler)(arduino_event_id_t), arduino_event_id_t event)
-{
-    require(!is_announcing, "a new handler would move the list that the event task is walking");
-    handlers[event] = handler;
+    esp_sleep_enable_timer_wakeup(time_in_us);
+    esp_deep_sleep_start();
 }

@@ -1,91 +1,37 @@
-// Serial's input. With STUB_BAUD, stdin arrives as on a UART: at that rate, and without flow control. Bytes are lost if the
-// sketch's buffer is full, or if more than the hardware's FIFO holds arrive while flash is erased.
-#include <Arduino.h>
-#include <poll.h>
-#include <stdlib.h>
-#include <sys/ioctl.h>
-#include <unistd.h>
+// Serial. With a baud rate, typed text arrives as on a UART: at that rate, and without flow control. Bytes are lost if the
+// sketch's buffer is full, or if more than the hardware's FIFO holds arrive while the flash stops the tasks.
+#include <stdarg.h>
 
-#include <atomic>
-#include <deque>
-#include <mutex>
-#include <thread>
-
-extern "C" {
-#include "esp_partition.h"
-}
+#include "parts.h"
 
 constexpr size_t FIFO_BYTES = 128;
-constexpr unsigned ERASE_US = 70000;
-constexpr size_t PIECE_BYTES = 32;
+constexpr int64_t BITS_PER_BYTE = 10;
 
-static std::mutex lock;
-static std::deque<char> received;
-static std::atomic<size_t> buffer_bytes{256};
-static std::atomic<bool> is_erasing;
-static bool is_piece_under_way;
+Stream Serial;
 
-// Wait for the next bytes of stdin, and return their number.
-static ssize_t take_piece(char *piece)
+static std::string on_wire;
+static int64_t wire_us; // when its first byte began
+static std::string received;
+static size_t buffer_bytes = 256;
+
+void uart::type(const std::string &text)
 {
-    pollfd input = {STDIN_FILENO, POLLIN, 0};
-    while (poll(&input, 1, -1) < 1) {
+    wire_us = on_wire.empty() ? chip->now_us : wire_us;
+    (chip->baud ? on_wire : received) += text;
+}
+
+void uart::catch_up(bool was_stalled)
+{
+    if (on_wire.empty()) {
+        return;
     }
-    const std::lock_guard<std::mutex> held(lock);
-    const ssize_t len = read(STDIN_FILENO, piece, PIECE_BYTES);
-    is_piece_under_way = len > 0;
-    return len;
-}
-
-static void receive(unsigned baud)
-{
-    char piece[PIECE_BYTES];
-    size_t in_fifo = 0;
-    for (ssize_t len; (len = take_piece(piece)) > 0;) {
-        usleep(baud ? len * 10000000u / baud : 0);
-        const std::lock_guard<std::mutex> held(lock);
-        is_piece_under_way = false;
-        in_fifo = is_erasing ? in_fifo + len : 0;
-        if (baud && (in_fifo > FIFO_BYTES || received.size() + len > buffer_bytes)) {
-            dprintf(STDERR_FILENO, "stub: lost %zd bytes\n", len);
-        } else {
-            received.insert(received.end(), piece, piece + len);
-        }
-    }
-}
-
-extern "C" {
-__typeof__(esp_partition_erase_range) __real_esp_partition_erase_range;
-
-esp_err_t __wrap_esp_partition_erase_range(const esp_partition_t *partition, size_t offset, size_t size)
-{
-    if (getenv("STUB_BAUD")) {
-        dprintf(STDERR_FILENO, "stub: erasing\n");
-        is_erasing = true;
-        usleep(ERASE_US);
-        is_erasing = false;
-    }
-    return __real_esp_partition_erase_range(partition, offset, size);
-}
-}
-
-static bool is_next_byte_late()
-{
-    const std::lock_guard<std::mutex> held(lock);
-    int unread = 0;
-    return received.empty() && (is_piece_under_way || (ioctl(STDIN_FILENO, FIONREAD, &unread) == 0 && unread > 0));
-}
-
-// A busy PC may hold the receiving thread up. This waits for it, so that the sketch sees no pause that a UART would not have.
-static int count_received()
-{
-    static std::once_flag started;
-    std::call_once(started, [] { std::thread(receive, getenv("STUB_BAUD") ? atoi(getenv("STUB_BAUD")) : 0).detach(); });
-    while (is_next_byte_late()) {
-        usleep(500);
-    }
-    const std::lock_guard<std::mutex> held(lock);
-    return static_cast<int>(received.size());
+    const int64_t byte_us = BITS_PER_BYTE * 1000000 / chip->baud;
+    const size_t arrived = std::min<size_t>(on_wire.size(), (chip->now_us - wire_us) / byte_us);
+    const size_t kept = std::min(was_stalled ? std::min(arrived, FIFO_BYTES) : arrived, buffer_bytes - received.size());
+    received.append(on_wire, 0, kept);
+    on_wire.erase(0, arrived);
+    wire_us += arrived * byte_us;
+    chip->lost_bytes += arrived - kept;
 }
 
 void Stream::setRxBufferSize(size_t bytes)
@@ -95,32 +41,49 @@ void Stream::setRxBufferSize(size_t bytes)
 
 int Stream::available()
 {
-    if (!count_received()) {
-        usleep(5000); // An idle sketch leaves the processor to the other tests.
-    }
-    return count_received();
+    uart::catch_up(false);
+    return static_cast<int>(received.size());
 }
 
 int Stream::read()
 {
-    const std::lock_guard<std::mutex> held(lock);
-    if (received.empty()) {
+    if (!available()) {
         return -1;
     }
     const unsigned char next = received.front();
-    received.pop_front();
+    received.erase(0, 1);
     return next;
 }
 
+// Arduino's gives up after a second. This one waits, so that an idle sketch costs the tests nothing.
 String Stream::readStringUntil(char end)
 {
     for (String line;;) {
-        if (available()) {
-            const char next = static_cast<char>(read());
-            if (next == end) {
-                return line;
-            }
-            line += next;
+        tasks::await(NEVER, [](void *) { return !received.empty() || !on_wire.empty(); });
+        const int next = read();
+        if (next == end) {
+            return line;
+        }
+        if (next < 0) {
+            delay(1);
+        } else {
+            line += static_cast<char>(next);
         }
     }
+}
+
+size_t Stream::write(const uint8_t *bytes, size_t len)
+{
+    chip_report("print", chip->now_us, bytes, len);
+    return len;
+}
+
+size_t Stream::printf(const char *format, ...)
+{
+    char text[1024];
+    va_list more;
+    va_start(more, format);
+    const size_t len = vsnprintf(text, sizeof text, format, more);
+    va_end(more);
+    return write(reinterpret_cast<const uint8_t *>(text), std::min(len, sizeof text - 1));
 }

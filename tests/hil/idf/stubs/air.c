@@ -22,11 +22,12 @@ typedef struct {
 } in_the_air_t;
 
 static int radio = -1;
+static bool is_open;
 static uint8_t own[6];
 static uint8_t peers[ESP_NOW_MAX_TOTAL_PEER_NUM][6];
 static size_t n_peers;
 static uint32_t broadcasts;
-static esp_now_recv_cb_t on_receive;
+static _Atomic esp_now_recv_cb_t on_receive;
 static esp_now_send_cb_t on_sent;
 
 static void name(const uint8_t *mac, struct sockaddr_un *address)
@@ -42,9 +43,10 @@ static void *listen_to_air(void *arg)
     for (;;) {
         in_the_air_t message;
         const ssize_t got = recv(radio, &message, sizeof message, 0);
-        if (got > 12 && on_receive) {
+        const esp_now_recv_cb_t receive = on_receive;
+        if (got > 12 && receive && stub_has_radio()) {
             esp_now_recv_info_t info = {.src_addr = message.src, .des_addr = message.dst};
-            on_receive(&info, message.data, (int)(got - 12));
+            receive(&info, message.data, (int)(got - 12));
         }
     }
     return NULL;
@@ -54,6 +56,10 @@ esp_err_t esp_now_init(void)
 {
     struct sockaddr_un address;
     pthread_t thread;
+    is_open = true;
+    if (radio >= 0) {
+        return ESP_OK;
+    }
     const uint32_t number = esp_random();
     memcpy(own, &number, sizeof number);
     own[0] = 2;
@@ -63,6 +69,25 @@ esp_err_t esp_now_init(void)
         return ESP_FAIL;
     }
     return pthread_create(&thread, NULL, listen_to_air, NULL) == 0 ? ESP_OK : ESP_FAIL;
+}
+
+esp_err_t esp_now_deinit(void)
+{
+    on_receive = NULL;
+    on_sent = NULL;
+    n_peers = 0;
+    is_open = false;
+    return ESP_OK;
+}
+
+esp_err_t esp_now_unregister_recv_cb(void)
+{
+    return esp_now_register_recv_cb(NULL);
+}
+
+esp_err_t esp_now_unregister_send_cb(void)
+{
+    return esp_now_register_send_cb(NULL);
 }
 
 esp_err_t esp_now_register_recv_cb(esp_now_recv_cb_t cb)
@@ -96,6 +121,12 @@ esp_err_t esp_now_add_peer(const esp_now_peer_info_t *peer)
     }
     memcpy(peers[n_peers++], peer->peer_addr, 6);
     return ESP_OK;
+}
+
+esp_err_t esp_now_get_peer_num(esp_now_peer_num_t *num)
+{
+    *num = (esp_now_peer_num_t){.total_num = (int)n_peers};
+    return is_open ? ESP_OK : ESP_ERR_ESPNOW_NOT_INIT;
 }
 
 esp_err_t esp_now_del_peer(const uint8_t *peer_addr)
@@ -149,8 +180,8 @@ esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len
 {
     in_the_air_t message;
     static const uint8_t everybody[6] = {0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF};
-    if (getenv("STUB_SEND_FAILS")) {
-        return ESP_FAIL;
+    if (!stub_has_radio()) {
+        return ESP_ERR_ESPNOW_IF;
     }
     if (find(peer_addr) == n_peers || len > sizeof message.data) {
         return ESP_ERR_ESPNOW_NOT_FOUND;
@@ -165,6 +196,8 @@ esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len
         name(peer_addr, &address);
         put(&address, &message, len);
     }
-    tell_sent(message.dst);
+    if (on_sent) {
+        tell_sent(message.dst);
+    }
     return ESP_OK;
 }

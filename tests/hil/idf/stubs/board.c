@@ -1,26 +1,20 @@
-/* The rest of a board: log, flash, NVS, restart; and the program's begin.
+/* The rest of a board: log, NVS, restart; and the program's begin.
 
-   STUB_FLASH: a file, the whole flash. STUB_PARTITIONS: the project's partitions.csv. STUB_NVS: a file of the form that
-   ESP-IDF's nvs_partition_gen reads; none: NVS is empty. */
-#include <fcntl.h>
-#include <pthread.h>
+   STUB_NVS: a file of the form that ESP-IDF's nvs_partition_gen reads; none: NVS is empty. */
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/signal.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "bootloader_random.h"
 #include "esp_cpu.h"
 #include "esp_log.h"
-#include "esp_partition.h"
 #include "esp_random.h"
 #include "esp_system.h"
 #include "esp_timer.h"
@@ -28,8 +22,7 @@
 #include "nvs_flash.h"
 #include "stub.h"
 
-#define RESTARTED 42 /* the exit code of a board that restarts */
-#define SECTOR 4096u
+#define RESTARTED 42     /* the exit code of a board that restarts */
 #define CONSOLE_US 50000 /* that a console with a driver may hold a line */
 
 void app_main(void);
@@ -43,7 +36,7 @@ int main(void)
     }
 }
 
-static _Noreturn void fail(const char *what)
+void stub_fail(const char *what)
 {
     fprintf(stderr, "stub: %s\n", what);
     _exit(EXIT_FAILURE);
@@ -53,7 +46,7 @@ const char *stub_environment(const char *name)
 {
     const char *value = getenv(name);
     if (!value) {
-        fail(name);
+        stub_fail(name);
     }
     return value;
 }
@@ -86,7 +79,7 @@ const char *esp_err_to_name(esp_err_t code)
 }
 
 /* Random numbers are as good as the noise: without any, each start of a chip may have the same. */
-static bool has_radio;
+static atomic_bool has_radio;
 static atomic_bool has_converter;
 static atomic_bool app_has_converter;
 
@@ -96,19 +89,32 @@ bool stub_start_radio(void)
     return !has_converter;
 }
 
+void stub_stop_radio(void)
+{
+    has_radio = false;
+}
+
+bool stub_has_radio(void)
+{
+    return has_radio;
+}
+
 void stub_use_converter(void)
 {
     app_has_converter = true;
     if (has_converter) {
-        fail("the application uses the ADC while it is a source of noise");
+        stub_fail("the application uses the ADC while it is a source of noise");
     }
 }
 
 void bootloader_random_enable(void)
 {
     has_converter = true;
+    if (has_radio) {
+        stub_fail("the ADC is made a source of noise while the radio is on");
+    }
     if (app_has_converter) {
-        fail("the ADC is taken from the application");
+        stub_fail("the ADC is taken from the application");
     }
 }
 
@@ -123,7 +129,7 @@ void esp_fill_random(void *buf, size_t len)
         ESP_LOGE("stub", "numbers without noise");
     }
     if (getrandom(buf, len, 0) != (ssize_t)len) {
-        fail("getrandom");
+        stub_fail("getrandom");
     }
 }
 
@@ -141,129 +147,18 @@ esp_cpu_cycle_count_t esp_cpu_get_cycle_count(void)
     return (uint32_t)((uint64_t)now.tv_sec * 240000000u + (uint64_t)now.tv_nsec * 240u / 1000u);
 }
 
+esp_reset_reason_t esp_reset_reason(void)
+{
+    const char *reason = getenv("STUB_RESET_REASON");
+    return reason ? (esp_reset_reason_t)atoi(reason) : ESP_RST_POWERON;
+}
+
 void esp_restart(void)
 {
     if (esp_timer_get_time() - logged_us < CONSOLE_US) {
-        fail("the restart lost the last line of the log");
+        stub_fail("the restart lost the last line of the log");
     }
     _exit(RESTARTED);
-}
-
-/* --- flash ------------------------------------------------------------------------------------------------------ */
-
-#define PARTITIONS 16
-
-static esp_partition_t partitions[PARTITIONS];
-static size_t n_partitions;
-static uint8_t *flash;
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-
-static void open_flash(void)
-{
-    char line[256];
-    const int file = open(stub_environment("STUB_FLASH"), O_RDWR | O_CLOEXEC);
-    struct stat about;
-    if (file < 0 || fstat(file, &about)) {
-        fail("STUB_FLASH cannot be opened");
-    }
-    flash = mmap(NULL, (size_t)about.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    FILE *table = fopen(stub_environment("STUB_PARTITIONS"), "r");
-    if (flash == MAP_FAILED || !table) {
-        fail("no flash, or no partitions");
-    }
-    while (fgets(line, sizeof line, table)) {
-        esp_partition_t *partition = &partitions[n_partitions];
-        char type[16], subtype[16];
-        unsigned offset, bytes;
-        if (line[0] == '#' || sscanf(line, " %16[^, ] , %15[^, ] , %15[^, ] , %x , %x ", partition->label, type,
-                                     subtype, &offset, &bytes) != 5) {
-            continue;
-        }
-        if (offset + bytes > (unsigned long)about.st_size || n_partitions == PARTITIONS - 1) {
-            fail("partitions beyond the flash");
-        }
-        partition->type = strcmp(type, "app") == 0    ? ESP_PARTITION_TYPE_APP
-                          : strcmp(type, "data") == 0 ? ESP_PARTITION_TYPE_DATA
-                                                      : (esp_partition_type_t)strtol(type, NULL, 0);
-        partition->subtype = (esp_partition_subtype_t)(strcmp(subtype, "fat") == 0      ? 0x81
-                                                       : strcmp(subtype, "spiffs") == 0 ? 0x82
-                                                                                        : strtol(subtype, NULL, 0));
-        partition->address = offset;
-        partition->size = bytes;
-        partition->erase_size = SECTOR;
-        ++n_partitions;
-    }
-    fclose(table);
-}
-
-const esp_partition_t *esp_partition_find_first(esp_partition_type_t type, esp_partition_subtype_t subtype,
-                                                const char *label)
-{
-    pthread_once(&once, open_flash);
-    for (size_t i = 0; i < n_partitions; ++i) {
-        if ((type == ESP_PARTITION_TYPE_ANY || partitions[i].type == type) &&
-            (subtype == ESP_PARTITION_SUBTYPE_ANY || partitions[i].subtype == subtype) &&
-            (!label || strcmp(partitions[i].label, label) == 0)) {
-            return &partitions[i];
-        }
-    }
-    return NULL;
-}
-
-static bool is_within(const esp_partition_t *partition, size_t offset, size_t size)
-{
-    return offset <= partition->size && size <= partition->size - offset;
-}
-
-esp_err_t esp_partition_read(const esp_partition_t *partition, size_t src_offset, void *dst, size_t size)
-{
-    if (!is_within(partition, src_offset, size)) {
-        return ESP_ERR_INVALID_SIZE;
-    }
-    memcpy(dst, flash + partition->address + src_offset, size);
-    return ESP_OK;
-}
-
-esp_err_t esp_partition_write(const esp_partition_t *partition, size_t dst_offset, const void *src, size_t size)
-{
-    const uint8_t *bytes = src;
-    if (!is_within(partition, dst_offset, size)) {
-        return ESP_ERR_INVALID_SIZE;
-    }
-    for (size_t i = 0; i < size; ++i) {
-        flash[partition->address + dst_offset + i] &= bytes[i]; /* programming only clears bits */
-    }
-    return ESP_OK;
-}
-
-esp_err_t esp_partition_erase_range(const esp_partition_t *partition, size_t offset, size_t size)
-{
-    if (!is_within(partition, offset, size) || offset % SECTOR || size % SECTOR) {
-        return ESP_ERR_INVALID_SIZE;
-    }
-    memset(flash + partition->address + offset, 0xFF, size);
-    if (getenv("STUB_LOG_ERASES")) {
-        fprintf(stderr, "erased %zu sectors\n", size / SECTOR);
-    }
-    static int erases;
-    const char *fatal = getenv("STUB_POWER_CUT_AT_ERASE");
-    if (fatal && ++erases == atoi(fatal)) {
-        _exit(1);
-    }
-    return ESP_OK;
-}
-
-esp_err_t esp_partition_mmap(const esp_partition_t *partition, size_t offset, size_t size,
-                             esp_partition_mmap_memory_t memory, const void **out_ptr,
-                             esp_partition_mmap_handle_t *out_handle)
-{
-    (void)memory;
-    if (!is_within(partition, offset, size)) {
-        return ESP_ERR_INVALID_SIZE;
-    }
-    *out_ptr = flash + partition->address + offset;
-    *out_handle = 1;
-    return ESP_OK;
 }
 
 /* --- NVS -------------------------------------------------------------------------------------------------------- */
@@ -290,7 +185,7 @@ static size_t read_file(const char *path, char *text, size_t capacity)
     FILE *file = fopen(path, "r");
     const size_t len = file ? fread(text, 1, capacity - 1, file) : 0;
     if (!file) {
-        fail(path);
+        stub_fail(path);
     }
     fclose(file);
     text[len] = 0;

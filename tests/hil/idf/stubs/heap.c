@@ -1,7 +1,7 @@
 /* The heap, divided as on the chip: an allocation must fit one block.
 
    STUB_RAM: the free bytes of each block of internal RAM, with commas between them. STUB_PSRAM: the bytes of the PSRAM, by
-   default 0; only a program with CONFIG_SPIRAM can allocate them. The port frees nothing, so blocks only shrink. */
+   default 0; only a program with CONFIG_SPIRAM can allocate them. The port frees nothing. */
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -14,6 +14,8 @@
 #define PSRAM 7u                        /* its place, after the internal blocks */
 
 static size_t blocks[PSRAM + 1];
+static size_t lent[PSRAM];            /* by stub_take_ram */
+static size_t least_bytes = SIZE_MAX; /* of free internal RAM, before any was returned */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 size_t esp_psram_get_size(void)
@@ -82,10 +84,28 @@ bool stub_take_ram(size_t bytes)
     for (size_t i = PSRAM; fits && i-- > 0;) { /* Small allocations fill the small blocks. */
         const size_t piece = bytes < blocks[i] ? bytes : blocks[i];
         blocks[i] -= piece;
+        lent[i] += piece;
         bytes -= piece;
     }
     pthread_mutex_unlock(&lock);
     return fits;
+}
+
+void stub_return_ram(void)
+{
+    least_bytes = heap_caps_get_minimum_free_size(MALLOC_CAP_INTERNAL);
+    pthread_mutex_lock(&lock);
+    for (size_t i = 0; i < PSRAM; ++i) {
+        blocks[i] += lent[i];
+        lent[i] = 0;
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+size_t heap_caps_get_minimum_free_size(uint32_t caps)
+{
+    const size_t free_bytes = heap_caps_get_free_size(caps);
+    return caps & MALLOC_CAP_INTERNAL && least_bytes < free_bytes ? least_bytes : free_bytes;
 }
 
 void *heap_caps_malloc(size_t size, uint32_t caps)

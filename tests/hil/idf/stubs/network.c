@@ -64,7 +64,8 @@ static void post_later(esp_event_base_t base, int32_t id)
 
 esp_err_t esp_event_loop_create_default(void)
 {
-    return ESP_OK;
+    static int loops;
+    return loops++ ? ESP_ERR_INVALID_STATE : ESP_OK;
 }
 
 esp_err_t esp_event_handler_register(esp_event_base_t event_base, int32_t event_id, esp_event_handler_t event_handler,
@@ -98,6 +99,8 @@ esp_err_t esp_netif_attach(esp_netif_t *esp_netif, void *driver_handle)
 /* --- Wi-Fi ------------------------------------------------------------------------------------------------------ */
 
 static int attempts;
+static bool has_driver;
+static uint8_t channel = 1;
 static wifi_config_t configured;
 
 esp_netif_t *esp_netif_create_default_wifi_sta(void)
@@ -110,6 +113,7 @@ esp_err_t esp_wifi_init(const wifi_init_config_t *config)
     if (!stub_take_ram(WIFI_BYTES)) {
         return ESP_ERR_NO_MEM;
     }
+    has_driver = true;
     return config->magic == 0x1F2F3F4F ? ESP_OK : ESP_ERR_INVALID_ARG;
 }
 
@@ -140,6 +144,27 @@ esp_err_t esp_wifi_start(void)
     return stub_start_radio() ? ESP_OK : ESP_FAIL;
 }
 
+esp_err_t esp_wifi_stop(void)
+{
+    stub_stop_radio();
+    channel = 1;
+    post_later(WIFI_EVENT, WIFI_EVENT_STA_STOP);
+    return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
+}
+
+esp_err_t esp_wifi_get_mode(wifi_mode_t *mode)
+{
+    *mode = WIFI_MODE_STA;
+    return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
+}
+
+esp_err_t esp_wifi_get_channel(uint8_t *primary, wifi_second_chan_t *second)
+{
+    *primary = channel;
+    *second = WIFI_SECOND_CHAN_NONE;
+    return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
+}
+
 /* The network has two access points, and the one on the lower channel is too weak to be joined. */
 esp_err_t esp_wifi_connect(void)
 {
@@ -165,6 +190,10 @@ esp_err_t esp_wifi_set_ps(wifi_ps_type_t type)
 
 esp_err_t esp_wifi_set_channel(uint8_t primary, wifi_second_chan_t second)
 {
+    if (!stub_has_radio()) {
+        return ESP_ERR_WIFI_NOT_STARTED;
+    }
+    channel = primary;
     return primary >= 1 && primary <= 13 && second == WIFI_SECOND_CHAN_NONE ? ESP_OK : ESP_FAIL;
 }
 

@@ -7,17 +7,25 @@
 
 #include "esp_event.h"
 
+/* End the program, which has done what a chip would not survive. */
+__attribute__((noreturn)) void stub_fail(const char *what);
+
 /* A variable of the environment that must be there. */
 const char *stub_environment(const char *name);
 
 /* Note that the radio makes noise; false: the other source of it is on, which disturbs the radio. */
 bool stub_start_radio(void);
+void stub_stop_radio(void);
+bool stub_has_radio(void);
 
 /* Note that the application uses the ADC from now on. */
 void stub_use_converter(void);
 
-/* Take internal RAM for good, for a part of ESP-IDF; false: there is not so much. It need not be in one piece. */
+/* Take internal RAM for a part of ESP-IDF; false: there is not so much. It need not be in one piece. */
 bool stub_take_ram(size_t bytes);
+
+/* Give back all that stub_take_ram has taken. */
+void stub_return_ram(void);
 
 /* Call the handlers of an event, as the event loop's task does. */
 void stub_post(esp_event_base_t base, int32_t id, void *data);

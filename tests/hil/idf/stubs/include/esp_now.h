@@ -8,9 +8,12 @@
 #include "esp_wifi_types.h"
 
 #define ESP_ERR_ESPNOW_BASE (ESP_ERR_WIFI_BASE + 100)
+#define ESP_ERR_ESPNOW_NOT_INIT (ESP_ERR_ESPNOW_BASE + 1)
+#define ESP_ERR_ESPNOW_NO_MEM (ESP_ERR_ESPNOW_BASE + 3)
 #define ESP_ERR_ESPNOW_FULL (ESP_ERR_ESPNOW_BASE + 4)
 #define ESP_ERR_ESPNOW_NOT_FOUND (ESP_ERR_ESPNOW_BASE + 5)
 #define ESP_ERR_ESPNOW_EXIST (ESP_ERR_ESPNOW_BASE + 7)
+#define ESP_ERR_ESPNOW_IF (ESP_ERR_ESPNOW_BASE + 8)
 
 #define ESP_NOW_ETH_ALEN 6
 #define ESP_NOW_KEY_LEN 16
@@ -28,6 +31,11 @@ typedef struct esp_now_peer_info {
     void *priv;
 } esp_now_peer_info_t;
 
+typedef struct esp_now_peer_num {
+    int total_num;
+    int encrypt_num;
+} esp_now_peer_num_t;
+
 typedef struct esp_now_recv_info {
     uint8_t *src_addr;
     uint8_t *des_addr;
@@ -43,8 +51,12 @@ typedef void (*esp_now_send_cb_t)(const uint8_t *mac_addr, esp_now_send_status_t
 #endif
 
 esp_err_t esp_now_init(void);
+esp_err_t esp_now_deinit(void);
+esp_err_t esp_now_unregister_recv_cb(void);
+esp_err_t esp_now_unregister_send_cb(void);
 esp_err_t esp_now_register_recv_cb(esp_now_recv_cb_t cb);
 esp_err_t esp_now_register_send_cb(esp_now_send_cb_t cb);
 esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len);
 esp_err_t esp_now_add_peer(const esp_now_peer_info_t *peer);
+esp_err_t esp_now_get_peer_num(esp_now_peer_num_t *num);
 esp_err_t esp_now_del_peer(const uint8_t *peer_addr);
