@@ -4,6 +4,7 @@
 #include "../fleet_runtime/gs_row.c"
 #include "../fleet_runtime/gs_seal.c"
 #include "../fleet_runtime/gs_update.c"
+#include "../fleet_runtime/gs_visit.c"
 #include "../fleet_runtime/learners/anomaly/gs_learner_anomaly.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_attendance.c"

@@ -8,6 +8,7 @@
 #include "gs_fleet_internal.h"
 #include "gs_os.h"
 #include "gs_row.h"
+#include "gs_switching.h"
 #include "learners/network/gs_asking.h"
 #include "sensing/gs_interest.h"
 #include "updates/gs_release_transfer.h"
@@ -39,6 +40,7 @@ static atomic_bool runs;         /* all is open */
 static atomic_bool knows_region; /* the application has asked for it */
 static _Atomic uint32_t fed_s;   /* when the application last fed the board */
 static uint64_t started_us;
+static gs_switching_t switching;
 static atomic_bool had_early_row; /* before gossamer_start, when there is no log yet */
 
 static void on_round(void *ctx, uint32_t round, float accuracy)
@@ -194,14 +196,32 @@ static void copy_status(void)
     atomic_store_explicit(&samples, fleet.samples, memory_order_relaxed);
 }
 
+static void send_during_visits(void *ctx, const uint8_t *frame, size_t len)
+{
+    if (fleet.visit.is_on) {
+        board.port.send(ctx, frame, len);
+    }
+}
+
+/* A board that has just woken is asked at once, so it solves its examples before it counts as started. */
+static void open_visitor(void)
+{
+    fleet.port.send = send_during_visits;
+    while (!fleet.learner->trains && gs_fleet_work(&fleet)) {
+    }
+}
+
 static bool open(void)
 {
     uint32_t bad_word = 0;
+    board.keeps_radio_off = app->keeps_radio_off;
+    board.lacks_ram = "there is not enough free RAM; choose a smaller backbone, model or fleet.keep, or enable PSRAM";
     if (!gs_os_open(&board)) {
         return false;
     }
     board.port.on_round = on_round;
     board.port.rules = &gs_rules;
+    board.port.is_visitor = app->keeps_radio_off;
     if (board.releases) {
         gs_release_hold_trial(&board, &fleet, refusal);
         gs_release_open_transfer(board.releases, board.key);
@@ -213,13 +233,13 @@ static bool open(void)
     const gs_err_t err =
         memory ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image, board.image_len, memory, bytes)
                : GS_ERR_CONFIG;
-    const char *const text =
-        bytes && !memory
-            ? "there is not enough free RAM; choose a smaller backbone, model or fleet.keep, or enable PSRAM"
-            : gs_err_text(err);
+    const char *const text = bytes && !memory ? board.lacks_ram : gs_err_text(err);
     while (err || refusal()) { /* repeated, because a console is often attached long after the start */
         board.port.log(board.port.ctx, refusal() ? refusal() : text);
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
+    }
+    if (app->keeps_radio_off) {
+        open_visitor();
     }
     copy_status();
     return true;
@@ -235,6 +255,15 @@ static void watch_feeding(void)
 {
     if (fleet.sense.plan.is_sound && !board.has_trace && (int32_t)(now_s() - fed_s) > (int32_t)UNFED_S) {
         gs_fleet_set_trouble(&fleet, GS_TROUBLE_SENSOR, true);
+    }
+}
+
+static void watch_port(void)
+{
+    static uint32_t due_s;
+    if (board.watch && now_s() >= due_s) {
+        due_s = now_s() + 1;
+        board.watch(gs_around_count_hosts(&fleet.around));
     }
 }
 
@@ -261,7 +290,9 @@ static void learn(void *arg)
     for (;;) {
         gs_os_item_t item;
         while (gs_os_receive(&item)) {
-            if (item.kind == GS_OS_GONE) {
+            if (gs_fleet_is_offline(&fleet)) {
+                continue;
+            } else if (item.kind == GS_OS_GONE) {
                 gs_fleet_lose(&fleet, item.board);
             } else if (item.kind == GS_OS_OPEN) {
                 gs_fleet_greet(&fleet);
@@ -272,9 +303,11 @@ static void learn(void *arg)
             }
         }
         watch_feeding();
+        watch_port();
         copy_status();
         const bool is_updating = board.releases && gs_release_work(board.releases, &fleet);
-        gs_os_rest(gs_fleet_work(&fleet) || is_updating);
+        const bool is_busy = gs_fleet_work(&fleet) || is_updating;
+        gs_os_rest(gs_switching_work(&switching, &fleet, &board, is_busy) || is_busy);
     }
 }
 
@@ -455,6 +488,27 @@ gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess
 }
 
 /* Wait for a board that is starting. One that cannot start says why in its log, and then delays no further call. */
+static bool await_start(void)
+{
+    while (!runs && gs_os_now_us() - started_us < ROW_PATIENCE_US) {
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+    }
+    return runs;
+}
+
+gossamer_sync_t gossamer_sync(uint32_t limit_ms)
+{
+    const uint64_t deadline_us = gs_os_now_us() + 1000 * (uint64_t)limit_ms;
+    if (!app || !await_start()) {
+        return GOSSAMER_SYNC_FAILED;
+    }
+    if (!app->keeps_radio_off) {
+        gs_fleet_log(&fleet, "a board whose radio is always on needs no sync; leave it out, or set keeps_radio_off");
+        return GOSSAMER_SYNC_FAILED;
+    }
+    return gs_switching_request(&switching, &fleet, deadline_us);
+}
+
 static gossamer_err_t await_rows(void)
 {
     static atomic_bool has_refused;
@@ -462,10 +516,7 @@ static gossamer_err_t await_rows(void)
         had_early_row = true;
         return GOSSAMER_BUSY;
     }
-    while (!runs && gs_os_now_us() - started_us < ROW_PATIENCE_US) {
-        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
-    }
-    if (!runs) {
+    if (!await_start()) {
         return GOSSAMER_BUSY;
     }
     if (!fleet.rows && !has_refused) {
@@ -489,15 +540,25 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label)
     return err;
 }
 
-gossamer_err_t gossamer_flush(void)
+static gossamer_err_t await_stored(gossamer_err_t (*check)(const gs_fleet_t *))
 {
     const uint64_t since_us = gs_os_now_us();
-    gossamer_err_t err = runs ? gs_fleet_check_stored(&fleet) : GOSSAMER_BUSY;
+    gossamer_err_t err = runs ? check(&fleet) : GOSSAMER_BUSY;
     while (runs && err == GOSSAMER_BUSY && gs_os_now_us() - since_us < ROW_PATIENCE_US) {
         gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
-        err = gs_fleet_check_stored(&fleet);
+        err = check(&fleet);
     }
     return err;
+}
+
+gossamer_err_t gossamer_flush(void)
+{
+    return await_stored(gs_fleet_check_stored);
+}
+
+gossamer_err_t gs_flush_queue(void)
+{
+    return await_stored(gs_fleet_check_queue);
 }
 
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)

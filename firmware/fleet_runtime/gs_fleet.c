@@ -71,16 +71,26 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
     return is_queued ? GOSSAMER_OK : GOSSAMER_BUSY;
 }
 
-gossamer_err_t gs_fleet_check_stored(const gs_fleet_t *fleet)
+static gossamer_err_t check_lessons(const gs_fleet_t *fleet, bool counts_waiting)
 {
     gs_fleet_enter(fleet);
-    const bool is_waiting = fleet->wishes_count > 0 || fleet->waits > 0;
+    const bool is_waiting = fleet->wishes_count > 0 || (counts_waiting && fleet->waits > 0);
     const bool has_failed = fleet->trouble & GS_TROUBLE_SAMPLES;
     gs_fleet_leave(fleet);
     if (is_waiting) {
         return GOSSAMER_BUSY;
     }
     return has_failed ? GOSSAMER_REFUSED : GOSSAMER_OK;
+}
+
+gossamer_err_t gs_fleet_check_stored(const gs_fleet_t *fleet)
+{
+    return check_lessons(fleet, true);
+}
+
+gossamer_err_t gs_fleet_check_queue(const gs_fleet_t *fleet)
+{
+    return check_lessons(fleet, false);
 }
 
 /* The windows of a stream overlap almost wholly, so only one in so many may become a sample of a state. */

@@ -7,6 +7,7 @@
 
 #include "gossamer.h"
 #include "gs_node.h"
+#include "gs_visit.h"
 #include "learners/gs_learner.h"
 #include "outputs/gs_show.h"
 #include "outputs/gs_signals.h"
@@ -73,6 +74,12 @@ typedef struct {
     /* Whether `send` gives a frame for GS_EVERYBODY to all boards in reach, and this board receives such frames. Unless all
        boards of a fleet can, its teachers take no turns, and address each frame to one board (SPEC.md 16.15). */
     bool broadcasts;
+    bool is_visitor; /* The radio is on only during visits (gs_visit.h). */
+    bool has_slept;  /* This start ends a deep sleep, so it is no sign of a fault. */
+    /* A word that keeps its value during a deep sleep, and is 0 after any other start; may be NULL. It holds the cipher's
+       last counter, so that a wake need not reserve new ones in the flash. */
+    uint32_t *last_counter;
+    uint32_t samples_max; /* A network keeps no more than these, because `samples` is small; 0 sets no limit. */
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
@@ -186,6 +193,7 @@ struct gs_fleet {
     gs_row_state_t *rows;  /* NULL unless the front end is `rows` */
     gs_bridges_t *bridges; /* NULL if the neighbours are simply the links or those of the ring */
     gs_regions_t *regions; /* NULL without `unknown_beyond` */
+    gs_visit_t visit;
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */
@@ -218,6 +226,9 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
 
 /* Return GOSSAMER_BUSY while lessons wait for the learner, and GOSSAMER_REFUSED if it cannot write them to the flash. */
 gossamer_err_t gs_fleet_check_stored(const gs_fleet_t *fleet);
+
+/* The same, but without a label that still waits for the middle of its sound. */
+gossamer_err_t gs_fleet_check_queue(const gs_fleet_t *fleet);
 void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
 gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board);
 gossamer_err_t gs_fleet_undo(gs_fleet_t *fleet);

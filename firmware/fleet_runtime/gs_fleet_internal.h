@@ -21,6 +21,11 @@ static inline void gs_fleet_log(const gs_fleet_t *fleet, const char *text)
     }
 }
 
+static inline bool gs_fleet_is_offline(const gs_fleet_t *fleet)
+{
+    return fleet->port.is_visitor && !fleet->visit.is_on;
+}
+
 /* Round the bytes of each part of a memory up to a multiple of 16; returns their sum. */
 static inline size_t gs_parts_align(size_t *parts, uint32_t count)
 {
@@ -46,6 +51,9 @@ static inline void gs_parts_place(const size_t *parts, uint32_t count, void *mem
 /* Read the oldest label that waits for the learner; returns whether there is one. It stays valid until it is ended. */
 bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample);
 void gs_fleet_end_wish(gs_fleet_t *fleet);
+
+/* Whether that label is the only one. Ending it tells the application that all is stored. */
+bool gs_fleet_is_last_wish(const gs_fleet_t *fleet);
 
 /* Return the log in which the learner stores its samples. */
 const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet);

@@ -32,7 +32,8 @@ static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
     gs_store_u32(payload + GS_HERE_RELEASE_AT, fleet->port.release ? *fleet->port.release : GS_HERE_NO_RELEASE);
     for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
         const uint32_t digest = gs_gossip_digest(fleet->gossip, topic);
-        gs_store_u32(payload + HERE_DIGESTS_AT + 4 * topic, digest);
+        const bool is_marked = topic == GS_TOPIC_LEARNER && fleet->visit.is_on; /* Digests are odd. */
+        gs_store_u32(payload + HERE_DIGESTS_AT + 4 * topic, is_marked ? digest + 1 : digest);
         len = digest ? HERE_DIGESTS_END : len;
     }
     return len;
@@ -138,12 +139,31 @@ static void hear_other(gs_fleet_t *fleet, uint16_t id, const uint8_t *payload)
     }
 }
 
+/* A visitor waits for a host's greeting. Among many hosts, only its neighbours repeat theirs. */
+static void answer_visitor(gs_fleet_t *fleet, uint16_t id)
+{
+    if (!fleet->port.is_visitor &&
+        (gs_around_count_hosts(&fleet->around) < GS_AROUND_ALL || gs_fleet_is_neighbour(fleet, id))) {
+        gs_gossip_greet_within(fleet->gossip, GS_VISIT_ANSWER_MS);
+    }
+}
+
 static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
 {
+    uint32_t digests[GS_TOPICS] = {0};
+    for (uint32_t topic = 0; topic < GS_TOPICS && here->len >= HERE_DIGESTS_END; ++topic) {
+        digests[topic] = gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic);
+    }
+    const bool is_visitor = digests[GS_TOPIC_LEARNER] != 0 && digests[GS_TOPIC_LEARNER] % 2 == 0;
+    gs_around_note_visitor(&fleet->around, here->src, is_visitor);
+    if (is_visitor) {
+        --digests[GS_TOPIC_LEARNER];
+        answer_visitor(fleet, here->src);
+    } else {
+        gs_visit_hear_host(fleet, here->src, digests);
+    }
     for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
-        const uint32_t digest =
-            here->len >= HERE_DIGESTS_END ? gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic) : 0;
-        gs_gossip_hear_digest(fleet->gossip, topic, here->src, digest);
+        gs_gossip_hear_digest(fleet->gossip, topic, here->src, digests[topic]);
     }
     if (fleet->learner->hear_greeting) {
         const size_t at = here->len < HERE_DIGESTS_END ? here->len : HERE_DIGESTS_END;
@@ -213,6 +233,8 @@ void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id)
 uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX])
 {
     gs_around_lose_silent(&fleet->around, gs_fleet_now(fleet), GS_GONE_MS);
+    gs_around_lose_silent_visitors(&fleet->around, gs_fleet_now(fleet),
+                                   gs_gossip_stretch(fleet->gossip, GS_VISIT_GONE_MS));
     if (fleet->bridges) {
         return gs_bridges_choose(fleet->bridges, &fleet->around, fleet->fleet.peers, ids);
     }

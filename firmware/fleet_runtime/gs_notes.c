@@ -26,6 +26,9 @@ static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *da
     const bool is_journal = type == GS_OWNER_JOURNAL;
     uint8_t piece[GS_PIECE_BYTES] = {GS_FLEET_VERSION, kind};
     size_t at = 0;
+    if (fleet->port.is_visitor) {
+        return; /* No owner listens, and a journal would cost many erases at every wake. */
+    }
     gs_store_u32(piece + 7, gs_fleet_now(fleet));
     memcpy(piece + 11, fleet->port.nonce, GS_NONCE_BYTES);
     do {
@@ -85,7 +88,7 @@ void gs_notes_report_solution(gs_fleet_t *fleet, bool tells)
 
 bool gs_notes_begin_chapter(gs_fleet_t *fleet)
 {
-    if (!(fleet->asked_for & GS_ASK_CHAPTER) && fleet->chapter_bytes < CHAPTER_BYTES) {
+    if (fleet->port.is_visitor || (!(fleet->asked_for & GS_ASK_CHAPTER) && fleet->chapter_bytes < CHAPTER_BYTES)) {
         return false;
     }
     const uint32_t words[] = {fleet->id, fleet->config->image_crc, fleet->round, fleet->control_seq,

@@ -33,7 +33,16 @@ typedef struct {
     bool (*on_block)(gs_os_block_t *block);
     void (*after_window)(void); /* The application's on_window has returned; may be NULL. */
     void (*on_uncropped)(void); /* A picture is refused, because gossamer_region was never called; may be NULL. */
+    bool keeps_radio_off;       /* as the application has it; this is set before gs_os_open */
+    /* In the learning task, around a sync. The first may draw the start's nonce again. Without them, frames are dropped. */
+    void (*start_radio)(uint8_t nonce[GS_NONCE_BYTES]);
+    void (*stop_radio)(void);
+    void (*watch)(uint32_t hosts); /* It gets gs_around_count_hosts once a second; may be NULL. */
+    const char *lacks_ram;         /* The port may replace this message by one with better advice. */
 } gs_os_board_t;
+
+/* For a port whose application cannot feed sound while it waits: gossamer_flush, by gs_fleet_check_queue. */
+gossamer_err_t gs_flush_queue(void);
 
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */
 bool gs_os_open(gs_os_board_t *board);
@@ -77,9 +86,18 @@ typedef struct {
     uint64_t last_us;
     bool has_read;
     bool is_late;
+    uint64_t lag_us;       /* by which the readings are behind their times */
+    uint64_t tolerated_us; /* A port may set this to gs_os_tolerated_us. */
 } gs_os_pace_t;
 
 #define GS_OS_JITTER_US 10000u /* one tick of FreeRTOS at its default rate */
+
+/* Return the lag that a front end bears. The readings that catch up repeat one value, which hardly changes a movement's
+   features, but would distort a spectrum. */
+static inline uint64_t gs_os_tolerated_us(const gs_fleet_config_t *form)
+{
+    return form->front == GS_FRONT_MOTION ? (uint64_t)form->window * 1000000u / form->rate_hz / 8 : 0;
+}
 
 /* Note a reading and return whether it is late: the first after a stall, such as a flash erase, and those that follow in a
    burst to catch up. They do not show the times that they stand for, so a port reports them as missing. */
@@ -87,7 +105,10 @@ static inline bool gs_os_is_late(gs_os_pace_t *pace, uint64_t now_us, uint32_t r
 {
     const uint64_t period_us = 1000000u / rate_hz;
     const uint64_t since_us = pace->has_read ? now_us - pace->last_us : period_us;
-    pace->is_late = since_us > 2 * period_us + GS_OS_JITTER_US || (pace->is_late && since_us < period_us / 2);
+    const uint64_t behind_us = pace->lag_us + since_us;
+    pace->lag_us = behind_us > period_us ? behind_us - period_us - 1 : 0; /* The period was rounded down. */
+    const bool has_stalled = since_us > 2 * period_us + GS_OS_JITTER_US && pace->lag_us > pace->tolerated_us;
+    pace->is_late = has_stalled || (pace->is_late && since_us < period_us / 2);
     pace->last_us = now_us;
     pace->has_read = true;
     return pace->is_late;

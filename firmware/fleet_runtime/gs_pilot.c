@@ -192,6 +192,14 @@ bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
     return false;
 }
 
+bool gs_fleet_is_last_wish(const gs_fleet_t *fleet)
+{
+    gs_fleet_enter(fleet);
+    const bool is_last = fleet->wishes_count == 1;
+    gs_fleet_leave(fleet);
+    return is_last;
+}
+
 static void watch_wear(gs_fleet_t *fleet)
 {
     const uint32_t bytes = 2 * GS_LOG_HEAD_BYTES + fleet->config->row_bytes;
@@ -309,7 +317,7 @@ bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data,
 bool gs_fleet_work(gs_fleet_t *fleet)
 {
     gs_outputs_work(fleet);
-    const bool has_told = gs_gossip_work(fleet->gossip);
+    const bool has_told = !gs_fleet_is_offline(fleet) && gs_gossip_work(fleet->gossip);
     gs_owner_show(fleet);
     if (has_told && fleet->outputs) {
         return true; /* A command may wait for further boards, and must not wait for a training step or the flash. */

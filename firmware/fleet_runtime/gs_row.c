@@ -190,8 +190,8 @@ bool gs_row_admit(gs_fleet_t *fleet, const gs_sample_t *sample)
     if (gs_fleet_count_copies(fleet, sample) > given) {
         return false;
     }
-    if (fleet->learner->trains &&
-        fleet->keep.count == fleet->config->shard_max) { /* The others report this themselves. */
+    /* The other learners report this themselves, and so does a port that limits the samples. */
+    if (fleet->learner->trains && fleet->keep.count == fleet->config->shard_max) {
         rows_complain(fleet, ROWS_FULL, fleet->keep.count, 0);
     }
     return true;

@@ -24,9 +24,18 @@ static bool run_cipher(const gs_fleet_t *fleet, const gs_frame_t *way, const uin
     return port->aead && port->aead(port->ctx, &job);
 }
 
+uint32_t gs_seal_last_counter(const gs_fleet_t *fleet, uint32_t reserved)
+{
+    const uint32_t last = fleet->port.last_counter ? *fleet->port.last_counter : 0;
+    return last > 0 && last < reserved ? last : reserved;
+}
+
 bool gs_seal_close(const gs_fleet_t *fleet, const uint8_t *key, const gs_frame_t *way, uint32_t counter,
                    const uint8_t *message, size_t len, uint8_t *out)
 {
+    if (fleet->port.last_counter) {
+        *fleet->port.last_counter = counter;
+    }
     out[0] = GS_SEALED;
     memcpy(out + 1, fleet->port.nonce, GS_NONCE_BYTES);
     gs_store_u32(out + 1 + GS_NONCE_BYTES, counter);

@@ -17,4 +17,7 @@ size_t gs_seal_open(const gs_fleet_t *fleet, const uint8_t *key, const gs_frame_
 /* Send a message with the type, sender, receiver and round of `frame`; `packed` has room for one of its frames. */
 void gs_seal_send(gs_fleet_t *fleet, gs_frame_t frame, const uint8_t *message, uint32_t bytes, uint8_t *packed);
 
+/* At a start: return the greatest counter that may have been used, of those that the flash has reserved. */
+uint32_t gs_seal_last_counter(const gs_fleet_t *fleet, uint32_t reserved);
+
 #endif

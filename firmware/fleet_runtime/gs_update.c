@@ -52,6 +52,9 @@ gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memo
                                  .guest = guest};
     gs_keep_t *keep = &fleet->keep;
     const gs_err_t err = gs_keep_open_for(keep, config, fleet->id, features, memory, &fleet->port.samples, &now);
+    if (fleet->port.samples_max > 0 && fleet->port.samples_max < keep->capacity) {
+        keep->capacity = fleet->port.samples_max;
+    }
     fleet->samples = keep->count;
     fleet->last_number = keep->newest;
     gs_update_tell_damage(fleet, &keep->log, keep->log.is_damaged, false);

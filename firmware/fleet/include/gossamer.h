@@ -58,6 +58,9 @@ typedef struct {
     /* In place of `read`, for a sensor with a FIFO: copy up to `most` readings that wait, oldest first, and return their
        number. Return a negative number if readings were lost. It is called every 20 ms, and again until it returns 0. */
     int (*read_block)(void *ctx, int16_t *readings, size_t most);
+    /* Leave the radio off except during `gossamer_sync`, to spare a battery. This needs ESP-NOW instead of MQTT. Such a board
+       writes no journal. */
+    bool keeps_radio_off;
 } gossamer_app_t;
 
 /* The result of a call. */
@@ -70,6 +73,14 @@ typedef enum {
     GOSSAMER_NO_USE,    /* the learner does not support the call, or data is fed although `read` is set */
     GOSSAMER_REFUSED,   /* the lesson is silent, dark or at a wrong sample rate, and was not stored; see the log */
 } gossamer_err_t;
+
+/* How `gossamer_sync` has ended. */
+typedef enum {
+    GOSSAMER_SYNC_DONE,    /* a board that stays on has the same state, which includes this board's lessons */
+    GOSSAMER_SYNC_NO_PEER, /* no such board has answered within about 3 s */
+    GOSSAMER_SYNC_TIMEOUT, /* the time limit came first; the lessons are kept, and the next call tries again */
+    GOSSAMER_SYNC_FAILED,  /* the board has not started, or cannot sync; the log says why */
+} gossamer_sync_t;
 
 /* What a board's LED tells its owner. */
 typedef enum {
@@ -157,7 +168,12 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
    in `on_round`. GOSSAMER_BUSY: they still wait after 30 s. GOSSAMER_REFUSED: the flash has failed, as the log says. */
 gossamer_err_t gossamer_flush(void);
 
-/* Predict the class of such a row. The label is GOSSAMER_UNKNOWN after an error, until the board has learned something, and
+/* With `keeps_radio_off`: start the radio, exchange news with a board that stays on, learn any new lessons, and stop the
+   radio again. This takes about a second without lessons, and a whole burst with them, so allow two minutes. It ends
+   with the first step of learning after `limit_ms`. A deep sleep may follow at once. Do not call it in a callback. */
+gossamer_sync_t gossamer_sync(uint32_t limit_ms);
+
+/* Predict the class of a row. The label is GOSSAMER_UNKNOWN after an error, until the board has learned something, and
    for a row beyond `fleet.unknown_beyond` that is unlike every board's lessons. */
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess);
 

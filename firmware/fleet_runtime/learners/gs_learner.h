@@ -68,6 +68,9 @@ typedef struct gs_learner {
     void (*hear_greeting)(gs_fleet_t *fleet, uint16_t board, const uint8_t *data, size_t len);
     /* Return the store of a learner that keeps all boards' samples. NULL for one that uses fleet->keep. */
     gs_ledger_t *(*ledger)(const gs_fleet_t *fleet);
+    /* In the learning task, when `work` has no more: tell whether all lessons are shared and learned, and bring the digest
+       up to date. NULL for a learner that cannot pay visits (gs_visit.h). */
+    bool (*is_finished)(gs_fleet_t *fleet);
 } gs_learner_t;
 
 /* gs_learner_NAME.c defines the table gs_learner_NAME. */

@@ -108,7 +108,7 @@ bool gs_around_note_hearing(gs_around_t *around, uint16_t id, bool hears)
     bool is_news = false;
     bool are_all_deaf = true;
     for (gs_other_t *other = around->others; other < around->others + around->count; ++other) {
-        if (other->id == id && hears) {
+        if (other->id == id && (hears || other->is_visitor)) { /* A visitor may leave before it greets again. */
             other->deaf_greetings = 0;
         } else if (other->id == id && other->deaf_greetings < conclusive) {
             is_news = ++other->deaf_greetings == conclusive;
@@ -155,6 +155,32 @@ void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent
         gs_other_t *other = &around->others[i];
         other->is_here = other->is_here && now_ms - other->heard_ms <= silent_ms;
     }
+}
+
+void gs_around_note_visitor(gs_around_t *around, uint16_t id, bool is_visitor)
+{
+    gs_other_t *other = find(around, id);
+    if (other) {
+        other->is_visitor = is_visitor;
+    }
+}
+
+void gs_around_lose_silent_visitors(gs_around_t *around, uint32_t now_ms, uint32_t silent_ms)
+{
+    for (gs_other_t *other = around->others; other < around->others + around->count; ++other) {
+        if (other->is_visitor && now_ms - other->heard_ms > silent_ms) {
+            other->is_here = false;
+        }
+    }
+}
+
+uint32_t gs_around_count_hosts(const gs_around_t *around)
+{
+    uint32_t count = 0;
+    for (const gs_other_t *other = around->others; other < around->others + around->count; ++other) {
+        count += other->is_here && !other->is_visitor;
+    }
+    return count;
 }
 
 /* Write the others and `own` in the order of the ring; returns how many they are. */

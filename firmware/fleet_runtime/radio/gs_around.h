@@ -16,7 +16,8 @@
 typedef struct {
     uint16_t id;
     bool is_here : 1;
-    uint8_t deaf_greetings : 7; /* So many of its last greetings showed that it does not hear this board. */
+    bool is_visitor : 1;        /* Its radio is usually off. */
+    uint8_t deaf_greetings : 6; /* So many of its last greetings showed that it does not hear this board. */
     uint8_t start;              /* a hash of the nonce in its last HERE */
     uint32_t heard_ms;
     /* The gs_window_t of its data frames, which stays when the board leaves. That type's padding would cost 256 bytes. */
@@ -51,6 +52,11 @@ static inline bool gs_around_has_found_twins(const gs_around_t *around)
 /* A board has left; or all that were silent for `silent_ms`. */
 void gs_around_lose(gs_around_t *around, uint16_t id);
 void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent_ms);
+
+/* Note whether a board's greeting is that of a visitor, whose radio is usually off. All other boards are hosts. */
+void gs_around_note_visitor(gs_around_t *around, uint16_t id, bool is_visitor);
+void gs_around_lose_silent_visitors(gs_around_t *around, uint32_t now_ms, uint32_t silent_ms);
+uint32_t gs_around_count_hosts(const gs_around_t *around);
 
 /* Write the neighbours of board `own`, ascending, `most` at most; returns how many. Up to GS_AROUND_ALL boards are all
    neighbours; more stand on a ring, by a hash of their numbers, and each has `most / 2` to either side. */

@@ -462,6 +462,7 @@ gs_err_t gs_keep_open_for(gs_keep_t *keep, const gs_config_t *config, uint16_t n
     memset(keep, 0, sizeof *keep);
     memset(memory, 0, gs_keep_bytes(config));
     keep->config = config;
+    keep->capacity = config->shard_max;
     keep->node = node;
     keep->features = features;
     keep->numbers = memory;
@@ -565,7 +566,7 @@ static bool has_room(const gs_keep_t *keep)
     for (uint32_t place = keep->count; place < keep->config->shard_max; ++place) {
         aside += is_aside(keep, place);
     }
-    return keep->count + aside < keep->config->shard_max || aside > count_of(keep, largest_class(keep));
+    return keep->count + aside < keep->capacity || aside > count_of(keep, largest_class(keep));
 }
 
 static uint32_t choose_place(const gs_keep_t *keep, const gs_sample_t *sample, bool is_answer, gs_rng_t *rng)
@@ -619,7 +620,7 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, put_kind_
         gs_rng_t rng;
         gs_rng_init(&rng, keep->config->seed, GS_STREAM_SPLIT, sample->number, keep->node);
         place = choose_place(keep, sample, is_answer, &rng);
-        if (place == keep->config->shard_max) {
+        if (place == keep->count && place >= keep->capacity) {
             *err = GS_OK;
             return place;
         }

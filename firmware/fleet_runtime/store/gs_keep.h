@@ -64,6 +64,7 @@ enum { GS_BY_PERSON, GS_BY_NOBODY, GS_BY_MODEL }; /* who labelled a sample */
 typedef struct {
     const gs_config_t *config;
     uint32_t count;
+    uint32_t capacity; /* The store is full with so many. It is config->shard_max, unless the owner lowers it. */
     uint32_t newest;   /* the greatest number so far */
     uint8_t *features; /* and the others: by place */
     uint32_t *numbers;

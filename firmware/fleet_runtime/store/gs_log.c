@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "gs_buffered.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
 
@@ -204,12 +205,15 @@ static gs_err_t turn(gs_log_t *log)
     gs_store_u32(head, MAGIC);
     gs_store_u32(head + 4, log->sequence + 1);
     gs_store_u32(head + 8, gs_crc32(0, head, 8));
-    const gs_err_t err = write_at(log, after(log, log->sector), 0, head, sizeof head);
+    const uint32_t ahead = after(log, log->sector);
+    gs_err_t err = log->doubts_ahead ? log->driver.erase(log->driver.ctx, ahead * GS_FLASH_SECTOR_BYTES) : GS_OK;
+    err = err ? err : write_at(log, ahead, 0, head, sizeof head);
     if (err) {
         log->at = GS_FLASH_SECTOR_BYTES;
         return err;
     }
-    log->sector = after(log, log->sector);
+    log->doubts_ahead = false;
+    log->sector = ahead;
     log->at = SECTOR_HEAD_BYTES;
     ++log->sequence;
     return clear_ahead(log, false);
@@ -338,6 +342,10 @@ static bool holds_only_duplicates(const gs_log_t *log, uint32_t sector)
 static gs_err_t finish_turn(gs_log_t *log)
 {
     const uint32_t ahead = after(log, log->sector);
+    log->doubts_ahead = end_of(log, ahead) == 0;
+    if (log->doubts_ahead) {
+        return GS_OK;
+    }
     if (log->owner.is_needed && !sequence_of(log, ahead) && holds_only_duplicates(log, ahead)) {
         return log->driver.erase(log->driver.ctx,
                                  ahead * GS_FLASH_SECTOR_BYTES); /* The erasure below may have been cut short. */
@@ -352,7 +360,8 @@ static gs_err_t finish_turn(gs_log_t *log)
     return err ? err : turn(log);
 }
 
-gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
+static gs_err_t mount_log(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner,
+                          gs_log_visit_t visit)
 {
     *log = (gs_log_t){.driver = *driver, .owner = *owner, .sectors = driver->bytes / GS_FLASH_SECTOR_BYTES};
     if (log->sectors < 4) {
@@ -371,6 +380,15 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
     const uint32_t ahead_end = was_ahead_erased ? end_of(log, after(log, log->sector)) : 0;
     log->is_damaged = owner->is_needed && (!are_older_intact || !is_newest_intact || ahead_end > SECTOR_HEAD_BYTES);
     return was_ahead_erased && ahead_end == 0 ? GS_OK : finish_turn(log);
+}
+
+gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
+{
+    gs_buffered_t buffer;
+    const gs_flash_driver_t buffered = gs_buffered_open(&buffer, driver);
+    const gs_err_t err = mount_log(log, &buffered, owner, visit);
+    log->driver = buffer.flash;
+    return err;
 }
 
 void gs_log_read(const gs_log_t *log, gs_log_visit_t visit)
@@ -405,7 +423,9 @@ void gs_log_read_with(const gs_log_t *log, gs_log_visit_t visit, void *ctx)
 
 void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
 {
-    gs_log_t log = {.driver = *driver, .owner = *owner, .sectors = driver->bytes / GS_FLASH_SECTOR_BYTES};
+    gs_buffered_t buffer;
+    gs_log_t log = {
+        .driver = gs_buffered_open(&buffer, driver), .owner = *owner, .sectors = driver->bytes / GS_FLASH_SECTOR_BYTES};
     if (!find_newest(&log)) {
         return;
     }

@@ -30,6 +30,9 @@ typedef struct {
     bool is_damaged; /* Mounting found damage that no power cut explains, and the log has not been compacted since. */
     bool had_other_data; /* Mounting found no log, but other bytes where one would begin. */
     uint8_t refusals;    /* that follow without an attempt, after a whole lap has found no room */
+    /* The sector ahead reads as erased, but a power cut may have ended that erase early. It is repeated before the sector is used,
+       so that a start writes nothing. */
+    bool doubts_ahead;
 } gs_log_t;
 
 typedef void (*gs_log_visit_t)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);

@@ -6,7 +6,7 @@
 #include "gs_crc.h"
 
 #define MAGIC 0x50434B47u /* "GKCP" */
-#define PIECE_BYTES 64u   /* read at once; the stack is small */
+#define PIECE_BYTES 256u  /* read at once; the stack is small */
 
 /* In flash: eight words, little-endian; the last is the CRC of those before. */
 typedef struct {
@@ -65,6 +65,31 @@ static bool belongs(const gs_flash_t *flash, const head_t *head)
            head->len <= flash->place_bytes - GS_FLASH_HEAD_BYTES;
 }
 
+/* Find each slot's newest head up to a sequence number, and set `where`, `sequence` and `next`. `heads` is zeroed. */
+static void find_heads(gs_flash_t *flash, const uint32_t greatest[GS_FLASH_SLOTS], head_t heads[GS_FLASH_SLOTS])
+{
+    for (uint32_t slot = 0; slot < GS_FLASH_SLOTS; ++slot) {
+        flash->where[slot] = flash->places;
+    }
+    /* Heads of other place sizes too: a sequence must not come again while an old head with it may be read. */
+    for (uint32_t offset = 0; offset < flash->driver.bytes; offset += GS_FLASH_SECTOR_BYTES) {
+        head_t head;
+        if (!read_head(&flash->driver, offset, &head)) {
+            continue;
+        }
+        const uint32_t place = offset / flash->place_bytes;
+        const bool is_place = offset % flash->place_bytes == 0 && place < flash->places && belongs(flash, &head);
+        if (head.sequence > flash->sequence) {
+            flash->sequence = head.sequence;
+            flash->next = is_place ? (place + 1) % flash->places : 0;
+        }
+        if (is_place && head.sequence > heads[head.slot].sequence && head.sequence <= greatest[head.slot]) {
+            heads[head.slot] = head;
+            flash->where[head.slot] = place;
+        }
+    }
+}
+
 gs_err_t gs_flash_mount(gs_flash_t *flash, const gs_flash_driver_t *driver, size_t capacity)
 {
     if (driver->bytes % GS_FLASH_SECTOR_BYTES || capacity > driver->bytes) {
@@ -77,26 +102,17 @@ gs_err_t gs_flash_mount(gs_flash_t *flash, const gs_flash_driver_t *driver, size
     if (flash->places <= GS_FLASH_SLOTS) {
         return GS_ERR_CHECKPOINT;
     }
-    uint32_t newest[GS_FLASH_SLOTS] = {0};
-    for (uint32_t slot = 0; slot < GS_FLASH_SLOTS; ++slot) {
-        flash->where[slot] = flash->places;
-    }
-    /* Heads of other place sizes too: a sequence must not come again while an old head with it may be read. */
-    for (uint32_t offset = 0; offset < driver->bytes; offset += GS_FLASH_SECTOR_BYTES) {
-        head_t head;
-        if (!read_head(driver, offset, &head)) {
-            continue;
-        }
-        const uint32_t place = offset / flash->place_bytes;
-        const bool is_place = offset % flash->place_bytes == 0 && place < flash->places && belongs(flash, &head);
-        if (head.sequence > flash->sequence) {
-            flash->sequence = head.sequence;
-            flash->next = is_place ? (place + 1) % flash->places : 0;
-        }
-        if (is_place && head.sequence > newest[head.slot] && is_whole(driver, offset, &head)) {
-            newest[head.slot] = head.sequence;
-            flash->where[head.slot] = place;
-            flash->lens[head.slot] = head.len;
+    uint32_t greatest[GS_FLASH_SLOTS] = {UINT32_MAX, UINT32_MAX};
+    for (bool is_found = false; !is_found;) { /* Contents take long to check, so the newest go first. */
+        head_t heads[GS_FLASH_SLOTS] = {{0}};
+        find_heads(flash, greatest, heads);
+        is_found = true;
+        for (uint32_t slot = 0; slot < GS_FLASH_SLOTS; ++slot) {
+            flash->lens[slot] = heads[slot].len;
+            if (heads[slot].sequence > 0 && !is_whole(driver, flash->where[slot] * flash->place_bytes, &heads[slot])) {
+                greatest[slot] = heads[slot].sequence - 1;
+                is_found = false;
+            }
         }
     }
     return GS_OK;

@@ -21,6 +21,7 @@ static uint64_t ended_us;  /* The last pause ended at this time. */
 static bool is_unblamed;   /* An erase has happened, and no gap has been reported for it yet. */
 static uint64_t polled_us; /* This is the time of the last reading, and the next is its period. */
 static uint64_t period_us;
+static uint64_t slack_us; /* Pauses before the next reading may add up to this. */
 static uint64_t radio_free_us;
 
 void gs_pauses_open(bool timed)
@@ -51,7 +52,9 @@ uint64_t gs_pauses_take_work_us(void)
 static void predict_gap(uint32_t us)
 {
     const bool is_polled = period_us > 0 && gs_tasks_now_us() - polled_us <= period_us;
-    if (is_polled && us > 2 * period_us + GS_OS_JITTER_US) {
+    const bool is_tolerated = us <= slack_us;
+    slack_us = is_tolerated ? slack_us - us : 0;
+    if (is_polled && !is_tolerated && us > 2 * period_us + GS_OS_JITTER_US) {
         gs_line_tell(GS_LINE_GAP, "", 0);
         period_us = 0; /* Further erases before the next reading only widen this gap. */
     }
@@ -87,8 +90,9 @@ bool gs_pauses_have_delayed(uint64_t us)
     return ended_us > us;
 }
 
-void gs_pauses_see_poll(uint32_t rate_hz)
+void gs_pauses_see_poll(uint32_t rate_hz, uint64_t tolerated_us)
 {
+    slack_us = tolerated_us;
     polled_us = gs_tasks_now_us();
     period_us = 1000000u / rate_hz;
 }

@@ -32,8 +32,8 @@ void gs_pauses_guard(void *ctx, bool enter);
 /* Return whether a pause has kept tasks from running at a time or since. */
 bool gs_pauses_have_delayed(uint64_t us);
 
-/* Note that the application polls its sensor at this rate, and has a reading now. */
-void gs_pauses_see_poll(uint32_t rate_hz);
+/* Note that the application polls its sensor at this rate, and has a reading now. See gs_os_tolerated_us. */
+void gs_pauses_see_poll(uint32_t rate_hz, uint64_t tolerated_us);
 
 /* Note a gap in the readings. It is reported if a pause has just ended. */
 void gs_pauses_see_gap(void);

@@ -597,13 +597,14 @@ bool gs_os_read(const gossamer_app_t *app, int16_t *channels)
 {
     static gs_os_pace_t pace;
     const uint64_t us = reading_us(app);
+    pace.tolerated_us = gs_os_tolerated_us(&form);
     const bool was_late = pace.is_late;
     const bool is_late = gs_os_is_late(&pace, us, form.rate_hz);
     const bool has_reading = gs_device.kind == GS_DEVICE_NONE
                                  ? gs_trace_read((uint32_t)(us / 1000), 2 * period_ms, channels)
                                  : gs_devices_read(app, channels);
     if (has_reading && app->read) {
-        gs_pauses_see_poll(form.rate_hz);
+        gs_pauses_see_poll(form.rate_hz, pace.tolerated_us);
     }
     if (has_reading && is_late && !was_late && !plan.is_rows) {
         gs_pauses_see_gap();

@@ -66,4 +66,4 @@ def _remedy(fleet: Fleet, image: bytes) -> str:
         return "choose a smaller model and a lower fleet.keep"
     if fleet.own.features is None:
         return "run `gossamer new` again with --network narrow, or with fewer channels (--column -NAME)"
-    return "run `gossamer new` again with fewer features (--column -NAME)"
+    return "run `gossamer new` again with fewer features (--column -NAME), or from a run with a smaller model"

@@ -85,6 +85,37 @@ _ANSWERING: Final = f"""\
   }}
 }}
 """
+_BATTERY: Final = """\
+#include <esp_sleep.h>
+
+RTC_DATA_ATTR unsigned wakes;  // This survives deep sleep.
+
+void setup() {
+  Serial.begin(115200);
+  Gossamer.keepRadioOff();
+  Gossamer.begin();
+
+  // After a reset, take lessons from the serial monitor, until none has come for 20 s.
+  float row[GOSSAMER_FEATURES];
+  String name;
+  for (uint32_t last = millis(); wakes == 0 && millis() - last < 20000; delay(1)) {
+    if (!Gossamer.readRow(Serial, row, name)) continue;
+    if (name.length() == 0) Serial.println(Gossamer.predict(row).name);
+    else if (Gossamer.teach(row, name)) Serial.printf("taught %s\\n", name.c_str());
+    last = millis();
+  }
+
+  if (wakes++ % 12 == 0) Serial.printf("sync: %s\\n", Gossamer.sync().text);
+
+  for (int i = 0; i < GOSSAMER_FEATURES; i++) row[i] = 0;  // Read your own sensors here.
+  Serial.println(Gossamer.predict(row).name);
+
+  Serial.flush();
+  esp_deep_sleep(5 * 60 * 1000000ULL);
+}
+
+void loop() {}
+"""
 
 
 def library_texts(fleet: Fleet, name: str) -> dict[str, str]:
@@ -110,13 +141,20 @@ def library_texts(fleet: Fleet, name: str) -> dict[str, str]:
         "platforms": "espressif32",
         "headers": [f"{name}.h"],
     }
-    return {
+    texts = {
         "README.md": _readme(name, sentence),
         "library.properties": "".join(f"{key}={value}\n" for key, value in properties.items()),
         "library.json": json.dumps(manifest, indent=2) + "\n",
         f"src/{name}.h": _header(fleet),
         f"examples/{EXAMPLE}/{EXAMPLE}.ino": _sketch(fleet, name),
     }
+    if count_features(fleet):
+        usage = (
+            "A board on a battery wakes every five minutes, answers, and syncs once an hour. "
+            f"Upload the example {EXAMPLE} to another board, which stays on."
+        )
+        texts["examples/Battery/Battery.ino"] = f"{_comment(usage)}#include <{name}.h>\n{_BATTERY}"
+    return texts
 
 
 def _comment(*paragraphs: str) -> str:
@@ -179,7 +217,8 @@ The lessons take the partition for files if nothing else has used it. If your sk
 That table is the default scheme for 4 MB, with a partition `gossamer` in place of the one for wireless updates.
 
 If your files are in another scheme, copy that scheme's table instead. Leave the line of the files as it is, and make
-room for a partition `gossamer` of at least 0xC0000 bytes. Whatever that partition holds at first is erased.
+room for a partition `gossamer`. It holds all lessons with 0xC0000 bytes, and a small network makes do with 0x20000.
+Whatever that partition holds at first is erased. A store keeps its size until you erase the board.
 
 ## The key
 

@@ -1,5 +1,6 @@
 #include "gs_bursts.h"
 
+#include "../../gs_seal.h"
 #include "gs_node_internal.h"
 
 #define BURSTS_BACKGROUND_MIN 8u /* The mean of fewer still windows is mostly noise. */
@@ -89,7 +90,8 @@ static void bursts_open(gs_fleet_t *fleet)
     record.result.burst = record.result.burst > INT32_MAX / 2 ? 0 : record.result.burst;
     record.reserved = record.reserved > INT32_MAX ? 0 : record.reserved; /* This takes 32,768 starts. */
     gs_bursts_store(fleet, &record);
-    fleet->sealed = record.reserved;
+    fleet->sealed = gs_seal_last_counter(fleet, record.reserved);
+    bursts->has_disturbed = fleet->port.has_slept; /* A wake is neither counted nor put on probation. */
     bursts->phase = GS_BURST_RESTING;
     bursts->must_count = true;
     bursts->quiet_count = UINT32_MAX;
@@ -197,12 +199,34 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     }
 }
 
+/* A visitor calls a burst only once it has had time to catch up with a host. */
+static void bursts_await_host(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bursts->news_ms = gs_fleet_now(fleet);
+    bursts->content_ms = bursts->news_ms;
+    if (gs_fleet_is_offline(fleet) && bursts->phase == GS_BURST_FETCHING) {
+        bursts->phase = GS_BURST_RESTING;
+    }
+}
+
+bool gs_bursts_are_finished(gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_report(fleet);
+    return bursts->phase == GS_BURST_RESTING && !bursts->must_count && !bursts->is_withholding &&
+           !bursts->corrections.awaits_verdict && !gs_calls_is_pending(fleet);
+}
+
 /* A round merges at the end of its period, when the others' messages have come, unless it holds up a lesson. */
 static bool bursts_tend(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->call.is_on = !gs_timing_has_reached_step(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
     fleet->gossip->is_bystander = bursts->samples == 0 && gs_routes_allow_broadcasts(fleet);
+    if (fleet->port.is_visitor && !fleet->visit.has_host) {
+        bursts_await_host(fleet);
+    }
     gs_bursts_report(fleet);
     gs_speed_watch(fleet);
     gs_fleet_enter(fleet);

@@ -396,6 +396,8 @@ void gs_bursts_commit(gs_fleet_t *fleet, bool has_finished);
 /* Whether this board may publish tallies and call bursts. */
 bool gs_bursts_may_disturb(const gs_fleet_t *fleet);
 
+/* These two are as in gs_learner_t. */
+bool gs_bursts_are_finished(gs_fleet_t *fleet);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
 
 /* --- gs_bursts_calls.c ------------------------------------------------------------------------------------------ */
@@ -418,6 +420,9 @@ void gs_calls_show_failure(gs_fleet_t *fleet);
 
 /* Join a burst that this board has not been in, or else leave the one that it replaces. */
 void gs_calls_follow(gs_fleet_t *fleet);
+
+/* Whether this board is about to call a burst. */
+bool gs_calls_is_pending(gs_fleet_t *fleet);
 
 /* --- gs_bursts_rounds.c ----------------------------------------------------------------------------------------- */
 

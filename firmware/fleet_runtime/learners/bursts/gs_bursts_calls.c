@@ -51,6 +51,11 @@ static bool calls_is_wanted(const gs_fleet_t *fleet)
     return calls_is_left_out(fleet) && !is_under_way && !calls_has_given_up(fleet);
 }
 
+bool gs_calls_is_pending(gs_fleet_t *fleet)
+{
+    return calls_is_wanted(fleet) && gs_spacing_allows(fleet);
+}
+
 /* Report a board that has tried in vain, once no better result can be expected. */
 void gs_calls_show_failure(gs_fleet_t *fleet)
 {
@@ -104,7 +109,11 @@ void gs_calls_consider_calling(gs_fleet_t *fleet)
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
                                               gs_gossip_stretch(fleet->gossip, GS_BURST_PATIENCE_MS);
     const bool is_waiting = gs_calls_has_same_inputs(bursts) && gs_bursts_expects_better(fleet, &bursts->stored.result);
-    if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING && gs_spacing_allows(fleet)) {
+    /* A visitor has had no earlier chance to fetch the outlines that it is about to rehearse. */
+    const bool is_fetching =
+        bursts->phase == GS_BURST_FETCHING ||
+        (fleet->port.is_visitor && is_calm && bursts->outlines.lacking && bursts->outlines.tries > 1);
+    if (is_time && !is_waiting && !is_fetching && gs_spacing_allows(fleet)) {
         calls_call(fleet, false);
     }
 }

@@ -36,7 +36,7 @@ bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
 void gs_news_disturb(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (!bursts->has_disturbed) {
+    if (!bursts->has_disturbed && !gs_fleet_is_offline(fleet)) {
         gs_bursts_record_t record = bursts->stored;
         ++record.unfinished;
         gs_bursts_store(fleet, &record);

@@ -92,6 +92,10 @@ void gs_rounds_begin(gs_fleet_t *fleet)
     gs_classes_count(fleet, members);
     const gs_plan_t plan = rounds_plan(fleet, members, bursts->round == 0 ? rounds_begin_training(fleet) : 0, skipped);
     bursts->making.roster = bursts->call.is_ambiguous ? members & gs_roster_of(fleet->id) : members;
+    /* The weights have the same lessons of absent teachers already. Without this, those would call a burst on their return. */
+    if (bursts->making.digest == bursts->stored.result.digest) {
+        bursts->making.roster |= bursts->stored.result.roster & ~bursts->call.roster;
+    }
     ++bursts->round;
     gs_rounds_note_means(fleet);
     if (gs_rehearsal_is_planned(&plan)) {

@@ -327,11 +327,11 @@ const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label)
         }
     }
     /* After a start, all samples look new. Unless the store is full, the count tells how many are. */
-    if (tallies->notes[label].newest == 0 && before->is_local && keep->count < fleet->config->shard_max) {
+    if (tallies->notes[label].newest == 0 && before->is_local && keep->count < keep->capacity) {
         added -= gs_min_u32(added, before->count);
     }
     draft->version = before->version + (added > 0 ? added : 1);
-    if (draft->count < before->count && keep->count < fleet->config->shard_max) { /* A full store only makes room. */
+    if (draft->count < before->count && keep->count < keep->capacity) { /* A full store only makes room. */
         ++draft->withdrawals;
     }
     if (fleet->config->bursts.has_means && draft->count > 0) {

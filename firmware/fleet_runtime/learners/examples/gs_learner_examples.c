@@ -375,6 +375,9 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
         }
         examples_add(fleet, own, sample, fleet->wishes[fleet->wishes_first].copies);
     }
+    if (gs_fleet_is_last_wish(fleet)) {
+        gs_ledger_save_lesson(&own->ledger);
+    }
     gs_fleet_end_wish(fleet);
     return true;
 }
@@ -543,8 +546,14 @@ static gs_ledger_t *examples_ledger(const gs_fleet_t *fleet)
     return &examples->ledger;
 }
 
+static bool examples_is_finished(gs_fleet_t *fleet)
+{
+    return !gs_ledger_next(examples_ledger(fleet), GS_DRAFTS, 0);
+}
+
 const gs_learner_t gs_learner_examples = {.bytes = examples_bytes,
                                           .ledger = examples_ledger,
+                                          .is_finished = examples_is_finished,
                                           .open = examples_open,
                                           .work = examples_work,
                                           .guess = examples_guess,

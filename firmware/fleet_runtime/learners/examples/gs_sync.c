@@ -511,7 +511,7 @@ void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void 
     gs_parts_place(parts, SYNC_PARTS, memory, at);
     sync->fleet = fleet;
     sync->ledger = ledger;
-    sync->counter = ledger->stamp.reserved;
+    sync->counter = gs_seal_last_counter(fleet, ledger->stamp.reserved);
     sync->changes = ledger->changes - 1;
     sync->looked_ms = now_ms - LOOK_MS;
     sync->pulled_ms = now_ms - GS_HERE_MS;

@@ -367,6 +367,9 @@ static bool take_wish(gs_fleet_t *fleet)
         store_samples(fleet, wish, sample);
     }
     fleet->samples = fleet->keep.count;
+    if (gs_fleet_is_last_wish(fleet)) {
+        gs_undo_save(fleet);
+    }
     gs_fleet_end_wish(fleet);
     return true;
 }
@@ -595,6 +598,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .forget = network_forget,
                                                .undo = gs_fleet_wish_undo,
                                                .check_view = gs_bursts_check_view,
+                                               .is_finished = gs_bursts_are_finished,
                                                .takes_copies = true,
                                                .trains = true};
 

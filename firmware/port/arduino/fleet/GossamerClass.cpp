@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "GossamerComplain.h"
+#include "GossamerRadio.h"
 #include "GossamerRows.h"
 #include "esp_mac.h"
 #include "freertos/FreeRTOS.h"
@@ -12,7 +14,7 @@
 #include "gs_sketch.h"
 
 extern "C" {
-#include "esp_wifi.h"
+#include "gs_espnow.h"
 }
 
 GossamerClass Gossamer;
@@ -22,45 +24,13 @@ extern "C" void gs_sketch_write(const char *text, size_t len)
     Serial.write(reinterpret_cast<const uint8_t *>(text), len);
 }
 
-// Print a line at most every few seconds from each place, because loop() may repeat a mistake without a pause.
-#define COMPLAIN(...) \
-    do { \
-        static Pace pace; \
-        if (pace.is_due()) { \
-            gs_sketch_say(__VA_ARGS__); \
-        } \
-    } while (false)
-
 namespace
 {
 
-constexpr uint32_t COMPLAIN_AGAIN_MS = 5000;
 constexpr uint32_t START_MS = 30000; // Repairing a damaged store erases all of it.
-constexpr uint32_t ANNOUNCE_MS = 100;
-constexpr uint32_t POLL_MS = 10;
+constexpr uint32_t POLL_MS = 2;
 constexpr uint32_t REPEATS_MAX = 3;
-constexpr int POWER_DBM_MIN = 2;
-constexpr int POWER_DBM_MAX = 20;
 constexpr uint16_t NUMBER_MAX = 65533;
-
-class Pace
-{
-  public:
-    bool is_due()
-    {
-        const uint32_t now_ms = millis();
-        if (has_spoken_ && now_ms - spoken_ms_ < COMPLAIN_AGAIN_MS) {
-            return false;
-        }
-        has_spoken_ = true;
-        spoken_ms_ = now_ms;
-        return true;
-    }
-
-  private:
-    bool has_spoken_ = false;
-    uint32_t spoken_ms_ = 0;
-};
 
 const gs_sketch_fleet_t &fleet = gs_sketch_fleet;
 const char *obstacle = "the board has not started; call Gossamer.begin() in setup()"; // It is null once it starts.
@@ -69,9 +39,7 @@ bool (*read_sensor)(int16_t *channels);
 bool (*read_floats)(float *reading);
 QueueHandle_t newest_guess;
 bool has_number;
-uint8_t channel = 1;
-bool has_power;
-int power_dbm;
+const char *store_problem; // The board runs without a store, for this reason.
 
 // --- classes ---------------------------------------------------------------------------------------------------------
 
@@ -103,7 +71,7 @@ uint8_t position_of(const GossamerLabel &label)
     static String refused; // Another unknown name is reported at once.
     const uint8_t last = static_cast<uint8_t>(fleet.classes_count - 1);
     if (label.name) {
-        static Pace pace;
+        static GossamerPace pace;
         if (pace.is_due() || strcmp(label.name, refused.c_str()) != 0) {
             gs_sketch_say("there is no class \"%.40s\"; use a name from the fleet file's classes, such as \"%s\"",
                           label.name, fleet.classes[last]);
@@ -136,6 +104,19 @@ bool runs()
         COMPLAIN("%s", obstacle);
     }
     return !obstacle;
+}
+
+bool has_store()
+{
+    if (store_problem) {
+        COMPLAIN("this board answers, but takes no lessons: %s", store_problem);
+    }
+    return !store_problem;
+}
+
+bool takes_lessons()
+{
+    return runs() && has_store();
 }
 
 bool takes_signal()
@@ -177,6 +158,11 @@ bool succeeded(gossamer_err_t err)
     return err == GOSSAMER_OK;
 }
 
+bool is_stored(gossamer_err_t err)
+{
+    return succeeded(err) && succeeded(gs_sketch_flush(!read_sensor));
+}
+
 // --- floats ----------------------------------------------------------------------------------------------------------
 
 bool takes_floats()
@@ -201,15 +187,19 @@ bool convert(const float *reading, int16_t *counts)
 }
 
 // A sensor's clock differs from the board's, so it sometimes has nothing new. A gap would then discard the whole window.
+// It has nothing new either for the calls that catch up after a pause, and those are not counted.
 bool read_and_convert(int16_t *counts)
 {
     static int16_t newest[GS_SKETCH_CHANNELS_MAX];
     static uint32_t repeats_left;
+    static uint32_t newest_ms;
     float reading[GS_SKETCH_CHANNELS_MAX] = {};
     if (read_floats(reading) && convert(reading, newest)) {
         repeats_left = REPEATS_MAX;
+        newest_ms = millis();
     } else if (repeats_left > 0) {
-        --repeats_left;
+        const bool is_catching_up = millis() - newest_ms < 1000 / fleet.signal.rate_hz;
+        repeats_left -= is_catching_up ? 0 : 1;
     } else {
         return false;
     }
@@ -218,50 +208,6 @@ bool read_and_convert(int16_t *counts)
 }
 
 // --- the start -------------------------------------------------------------------------------------------------------
-
-void on_joined(arduino_event_id_t)
-{
-    const int joined = WiFi.channel();
-    if (joined != channel) {
-        COMPLAIN("this board has joined a network on channel %d, and hears only boards on that channel; let the others "
-                 "join the same access point, or call Gossamer.setChannel(%d) on them",
-                 joined, joined);
-    }
-}
-
-void on_radio_off(arduino_event_id_t)
-{
-    COMPLAIN("the sketch has switched the Wi-Fi station off, so this board may learn alone until it restarts; keep the "
-             "mode WIFI_STA or WIFI_AP_STA, or set Wi-Fi up before Gossamer.begin()");
-}
-
-// The radio is started through Arduino's own class, which then knows its state when the sketch joins a network.
-const char *start_radio()
-{
-    const bool is_in_use = WiFi.getMode() != WIFI_MODE_NULL;
-    // The core has no lock on its list of handlers, and crashes if the list grows while the radio's start is announced.
-    if (is_in_use) {
-        delay(ANNOUNCE_MS);
-    }
-    WiFi.onEvent(on_joined, ARDUINO_EVENT_WIFI_STA_CONNECTED);
-    WiFi.onEvent(on_radio_off, ARDUINO_EVENT_WIFI_STA_STOP);
-    WiFi.setSleep(false); // A station that sleeps misses the other boards' frames.
-    if (!WiFi.enableSTA(true)) {
-        return "Wi-Fi cannot be started; call Gossamer.begin() before the sketch takes much memory";
-    }
-    if (has_power && (power_dbm < POWER_DBM_MIN || power_dbm > POWER_DBM_MAX ||
-                      esp_wifi_set_max_tx_power(static_cast<int8_t>(4 * power_dbm)) != ESP_OK)) {
-        return "the radio refuses the power; give Gossamer.setPower() 2 to 20 dBm";
-    }
-    const bool has_network = WiFi.isConnected() || (WiFi.getMode() & WIFI_MODE_AP);
-    if (!has_network && WiFi.setChannel(channel) != ESP_OK && !is_in_use) { // It also fails while the sketch joins.
-        return "the radio refuses the channel; give Gossamer.setChannel() one from 1 to 11";
-    }
-    if (WiFi.isConnected()) {
-        on_joined(ARDUINO_EVENT_WIFI_STA_CONNECTED);
-    }
-    return nullptr;
-}
 
 const char *choose_number()
 {
@@ -276,12 +222,25 @@ const char *choose_number()
     return nullptr;
 }
 
+const char *open_store()
+{
+    bool can_answer;
+    store_problem = gs_sketch_open_flash(&can_answer);
+    if (!can_answer) {
+        return store_problem;
+    }
+    if (store_problem) {
+        gs_sketch_say("%s", store_problem);
+    }
+    return nullptr;
+}
+
 // Returns null, or why the board cannot start.
 const char *prepare()
 {
     const char *problem = choose_number();
-    problem = problem ? problem : gs_sketch_open_flash();
-    problem = problem ? problem : start_radio();
+    problem = problem ? problem : open_store();
+    problem = problem || app.keeps_radio_off ? problem : gossamer_radio::keep_on();
     if (!problem && !(newest_guess = xQueueCreate(1, sizeof(gossamer_guess_t)))) {
         return "there is no free memory; call Gossamer.begin() before the sketch takes much of it";
     }
@@ -330,15 +289,16 @@ bool await_start()
         }
         delay(POLL_MS);
     }
-    gs_sketch_say("board %u of the fleet %s runs on channel %d, with %u stored samples", gs_sketch_number, fleet.name,
-                  static_cast<int>(WiFi.channel()), static_cast<unsigned>(status.samples));
+    const int channel = app.keeps_radio_off ? gossamer_radio::settings.channel : WiFi.channel();
+    gs_sketch_say("board %u of the fleet %s %s on channel %d, with %u stored samples", gs_sketch_number, fleet.name,
+                  app.keeps_radio_off ? "syncs" : "runs", channel, static_cast<unsigned>(status.samples));
     return true;
 }
 
 bool is_before_begin()
 {
     if (!obstacle) {
-        COMPLAIN("the number, the channel and the power cannot change while the board runs; set them before "
+        COMPLAIN("the number and the radio's settings cannot change while the board runs; set them before "
                  "Gossamer.begin()");
     }
     return obstacle;
@@ -387,8 +347,8 @@ bool GossamerClass::beginWithFloats(bool (*read)(float *reading))
 
 bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
 {
-    const uint8_t at = runs() && is_row(row, count) ? position_of(label) : GOSSAMER_UNKNOWN;
-    return at != GOSSAMER_UNKNOWN && succeeded(gossamer_add_row(row, count, at)) && succeeded(gossamer_flush());
+    const uint8_t at = takes_lessons() && is_row(row, count) ? position_of(label) : GOSSAMER_UNKNOWN;
+    return at != GOSSAMER_UNKNOWN && is_stored(gossamer_add_row(row, count, at));
 }
 
 GossamerAnswer GossamerClass::predict(const float *row, size_t count)
@@ -444,8 +404,8 @@ bool GossamerClass::hasChannels(size_t count)
 
 bool GossamerClass::teachLast(uint32_t ms, GossamerLabel label)
 {
-    const uint8_t at = runs() && takes_signal() ? position_of(label) : GOSSAMER_UNKNOWN;
-    return at != GOSSAMER_UNKNOWN && succeeded(gossamer_label(at, ms));
+    const uint8_t at = takes_lessons() && takes_signal() ? position_of(label) : GOSSAMER_UNKNOWN;
+    return at != GOSSAMER_UNKNOWN && is_stored(gossamer_label(at, ms));
 }
 
 bool GossamerClass::nextAnswer(GossamerAnswer &answer)
@@ -460,7 +420,7 @@ bool GossamerClass::nextAnswer(GossamerAnswer &answer)
 
 bool GossamerClass::undo()
 {
-    return runs() && succeeded(gossamer_undo());
+    return takes_lessons() && is_stored(gossamer_undo());
 }
 
 bool GossamerClass::forget()
@@ -470,7 +430,38 @@ bool GossamerClass::forget()
 
 bool GossamerClass::forget(uint16_t number)
 {
-    return runs() && succeeded(gossamer_forget(number));
+    return takes_lessons() && is_stored(gossamer_forget(number));
+}
+
+GossamerSync GossamerClass::sync(uint32_t limit_ms)
+{
+    static const char *const texts[] = {"done", "no peer", "timeout", "failed"};
+    if (runs() && !app.keeps_radio_off) {
+        COMPLAIN("a board whose radio is always on needs no sync(); leave it out, or call Gossamer.keepRadioOff() "
+                 "before begin()");
+    }
+    const gossamer_sync_t end =
+        !obstacle && app.keeps_radio_off ? gossamer_radio::sync(limit_ms) : GOSSAMER_SYNC_FAILED;
+    if (end == GOSSAMER_SYNC_NO_PEER) {
+        COMPLAIN("sync() found no peer; keep a board with the same library and without keepRadioOff() running in "
+                 "reach, on the same channel");
+    } else if (end == GOSSAMER_SYNC_TIMEOUT) {
+        COMPLAIN("sync() ran out of time, and the next one tries again; if this repeats, raise its limit, or move the "
+                 "boards closer");
+    }
+    return {end, texts[end]};
+}
+
+void GossamerClass::keepRadioOff()
+{
+    if (is_before_begin()) {
+        app.keeps_radio_off = true;
+    }
+}
+
+void GossamerClass::onPacket(void (*receive)(const uint8_t *mac, const uint8_t *data, size_t len))
+{
+    gs_espnow_on_foreign = receive;
 }
 
 int GossamerClass::peers()
@@ -494,14 +485,14 @@ void GossamerClass::setNumber(uint16_t number)
 void GossamerClass::setPower(int dbm)
 {
     if (is_before_begin()) {
-        power_dbm = dbm;
-        has_power = true;
+        gossamer_radio::settings.power_dbm = dbm;
+        gossamer_radio::settings.has_power = true;
     }
 }
 
 void GossamerClass::setChannel(uint8_t chosen)
 {
     if (is_before_begin()) {
-        channel = chosen;
+        gossamer_radio::settings.channel = chosen;
     }
 }

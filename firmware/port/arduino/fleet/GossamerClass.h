@@ -32,10 +32,30 @@ struct GossamerAnswer {
     float confidence = 0;         // Its probability, from 0 to 1.
 };
 
+// How sync() has ended. It counts as true if that is GOSSAMER_SYNC_DONE.
+struct GossamerSync {
+    gossamer_sync_t end;
+    const char *text; // "done", "no peer", "timeout" or "failed"
+
+    operator bool() const
+    {
+        return end == GOSSAMER_SYNC_DONE;
+    }
+    bool operator==(gossamer_sync_t other) const
+    {
+        return end == other;
+    }
+    bool operator!=(gossamer_sync_t other) const
+    {
+        return end != other;
+    }
+};
+
 class GossamerClass
 {
   public:
-    // Load what the board has learned, switch the radio on, and start to learn and share in the background.
+    // Load what the board has learned, switch the radio on, and start to learn and share in the background. Without
+    // room in the flash, a fleet with starting weights still answers, but takes no lessons.
     bool begin();
 
     // Do the same in a fleet that reads a sensor. Another task calls `read` at the fleet file's rate. It writes one
@@ -84,19 +104,20 @@ class GossamerClass
         return hasChannels(N) && feedFloats(reading, 1);
     }
 
-    // Give a class to the last `ms` milliseconds of the signal.
+    // Give a class to the last `ms` milliseconds of the signal, and store that lesson. Only a sound that has just ended is
+    // stored later, when up to half a window more has been fed.
     bool teachLast(uint32_t ms, GossamerLabel label);
 
     // Get the answer to the signal's next window, or to its next event in a fleet of events. Returns false if there is
     // none yet. Only the newest answer is kept.
     bool nextAnswer(GossamerAnswer &answer);
 
-    // Take back this board's last lesson. Call it again for the one before. This happens in the background, so it returns
-    // true even if there is none; Serial then says what was removed.
+    // Take back this board's last lesson. Call it again for the one before. It returns true once that is stored, even
+    // if there was none; Serial says what was removed.
     bool undo();
 
-    // Remove all lessons of this board, or of the board with that number, from the fleet. This too happens in the
-    // background. The weights may keep a trace of the lessons.
+    // Remove all lessons of this board, or of the board with that number, from the fleet. It returns true once that is
+    // stored. The weights may keep a trace of the lessons.
     bool forget();
     bool forget(uint16_t number);
 
@@ -104,6 +125,18 @@ class GossamerClass
     // a board counts only if it hears this one too.
     int peers();
     int samples();
+
+    // Before begin(): leave the radio off except during sync(), to spare a battery. The board answers and stores lessons
+    // at once, but a network learns them only in sync().
+    void keepRadioOff();
+
+    // Start the radio, exchange news with a board that stays on, learn any new lessons, and leave Wi-Fi as it was. This takes
+    // about a second without lessons, and a whole burst with them. A deep sleep may follow at once.
+    GossamerSync sync(uint32_t limit_ms = 120000);
+
+    // Receive the ESP-NOW packets of other programs; use this instead of esp_now_register_recv_cb(). The Wi-Fi task calls
+    // `receive` with the sender's six bytes, so it must return quickly and must not call Gossamer.
+    void onPacket(void (*receive)(const uint8_t *mac, const uint8_t *data, size_t len));
 
     // Before begin(): replace the number that the board derives from its address. Each board needs its own.
     void setNumber(uint16_t number);

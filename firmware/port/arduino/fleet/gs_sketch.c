@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "gs_os.h"
 #include "gs_spec.h"
 
 #define PREFIX "Gossamer: "
@@ -19,8 +20,6 @@ static const struct {
     {"flash a unique identity", "on one of them, call Gossamer.setNumber() with another number before begin()"},
     {"flash both from one build", "upload to both with the same library"},
     {"or lower its transmit power", "or call Gossamer.setPower(8) before begin()"},
-    {"choose a smaller backbone, model or fleet.keep, or enable PSRAM",
-     "enable Tools > PSRAM if the board has it, or choose a smaller model or fleet.keep"},
     {"raise GOSSAMER_INBOX", "if this repeats, choose a smaller model"},
     {"check the `samples` partition", "see the first message after a restart"},
     {"check the `checkpoints` partition", "see the first message after a restart"},
@@ -37,6 +36,11 @@ uint16_t gs_sketch_number_of(const uint8_t mac[6])
         hash = (hash ^ (uint8_t) "0123456789abcdef"[digit]) * FNV_PRIME;
     }
     return (uint16_t)(hash % GS_SERVER);
+}
+
+gossamer_err_t gs_sketch_flush(bool is_fed)
+{
+    return is_fed ? gs_flush_queue() : gossamer_flush();
 }
 
 void gs_sketch_say(const char *format, ...)

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "gossamer.h"
 #include "gs_sketch_signal.h"
 
 #ifdef __cplusplus
@@ -43,8 +44,18 @@ void gs_sketch_write(const char *text, size_t len);
 /* Wait while rows are being pasted, because an erase would lose some of their bytes. */
 void gs_sketch_await_pause(void);
 
-/* Find or claim the flash for the lessons. Returns NULL, or what is wrong and how to fix it. */
-const char *gs_sketch_open_flash(void);
+/* Wait until the lessons are in flash. A sketch that feeds its signal cannot wait for one that needs more of it. */
+gossamer_err_t gs_sketch_flush(bool is_fed);
+
+/* Find or claim the flash for the lessons. Returns NULL, or what is wrong and how to fix it. Sets *can_answer if the board
+   is of use without that flash. */
+const char *gs_sketch_open_flash(bool *can_answer);
+
+/* Tell whether Wi-Fi is running. */
+bool gs_sketch_has_wifi(void);
+
+/* Report when the last of the other boards that stay on has vanished. The learning task calls this with their number. */
+void gs_sketch_watch_peers(uint32_t hosts);
 
 #ifdef __cplusplus
 }

@@ -66,9 +66,7 @@ static gs_radio_place_t *claim(gs_radio_t *radio)
 
 const uint8_t *gs_radio_take(gs_radio_t *radio, const uint8_t *message, size_t len, size_t *frame_len)
 {
-    const bool is_one = len > GS_RADIO_HEADER_BYTES && len <= GS_RADIO_MESSAGE_BYTES && message[0] == GS_RADIO_MARK &&
-                        message[1] < message[2] && message[3] == 0;
-    if (!is_one) {
+    if (!gs_radio_is_fragment(message, len)) {
         ++radio->dropped;
         return NULL;
     }

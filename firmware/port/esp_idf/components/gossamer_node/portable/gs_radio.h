@@ -30,6 +30,13 @@ static inline uint32_t gs_radio_inbox_places(uint32_t frames, size_t mtu)
     return frames * (uint32_t)((mtu + GS_RADIO_ROOM - 1) / GS_RADIO_ROOM);
 }
 
+/* Whether a message has the form of a fragment. Other programs' messages may begin with the mark too. */
+static inline bool gs_radio_is_fragment(const uint8_t *message, size_t len)
+{
+    return len > GS_RADIO_HEADER_BYTES && len <= GS_RADIO_MESSAGE_BYTES && message[0] == GS_RADIO_MARK &&
+           message[1] < message[2] && message[3] == 0;
+}
+
 /* Write fragment `at` of a frame; returns the message's bytes. */
 size_t gs_radio_cut(uint8_t message[GS_RADIO_MESSAGE_BYTES], uint16_t source, uint16_t number, const uint8_t *frame,
                     size_t frame_len, uint32_t at);

@@ -45,13 +45,24 @@ static uint16_t own;
 static uint16_t number;
 static TaskHandle_t node_task;
 static atomic_bool was_delivered; /* the last message */
+static atomic_bool has_restarted; /* the station */
+
+void (*gs_espnow_on_foreign)(const uint8_t *mac, const uint8_t *data, size_t len);
 
 /* --- in the radio's task ---------------------------------------------------------------------------------------- */
 
 static void on_receive(const esp_now_recv_info_t *info, const uint8_t *data, int len)
 {
     gs_item_t item = {.kind = GS_ITEM_RADIO};
-    if (len <= 0 || (size_t)len > GS_RADIO_MESSAGE_BYTES || data[0] != GS_RADIO_MARK) {
+    if (len <= 0) {
+        return;
+    }
+    const bool is_ours = gs_radio_is_fragment(data, (size_t)len) &&
+                         (len == GS_RADIO_MESSAGE_BYTES || data[1] + 1 == data[2]); /* Only the last one is short. */
+    if (!is_ours) {
+        if (gs_espnow_on_foreign) {
+            gs_espnow_on_foreign(info->src_addr, data, (size_t)len);
+        }
         return;
     }
     item.bytes = gs_inbox_claim(0);
@@ -92,6 +103,33 @@ static bool add_peer(const uint8_t mac[ESP_NOW_ETH_ALEN])
     return is_added;
 }
 
+/* The driver forgets its callbacks and peers when it is stopped, and ignores a second start. */
+static esp_err_t start_driver(void)
+{
+    has_restarted = false;
+    esp_err_t err = esp_now_init();
+    err = err == ESP_OK ? esp_now_register_recv_cb(on_receive) : err;
+    err = err == ESP_OK ? esp_now_register_send_cb(on_sent) : err;
+    if (err == ESP_OK) {
+        (void)add_peer(everybody);
+        for (uint32_t i = 0; i < peers.count; ++i) {
+            (void)add_peer(peers.addresses[i].mac);
+        }
+    }
+    return err;
+}
+
+void gs_espnow_note_station(bool is_on)
+{
+    has_restarted = is_on;
+}
+
+/* A failure is reported when frames cannot be sent. */
+bool gs_espnow_follow_station(void)
+{
+    return has_restarted && start_driver() == ESP_OK;
+}
+
 void gs_espnow_open(uint16_t node, uint32_t mtu)
 {
     if (!gs_radio_fragments(mtu)) {
@@ -106,10 +144,7 @@ void gs_espnow_open(uint16_t node, uint32_t mtu)
     peers.addresses = peer_room;
     own = node;
     node_task = xTaskGetCurrentTaskHandle();
-    gs_require(esp_now_init(), "ESP-NOW cannot be started");
-    gs_require(esp_now_register_recv_cb(on_receive), "ESP-NOW: receiving");
-    gs_require(esp_now_register_send_cb(on_sent), "ESP-NOW: sending");
-    (void)add_peer(everybody);
+    gs_require(start_driver(), "ESP-NOW cannot be started");
 }
 
 /* Return the place of a node, or the length of the list. */

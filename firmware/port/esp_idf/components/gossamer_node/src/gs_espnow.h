@@ -6,7 +6,7 @@
 
    The driver holds 20 peers, of which the broadcast address is one, but it receives from anybody. So the addresses of the
    128 nodes that were heard last are kept here, and a node becomes a peer only when a frame is sent to it.
-   All is called in the node's task.
+   Unless stated otherwise, all is called in the node's task.
 
    Source: ESP-IDF, docs/en/api-reference/network/esp_now.rst and esp_now.h. */
 #ifndef GS_ESPNOW_H
@@ -19,6 +19,15 @@
 
 /* Begin to send and to receive as node `node`; the radio is on. Refuses frames that are too long to be cut. */
 void gs_espnow_open(uint16_t node, uint32_t mtu);
+
+/* From any task: note that the application has stopped or started the Wi-Fi station. */
+void gs_espnow_note_station(bool is_on);
+
+/* If the station has started since the last call, set the driver up again and return true. */
+bool gs_espnow_follow_station(void);
+
+/* The Wi-Fi task gives it the packets of other programs. It may be NULL. */
+extern void (*gs_espnow_on_foreign)(const uint8_t *mac, const uint8_t *data, size_t len);
 
 /* Send a frame to a node; waits until the radio has sent it, or has given up: then it is lost. */
 void gs_espnow_send(uint16_t to, const uint8_t *frame, size_t len);

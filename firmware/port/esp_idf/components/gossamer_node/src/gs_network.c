@@ -15,6 +15,7 @@
 #include "esp_eth.h"
 #include "esp_idf_version.h"
 #else
+#include "esp_now.h"
 #include "esp_wifi.h"
 #endif
 
@@ -75,6 +76,13 @@ void gs_network_listen(uint8_t channel)
     begin();
     start_radio(NULL);
     gs_require(esp_wifi_set_channel(channel, WIFI_SECOND_CHAN_NONE), "Wi-Fi: channel");
+}
+
+void gs_network_stop(void)
+{
+    (void)esp_now_deinit();
+    (void)esp_wifi_stop();
+    (void)esp_wifi_deinit();
 }
 
 #endif

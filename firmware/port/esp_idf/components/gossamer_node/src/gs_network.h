@@ -10,4 +10,7 @@ void gs_network_join(const gs_settings_t *settings);
 /* Switch the radio on, on this channel, without joining anybody. */
 void gs_network_listen(uint8_t channel);
 
+/* End ESP-NOW, switch that radio off, and free its memory. gs_network_listen may follow again. */
+void gs_network_stop(void);
+
 #endif
