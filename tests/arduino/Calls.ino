@@ -26,11 +26,13 @@ static bool read_level(int16_t *level) {
 }
 #endif
 
-static int own_packets;
+static void print_packet(const uint8_t *mac, const uint8_t *data, size_t len) {
+  Serial.printf("from %02x: %d bytes, first %d\n", mac[5], int(len), data[0]);
+}
 
 static bool take_callback() {
-  const auto count = [](const esp_now_recv_info_t *, const uint8_t *, int) { ++own_packets; };
-  return WiFi.enableSTA(true) && esp_now_init() == ESP_OK && esp_now_register_recv_cb(count) == ESP_OK;
+  const auto ignore = [](const esp_now_recv_info_t *, const uint8_t *, int) {};
+  return WiFi.enableSTA(true) && esp_now_init() == ESP_OK && esp_now_register_recv_cb(ignore) == ESP_OK;
 }
 
 static int call(const char *command, const char *argument) {
@@ -61,10 +63,11 @@ static int call(const char *command, const char *argument) {
   if (is("peers")) return Gossamer.peers();
   if (is("samples")) return Gossamer.samples();
   if (is("off")) return WiFi.mode(WIFI_MODE_NULL);
+  if (is("sync")) return Gossamer.sync();
+  if (is("sync-within")) return Gossamer.sync(number).end;
   if (is("on")) return WiFi.mode(WIFI_MODE_STA);
   if (is("stop")) return esp_wifi_stop() == ESP_OK;
   if (is("start")) return esp_wifi_start() == ESP_OK;
-  if (is("leave")) return WiFi.disconnect();
   if (is("joined")) return WiFi.isConnected();
   if (is("take-callback")) return take_callback();
   if (is("allocate")) return heap_caps_malloc(number, MALLOC_CAP_INTERNAL) != nullptr;
@@ -73,6 +76,8 @@ static int call(const char *command, const char *argument) {
   else if (is("channel")) Gossamer.setChannel(number);
   else if (is("power")) Gossamer.setPower(number);
   else if (is("join")) WiFi.begin("home", "secret");
+  else if (is("battery")) Gossamer.keepRadioOff();
+  else if (is("on-packet")) Gossamer.onPacket(print_packet);
   else if (is("wait")) delay(number);
   else if (!is("sleep")) abort();
   return 1;

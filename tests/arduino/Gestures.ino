@@ -1,10 +1,9 @@
-// Names gestures. A line from Serial with a period in ms and a count makes it erase so many sectors that often, as a sketch
-// does that saves files.
+// Names gestures. A line from Serial with a period in ms makes it erase a sector that often, as if it saved files.
 extern "C" {
 #include "esp_partition.h"
 }
 
-unsigned period_ms, sectors;
+unsigned period_ms;
 unsigned long erased_ms;
 
 bool readSensor(float *reading) {
@@ -18,10 +17,10 @@ void setup() {
 void loop() {
   GossamerAnswer answer;
   if (Gossamer.nextAnswer(answer)) Serial.println(answer.name);
-  if (Serial.available()) sscanf(Serial.readStringUntil('\n').c_str(), "%u %u", &period_ms, &sectors);
+  if (Serial.available()) sscanf(Serial.readStringUntil('\n').c_str(), "%u", &period_ms);
   if (period_ms && millis() - erased_ms >= period_ms) {
     erased_ms = millis();
     const esp_partition_t *other = esp_partition_find_first(ESP_PARTITION_TYPE_ANY, ESP_PARTITION_SUBTYPE_ANY, "app1");
-    esp_partition_erase_range(other, 0, 4096 * sectors);
+    esp_partition_erase_range(other, 0, 4096);
   }
 }

@@ -6,6 +6,7 @@ import ctypes
 import mmap
 import os
 import re
+import struct
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -28,6 +29,12 @@ app1, app, ota_1, 0x150000, 0x140000,
 spiffs, data, spiffs, 0x290000, 0x160000,
 coredump, data, coredump, 0x3f0000, 0x10000,
 """
+# The first bytes that each file system leaves in a partition, by their offset.
+FILE_SYSTEMS: Final = {
+    "LittleFS": (0, b"\x01\0\0\0\xf0\x0f\xff\xf7littlefs"),
+    "SPIFFS": (252, struct.pack("<HH", 0x0549, 0)),
+    "FAT": (4096, b"\xeb\xfe\x90MSDOS5.0"),
+}
 PATIENCE_S: Final = 180
 NEVER: Final = 2**63 - 1
 # The times are assumptions for a small network, and an erase takes the typical time of flash data sheets.

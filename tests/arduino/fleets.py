@@ -21,6 +21,7 @@ LESSONS: Final = [
     for moisture, name in ((8, "dry"), (48, "fine"), (88, "wet"))
 ]
 ROWS: Final = [f"row {lesson}" for lesson in LESSONS]  # for Calls.ino
+WAKE: Final = ["battery", "begin"]
 QUIZ: Final = ["knows 11,22,dry", "knows 51,22,fine", "knows 91,22,wet"]
 _LIGHT: Final = """\
 name = "light"

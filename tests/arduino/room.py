@@ -21,6 +21,7 @@ from tests.arduino.boards import DEFAULT_SCHEME, NEVER, PATIENCE_S, Board
 
 EVERYBODY: Final = 2**48 - 1
 _FIRST_MAC: Final = 0xF412FA000001
+_SKIM_US: Final = 500_000
 _ATTEMPTS: Final = 4
 
 
@@ -50,7 +51,8 @@ class Room:
         self.loss = loss
         self.now_us = 0
         self.boards: list[Board] = []
-        self._random = random.Random(seed)
+        self.random = random.Random(seed)
+        self._skims_until_us = 0
         self._packets: list[_Packet] = []
         self._free_us: dict[int, int] = {}  # by channel
 
@@ -68,7 +70,7 @@ class Room:
 
     def plug(self, program: Path | None = None, scheme: str = DEFAULT_SCHEME, **hardware: int) -> Board:
         """Add a board with erased flash, and start a program on it. `hardware` sets fields of core/chip.h."""
-        own = {"mac": _FIRST_MAC + 4 * len(self.boards), "noise": self._random.getrandbits(63)}
+        own = {"mac": _FIRST_MAC + 4 * len(self.boards), "noise": self.random.getrandbits(63)}
         board = Board(self, scheme, own | hardware)
         self.boards.append(board)
         if program is not None:
@@ -78,7 +80,6 @@ class Room:
     def run(self, seconds: float, is_done: Callable[[], object] = lambda: False) -> None:
         """Let time pass, or stop as soon as `is_done`, which must not talk to a board."""
         end_us = self.now_us + round(1e6 * seconds)
-        _, shortest_us = _airtime_us(1)
         while not is_done():
             first, *others = sorted(self.boards, key=lambda board: board.due_us)
             arrival_us = self._packets[0].arrival_us if self._packets else NEVER
@@ -89,9 +90,14 @@ class Room:
                 self.now_us = max(self.now_us, arrival_us)
                 self._deliver(heapq.heappop(self._packets))
             else:
-                horizon_us = min(end_us, arrival_us, others[0].due_us + shortest_us if others else NEVER)
+                horizon_us = min(end_us, arrival_us, others[0].due_us + self._lead_us() if others else NEVER)
                 first.take_turn(horizon_us)
                 self.now_us = max(self.now_us, min(first.chip.now_us, horizon_us))
+
+    def skim(self, seconds: float) -> None:
+        """Let time pass with fewer turns. The first packet after a silence may be received half a second late."""
+        self._skims_until_us = self.now_us + round(1e6 * seconds) - _SKIM_US
+        self.run(seconds)
 
     def until(self, holds: Callable[[], object], seconds: float = PATIENCE_S) -> None:
         """Check a condition once a second, until it holds. It may talk to boards."""
@@ -110,11 +116,17 @@ class Room:
         for _ in range(1 if to == EVERYBODY else _ATTEMPTS):
             arrival_us += turn_us
             chip.send_us += transmit_us
-            if receivers := [board for board in addressed if self._random.random() >= self.loss]:
+            if receivers := [board for board in addressed if self.random.random() >= self.loss]:
                 break
         chip.packets += 1
         self._free_us[chip.channel] = arrival_us
         heapq.heappush(self._packets, _Packet(arrival_us, chip.channel, sender, to, data, receivers))
+
+    def _lead_us(self) -> int:
+        """Return how far a board may run ahead of the others."""
+        if max(self._free_us.values(), default=0) + _SKIM_US < self.now_us < self._skims_until_us:
+            return _SKIM_US
+        return _airtime_us(1)[1]
 
     def _deliver(self, packet: _Packet) -> None:
         receivers = [board for board in packet.receivers if board.chip.channel == packet.channel != 0]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import gzip
 import re
 import shutil
-import struct
 from pathlib import Path
 
 import numpy as np
@@ -13,7 +12,7 @@ import pytest
 from numpy.typing import NDArray
 
 from gossamer.cli import main
-from tests.arduino.boards import DEFAULT_SCHEME, FILES, Board
+from tests.arduino.boards import DEFAULT_SCHEME, FILE_SYSTEMS, FILES, Board
 from tests.arduino.building import HERE, build, build_with_arduino, example, needs_core
 from tests.arduino.fleets import LESSONS, PLANTS, write_library, write_light_library
 from tests.arduino.room import Room
@@ -24,12 +23,6 @@ from tests.starts.signals import gesture, lines, write, write_blocks
 pytestmark = [pytest.mark.long, needs_core]
 
 QUESTIONS = ["11,22", "51,22", "91,22"]
-# The first bytes that each file system leaves in a partition, by their offset.
-FILE_SYSTEMS = {
-    "LittleFS": (0, b"\x01\0\0\0\xf0\x0f\xff\xf7littlefs"),
-    "SPIFFS": (252, struct.pack("<HH", 0x0549, 0)),
-    "FAT": (4096, b"\xeb\xfe\x90MSDOS5.0"),
-}
 NUMBER = 2882171086 % 65534  # ESPHome's fnv1a_32bit_hash("f412fa000001")
 
 
@@ -284,7 +277,7 @@ def test_classes_that_are_named_by_numbers_have_those_numbers(room: Room, tmp_pa
     await_result(board, "predict", 5)
 
 
-@pytest.mark.parametrize("files", ["spiffs, data, spiffs, 0x3d0000, 0x20000,", ""])
+@pytest.mark.parametrize("files", ["spiffs, data, spiffs, 0x3d0000, 0x8000,", ""])
 def test_a_scheme_without_room_is_refused(calls: Path, room: Room, files: str) -> None:
     board = room.plug(calls, scheme=f"app0, app, ota_0, 0x10000, 0x1e0000,\n{files}\n")
     assert board.send(["begin", "teach dry"]) == ["0", "0"]

@@ -1,0 +1,69 @@
+"""The library watches its radio, which the sketch may use too."""
+
+import pytest
+
+from tests.arduino.building import needs_core
+from tests.arduino.fleets import QUIZ, ROWS
+
+pytestmark = [pytest.mark.long, needs_core]
+
+
+@pytest.fixture
+def pair(room, either):
+    """A board that has joined a network on channel 6, and one that was given this channel."""
+    joined, other = room.plug(either), room.plug(either)
+    joined.do("join", "begin")
+    other.do("channel 6", "power 8", "begin")
+    room.until(lambda: joined.ask("peers") == other.ask("peers") == 1)
+    return joined, other
+
+
+@pytest.mark.parametrize("pause_ms", [0, 20_000])
+@pytest.mark.parametrize(("off", "on"), [("off", "on"), ("stop", "start")])
+def test_a_board_learns_again_after_wifi_restarts(room, pair, off, on, pause_ms):
+    teacher, pupil = pair
+    pupil.do(off, f"wait {pause_ms}", on, "wait 2000")
+    assert (pupil.chip.channel, pupil.chip.power) == (6, 32)
+    teacher.do(*ROWS)
+    room.until(lambda: pupil.send(QUIZ) == ["1"] * 3)
+    room.skim(600)
+    assert teacher.ask("peers") == pupil.ask("peers") == 1 and "antenna" not in teacher.said
+
+
+def test_a_board_says_once_that_its_peers_have_vanished(room, pair):
+    joined, other = pair
+    room.skim(900)
+    assert other.said.count("Gossamer: ") == 1
+    other.lines.clear()
+    joined.chip.router_channel = 1
+    joined.do("join")
+    room.skim(1800)
+    assert len(other.lines) == 1 and "channel" in other.said
+
+
+def test_a_board_whose_callback_the_sketch_takes_names_the_fix(room, pair):
+    _, other = pair
+    other.do("take-callback")
+    room.skim(900)
+    assert "onPacket" in other.said
+
+
+def test_a_board_that_takes_the_sketchs_callback_names_the_fix(room, calls):
+    board = room.plug(calls)
+    board.do("take-callback", "begin")
+    assert "onPacket" in board.said
+
+
+@pytest.mark.parametrize("length", [1, 12, 250])
+def test_foreign_packets_reach_the_sketch_whatever_they_begin_with(room, calls, length):
+    board, peer, stranger = (room.plug(calls) for _ in range(3))
+    board.do("on-packet", "begin", "off", "on")
+    stranger.do("on")
+    board.answers.clear()
+    peer.do("begin", *ROWS)
+    room.loss = 0
+    for first in range(256):
+        room.transmit(stranger, board.chip.mac, (bytes([first]) + 20 * b"arage is open")[:length])
+        room.run(0.15)
+    assert board.answers == [f"from 09: {length} bytes, first {first}" for first in range(256)]
+    board.do(*QUIZ)
