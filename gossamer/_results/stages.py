@@ -25,7 +25,8 @@ def phases_of(facts: Mapping[str, Any]) -> list[Phase]:
     predicted, counted = facts.get("predicted_s"), facts.get("counted_s")
     if not isinstance(predicted, dict) or not isinstance(counted, dict):
         return []
-    phases = [Phase(name, predicted.get(name, 0.0), counted.get(name, 0.0)) for name in PHASES]
+    names = [name for name in PHASES if name not in facts.get("uncounted", ())]
+    phases = [Phase(name, predicted.get(name, 0.0), counted.get(name, 0.0)) for name in names]
     return [phase for phase in phases if phase.predicted_s or phase.counted_s]
 
 

@@ -77,9 +77,9 @@ class VirtualCoordinator(FreeCoordinator):
         """Describe the clock, what became of the frames, and the mean seconds of each phase of a node's round."""
         means_s = self._phases_s / max(self._rows, 1)
         predicted, counted = (dict(zip(PHASES, own, strict=True)) for own in means_s.tolist())
-        if self._job.experiment.emu.clock != "counted":  # The cost table does not describe the tuned training loops.
-            for phase in ("train", "validate"):
-                del predicted[phase], counted[phase]
+        # The cost table does not describe the tuned training loops, so their counts cannot be turned into seconds.
+        uncounted = [] if self._job.experiment.emu.clock == "counted" else ["train", "validate"]
+        counted |= {phase: predicted[phase] for phase in uncounted}
         return {
             "clock": self._job.experiment.emu.clock,
             "virtual_s": self._time.now_s,
@@ -87,6 +87,7 @@ class VirtualCoordinator(FreeCoordinator):
             "ticks_unit": "instructions",
             "predicted_s": predicted,
             "counted_s": counted,
+            "uncounted": uncounted,
         }
 
     def start(self, committed: int) -> int:
