@@ -196,18 +196,12 @@ static void copy_status(void)
     atomic_store_explicit(&samples, fleet.samples, memory_order_relaxed);
 }
 
-static void send_during_visits(void *ctx, const uint8_t *frame, size_t len)
+static void open_radio_mode(void)
 {
-    if (fleet.visit.is_on) {
-        board.port.send(ctx, frame, len);
-    }
-}
-
-/* A board that has just woken is asked at once, so it solves its examples before it counts as started. */
-static void open_visitor(void)
-{
-    fleet.port.send = send_during_visits;
-    while (!fleet.learner->trains && gs_fleet_work(&fleet)) {
+    board.port.is_visitor = app->keeps_radio_off && board.start_radio;
+    if (app->keeps_radio_off && !board.start_radio) {
+        board.port.log(board.port.ctx, "the twin ignores keeps_radio_off, so this board listens all the time, and "
+                                       "gossamer_sync fails; the modelled battery life does not apply");
     }
 }
 
@@ -221,7 +215,7 @@ static bool open(void)
     }
     board.port.on_round = on_round;
     board.port.rules = &gs_rules;
-    board.port.is_visitor = app->keeps_radio_off;
+    open_radio_mode();
     if (board.releases) {
         gs_release_hold_trial(&board, &fleet, refusal);
         gs_release_open_transfer(board.releases, board.key);
@@ -238,8 +232,8 @@ static bool open(void)
         board.port.log(board.port.ctx, refusal() ? refusal() : text);
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
     }
-    if (app->keeps_radio_off) {
-        open_visitor();
+    /* A board that has just woken is asked at once, so it solves its examples before it counts as started. */
+    while (fleet.port.is_visitor && !fleet.learner->trains && gs_fleet_work(&fleet)) {
     }
     copy_status();
     return true;
@@ -504,9 +498,8 @@ gossamer_sync_t gossamer_sync(uint32_t limit_ms)
     }
     if (!app->keeps_radio_off) {
         gs_fleet_log(&fleet, "a board whose radio is always on needs no sync; leave it out, or set keeps_radio_off");
-        return GOSSAMER_SYNC_FAILED;
     }
-    return gs_switching_request(&switching, &fleet, deadline_us);
+    return fleet.port.is_visitor ? gs_switching_request(&switching, &fleet, deadline_us) : GOSSAMER_SYNC_FAILED;
 }
 
 static gossamer_err_t await_rows(void)

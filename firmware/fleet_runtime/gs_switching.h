@@ -49,17 +49,16 @@ static inline bool gs_switching_work(gs_switching_t *switching, gs_fleet_t *flee
         gs_fleet_log(fleet, "a sync needs a fleet that shares examples or learns in bursts; see [model] in its file");
         switching->end = GOSSAMER_SYNC_FAILED;
         switching->is_requested = false;
+    } else if (!fleet->visit.is_on && gs_os_now_us() >= switching->deadline_us) {
+        switching->end = GOSSAMER_SYNC_TIMEOUT;
+        switching->is_requested = false;
     } else if (!fleet->visit.is_on) {
-        if (board->start_radio) {
-            board->start_radio(fleet->port.nonce);
-        }
+        board->start_radio(fleet->port.nonce);
         gs_visit_begin(fleet);
         return true;
     } else if (gs_visit_work(fleet, is_busy, &switching->end) || gs_os_now_us() >= switching->deadline_us) {
         gs_visit_end(fleet);
-        if (board->stop_radio) {
-            board->stop_radio();
-        }
+        board->stop_radio();
         switching->is_requested = false;
     }
     return false;

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from gossamer._results.stages import phases_of
 from gossamer._study import TimedOutcome
 from gossamer.cli import main
 from gossamer.errors import NodeLostError
@@ -162,6 +163,9 @@ def test_both_stages_are_compared_and_a_slow_rule_shows(tmp_path: Path, capsys: 
     assert command(tmp_path, "sim") == 0
     assert command(tmp_path, "modelled", *modelled, "--equal-to", sim) == 0
     assert mentions("".join(capsys.readouterr()), "the same bits as --equal-to")
+    facts = read_run(tmp_path / "modelled").info["facts"]
+    assert set(facts["predicted_s"]) == set(facts["counted_s"]) == set(PHASES) and facts["counted_s"]["train"] > 0
+    assert {phase.name for phase in phases_of(facts)} & {"train", "share"} == {"share"}
     assert command(tmp_path, "later", "--set", "link.delay_ms=200", "--equal-to", str(tmp_path / "modelled")) == 4
     assert command(tmp_path, "counted", "--on", "emu") == 0
     simulated, counted = read_run(tmp_path / "sim"), read_run(tmp_path / "counted")

@@ -123,8 +123,29 @@ static void refuse_for_a_while(uint32_t refusals)
     CHECK(mount(&log, &things) == GS_OK && things.newest[0] == last);
 }
 
+/* A start writes nothing, even after several laps. The sector ahead is erased once more before its use instead. */
+static void start_after_laps(void)
+{
+    static things_t things;
+    uint8_t data[LONGEST];
+    gs_log_t log;
+    memset(memory, 0xFF, sizeof memory);
+    CHECK(mount(&log, &things) == GS_OK);
+    while (log.sequence < 2 * SECTORS) {
+        CHECK(gs_log_add(&log, 7, data, make(data, 0, ++things.newest[0])) == GS_OK);
+    }
+    operations = 0;
+    CHECK(mount(&log, &things) == GS_OK && operations == 0 && !log.is_damaged);
+    memset(erased, 0, sizeof erased);
+    while (log.sequence < 2 * SECTORS + 2) {
+        CHECK(gs_log_add(&log, 7, data, make(data, 0, ++things.newest[0])) == GS_OK);
+    }
+    CHECK(memcmp(erased, (uint32_t[SECTORS]){1, 1, 1, 0, 0}, sizeof erased) == 0);
+}
+
 int main(void)
 {
+    start_after_laps();
     uint32_t cut = 1;
     while (cut_once(cut)) {
         cut += cut < 200 ? 1 : 1 + cut % 5;

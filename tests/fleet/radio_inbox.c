@@ -91,6 +91,26 @@ static bool is_read_after(int64_t us)
     return gs_os_read(&app, NULL);
 }
 
+/* An eighth of this window is 125 ms. */
+static void check_motion(void)
+{
+    form.front = GS_FRONT_MOTION;
+    form.window = 100;
+    for (uint32_t pause = 0; pause < 20; ++pause) {
+        CHECK(is_read_after(130000));
+        for (uint32_t i = 0; i < 12; ++i) {
+            CHECK(is_read_after(0));
+        }
+    }
+    /* A sensor that takes 40 ms for every reading never catches up. */
+    CHECK(is_read_after(40000) && is_read_after(40000) && is_read_after(40000) && is_read_after(40000));
+    CHECK(!strstr(logged, "windows are lost"));
+    while (reads < 2000) {
+        CHECK(!is_read_after(40000));
+    }
+    CHECK(strstr(logged, "86 % of the signal's windows are lost, because the sensor is read too late"));
+}
+
 int main(void)
 {
     mtu = MTU;
@@ -114,5 +134,6 @@ int main(void)
     CHECK(!is_read_after(52000) && !is_read_after(200) && !is_read_after(200) && !is_read_after(200));
     CHECK(!is_read_after(200) && is_read_after(7200) && is_read_after(10000));
     CHECK(reads == 11);
+    check_motion();
     return 0;
 }

@@ -59,7 +59,7 @@ typedef struct {
        number. Return a negative number if readings were lost. It is called every 20 ms, and again until it returns 0. */
     int (*read_block)(void *ctx, int16_t *readings, size_t most);
     /* Leave the radio off except during `gossamer_sync`, to spare a battery. This needs ESP-NOW instead of MQTT. Such a board
-       writes no journal. */
+       writes no journal. `gossamer fleet try` leaves the radio on. */
     bool keeps_radio_off;
 } gossamer_app_t;
 

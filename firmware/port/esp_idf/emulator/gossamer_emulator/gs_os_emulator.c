@@ -236,9 +236,11 @@ bool __wrap_gs_os_open(gs_os_board_t *board)
 {
     gs_fleet_port_t *const port = &board->port;
     is_starting = true;
+    board->keeps_radio_off = false; /* The twin needs the journal, and has no board that would stay on. */
     if (!__real_gs_os_open(board)) {
         return false;
     }
+    board->start_radio = NULL;
     real_port = *port;
     port->send = send_frame;
     port->note = add_note;
