@@ -65,18 +65,22 @@ class Project:
 
 
 def read_rows(path: Path) -> list[str]:
+    """Return the lines of a table without its header."""
     return path.read_text("utf-8").splitlines()[1:]
 
 
 def class_of(row: str) -> str:
+    """Return the last column."""
     return row.rpartition(",")[2]
 
 
 def teaching(rows: Sequence[str]) -> list[str]:
+    """Return the commands of Calls.ino that teach rows."""
     return [f"row {row}" for row in rows]
 
 
 def seconds_of(board: Board, call: str) -> float:
+    """Make a call, and return how long it took."""
     began_s = board.room.now_s
     board.do(call)
     return board.room.now_s - began_s
@@ -100,6 +104,7 @@ def plug_three(room: Room, project: Project) -> list[Board]:
 
 
 def print_syncs(project: Project, seeds: int) -> None:
+    """Print the shortest and the longest sync of each kind."""
     seconds = []
     for seed in range(2 * seeds):
         with Room(project.folder, seed) as room:
@@ -128,6 +133,7 @@ def awake_charge_mas(board: Board, currents: Currents) -> float:
 
 
 def print_days(project: Project) -> None:
+    """Run one day of each kind, and print how many such days the battery lasts."""
     first, later = project.deal(0)
     with Room(project.folder) as room:
         mains, board, _ = plug_three(room, project)
@@ -192,6 +198,7 @@ def score_pooled(project: Project, lessons: Sequence[Sequence[str]], seed: int) 
 
 
 def print_accuracy(project: Project, seeds: int) -> None:
+    """Print the mean accuracies, and those of each seed."""
     for shares_classes in True, False:
         scores = []
         for seed in range(seeds):
@@ -204,6 +211,7 @@ def print_accuracy(project: Project, seeds: int) -> None:
 
 
 def main() -> None:
+    """Print all figures."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("tables", nargs="+", type=Path)
     parser.add_argument("--seeds", type=int, default=3)

@@ -48,7 +48,7 @@ S3: Final = {
     "wifi_bytes": 50_000,
     "router_channel": 6,
 }
-# A C3 has no unit for floats. A window of gestures takes it 7.8 million instructions at 160 MHz.
+# A C3 has no unit for floats. Its step has 900 weights (benchmarks/chips.py), and its window 7.8 million instructions.
 C3: Final = {"cores": 1, "step_us": 25_000, "window_us": 49_000}
 _POWER_ON: Final = 1  # of esp_reset_reason_t
 _FIELDS: Final = re.findall(r"int64_t (\w+);", (Path(__file__).parent / "core/chip.h").read_text("utf-8"))

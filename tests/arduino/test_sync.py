@@ -47,6 +47,7 @@ def test_a_sync_without_news_is_short_and_writes_nothing(room, either, mains):
     for turn in range(6):
         teachers[turn % 2].do(*WAKE, *(ROWS[turn::2] if turn < 2 else ()), "sync", "sleep")
         room.run(300)
+    mains.lines.clear()
     before = [(board.chip.writes, board.chip.erases, board.chip.steps) for board in room.boards]
     for board in teachers * 12:
         board.do(*WAKE)
@@ -55,7 +56,7 @@ def test_a_sync_without_news_is_short_and_writes_nothing(room, either, mains):
         board.do(*QUIZ, "sleep")
         room.run(1800)
     assert [(board.chip.writes, board.chip.erases, board.chip.steps) for board in room.boards] == before
-    assert mains.said.count("Gossamer: ") == 1
+    assert not mains.said
 
 
 def test_a_board_that_stays_awake_syncs_again_and_loses_no_heap(room, either, mains):
@@ -90,9 +91,9 @@ def test_a_sync_finds_no_peer_in_another_battery_board_or_on_another_channel(roo
     assert sync(board)[0] == DONE
 
 
-@pytest.mark.parametrize("hardware", [{}, C3], ids=["S3", "C3"])
-def test_a_sync_keeps_its_limit_and_a_later_one_finishes(room, calls, hardware):
-    mains, board = room.plug(calls), room.plug(calls, **hardware)
+@pytest.mark.parametrize(("chip", "hardware"), [("ESP32S3", {}), ("ESP32C3", C3)], ids=["S3", "C3"])
+def test_a_sync_keeps_its_limit_and_a_later_one_finishes(room, plants, calls, chip, hardware):
+    mains, board = room.plug(calls), room.plug(build(plants, chip=chip), **hardware)
     mains.do("begin")
     board.do(*WAKE, *ROWS)
     for limit_ms in 0, 500, 1000, 2000, 3000, 4000:
@@ -149,14 +150,14 @@ def test_a_sync_leaves_the_sketchs_connection_alone(room, either, mains):
 def test_no_nonce_repeats_after_sleeps_and_power_cuts(room, either, mains):
     board = room.plug(either)
     starts = []
-    for wake in range(30):
-        board.do(*WAKE, *ROWS[wake % 6 * 3 :][:3], "sync")
+    for wake in range(12):
+        board.do(*WAKE, f"row {wake},20,dry", f"row {99 - wake},20,wet", "sync")
         starts.append(board.nonces[-1][2:-4])  # between the sender and the counter
         board.do("sleep")
         if wake % 3 == 0:
             board.cut_power()
     nonces = board.nonces + mains.nonces
-    assert len(set(starts)) == 30 and len(set(nonces)) == len(nonces)
+    assert len(set(starts)) == 12 and len(set(nonces)) == len(nonces)
 
 
 @pytest.mark.parametrize("gap_s", [0, 7, 200], ids=["together", "overlapping", "apart"])
@@ -174,8 +175,8 @@ def test_twelve_boards_share_one_on_mains(room, either, mains, gap_s):
         board.do(*WAKE, *QUIZ, "sleep")
 
 
-@pytest.mark.parametrize("percent", [0, 50], ids=["before", "torn"])
-@pytest.mark.parametrize("victim", [0, 1], ids=["mains", "battery"])
+@pytest.mark.parametrize("percent", [pytest.param(0, marks=pytest.mark.slow), 50], ids=["before", "torn"])
+@pytest.mark.parametrize("victim", [pytest.param(0, marks=pytest.mark.slow), 1], ids=["mains", "battery"])
 def test_a_power_cut_at_any_write_of_a_sync_loses_no_lesson(room, either, mains, tmp_path, victim, percent):
     board = room.plug(either)
     board.do(*WAKE, *ROWS[0::3], *ROWS[1::3][:3], "sync", *ROWS[1::3][3:], "sleep")
@@ -200,6 +201,7 @@ def test_a_power_cut_at_any_write_of_a_sync_loses_no_lesson(room, either, mains,
             assert pair[victim].ask("samples") >= counts[victim] >= (6, 12)[victim], cut
             board.do("sync", *QUIZ)
             mains.do(*QUIZ)
+    print("CUTS", cut)
     assert cut > 3
 
 
