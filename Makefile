@@ -1,6 +1,6 @@
 # Every command sets itself up: .venv is made and filled when it is missing or its requirements have changed.
 .DEFAULT_GOAL := help
-.PHONY: help try demo demo-pc demo-emu test test-long test-untimed test-realtime test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
+.PHONY: help try demo test test-long test-untimed test-realtime test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
 .NOTPARALLEL:
 
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
@@ -25,8 +25,6 @@ help: ## Print what there is to make
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name what; do \
 		printf 'make %-10s %s\n' "$$name" "$$what"; done
 
-DIGITS = examples/digits_gist.toml
-FEWER = --set experiment.nodes=8 --set experiment.rounds=10
 # As on the documentation site, the starter gets a lamp, and a command that boards do not know until one is taught.
 TOUR = --set 'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]' --set 'fleet.say={ abracadabra = [] }' \
 	--set 'fleet.classes=["lights on", "lights off", "open the blinds", "abracadabra"]'
@@ -36,30 +34,8 @@ try: ## Teach three boards with your own voice, in a browser
 	@echo "try: building the firmware as WebAssembly, which takes a while the first time"
 	@gossamer fleet try examples/start/words/words.toml $(TOUR) --live </dev/null
 
-# The toolchain installs during the first runs. Unlike `&`, a pipe lets Ctrl-C stop both. The second call reports any error.
-demo: setup ## Run one experiment as a simulation, as processes and emulated; compare bit by bit; export a model
-	@gossamer toolchain install </dev/null >/dev/null 2>&1 | $(MAKE) --no-print-directory demo-pc
-	@if gossamer toolchain install </dev/null; then $(MAKE) --no-print-directory demo-emu; \
-		else echo "demo: done, but for the emulated nodes (see above)"; fi
-	@echo "demo: to teach three boards with your own voice, in a browser: make try"
-
-demo-pc: # of demo
-	@rm -rf runs/demo-*
-	gossamer run $(DIGITS) --on sim --engine numpy --out runs/demo-sim </dev/null
-	gossamer run $(DIGITS) --on host --out runs/demo-host </dev/null
-	gossamer compare runs/demo-sim runs/demo-host --report runs/demo.html </dev/null
-	gossamer codegen runs/demo-sim --name digits --out runs/demo-model </dev/null
-	@echo "demo: next are the emulated nodes, once their toolchain is installed"
-
-demo-emu: # of demo, where there is an emulator
-	@rm -rf runs/demo-emu*
-	gossamer run $(DIGITS) $(FEWER) --on emu --out runs/demo-emu </dev/null
-	gossamer run $(DIGITS) $(FEWER) --on host --out runs/demo-emu-host </dev/null
-	gossamer run $(DIGITS) $(FEWER) --on sim --engine numpy --out runs/demo-emu-sim </dev/null
-	gossamer compare runs/demo-emu-sim runs/demo-emu-host runs/demo-emu </dev/null
-	@python -c 'import tflite_micro' 2>/dev/null || python scripts/install.py --tested -e '.[check]' </dev/null || true
-	gossamer codegen runs/demo-sim -o runs/demo-model-esp32s3 --name digits --target esp32s3 \
-		--check --samples 5 </dev/null
+demo: setup ## Take one experiment from a simulation to emulated chips, int8 C and an Arduino library
+	@python scripts/demo.py
 
 test: setup-dev ## Run the quick tests
 	python $(call pytest,quick) --quick $(if $(EXCEPT_PASSED),--except-passed=$(EXCEPT_PASSED)) </dev/null
@@ -131,7 +107,7 @@ soak: setup ## Let emulated nodes run under faults for MINUTES (60), and watch m
 	python scripts/soak.py --minutes $(or $(MINUTES),60) </dev/null
 
 clean: ## Remove what make made; your runs stay
-	rm -rf .venv .venv-tf .venv-esphome .venv-esphome-newest build dist runs/demo-* runs/demo.html .mypy_cache .pytest_cache .ruff_cache .hypothesis
+	rm -rf .venv .venv-tf .venv-esphome .venv-esphome-newest build dist runs/demo-* runs/demo.html runs/demo.log .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 setup:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import shutil
 import subprocess
 import sys
 import venv
@@ -17,13 +16,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 PYTHON = ROOT / ".venv" / ("Scripts/python.exe" if os.name == "nt" else "bin/python")
-DIGITS = "examples/digits_gist.toml"
-DEMO = (
-    f"run {DIGITS} --engine numpy --out runs/demo-numpy",
-    f"run {DIGITS} --engine native --out runs/demo-native",
-    "compare runs/demo-numpy runs/demo-native --report runs/demo.html",
-    "codegen runs/demo-numpy --name digits --out runs/demo-model",
-)
 
 
 def python(*words: str) -> None:
@@ -46,14 +38,8 @@ def set_up() -> None:
 
 
 def demo() -> None:
-    """Run an experiment in numpy and with the firmware's C, compare the two, and export the model."""
-    for folder in ROOT.glob("runs/demo-*"):
-        shutil.rmtree(folder)
-    for line in DEMO:
-        print(f"gossamer {line}", flush=True)
-        python("-m", "gossamer.cli", *line.split())
-    print("demo: to teach three boards with your own voice, in a browser:")
-    print(f"  {PYTHON.relative_to(ROOT).with_name('gossamer')} fleet try examples/start/words/words.toml --live")
+    """Run the demo, which names the parts that this system lacks."""
+    python("scripts/demo.py")
 
 
 def test() -> None:
