@@ -19,6 +19,7 @@ from gossamer._study import load_study
 from gossamer.cli import app, main
 from gossamer.cli._reference.c_api import c_api_page
 from gossamer.cli._reference.commands import commands_page
+from gossamer.cli._reference.repeats import Tables
 from gossamer.cli._schemas import _table
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment, load_fleet
@@ -210,3 +211,18 @@ def test_the_api_pages_have_every_supported_name() -> None:
 
 def test_an_optional_list_of_arguments_has_one_pair_of_brackets() -> None:
     assert "gossamer new NAME [TABLES]... [OPTIONS]" in "\n".join(commands_page())
+
+
+def test_only_four_or_more_equal_rows_become_a_link_to_where_they_are_written() -> None:
+    tables, rows = Tables(), [(name, "1") for name in "abcd"]
+
+    def written(title, own):
+        return list(tables.blocks(title, f"#{title}", ("name", "default"), own))
+
+    head = "| name | default |\n|---|---|\n"
+    link = "a, b, c and d are the same as in [first](#first)."
+    assert written("other", [("z", "1")]) == [head + "| z | 1 |", ""]
+    assert written("first", rows) == [head + "| a | 1 |\n| b | 1 |\n| c | 1 |\n| d | 1 |", ""]
+    assert written("changed", [*rows[:3], ("d", "2")]) == [head + "| a | 1 |\n| b | 1 |\n| c | 1 |\n| d | 2 |", ""]
+    assert written("longer", [*rows, ("e", "1")]) == [head + "| e | 1 |", link]
+    assert written("again", [*rows, ("e", "1")]) == [head + "| e | 1 |", link]  # A link never leads to another link.

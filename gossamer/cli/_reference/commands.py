@@ -14,6 +14,7 @@ import typer
 from gossamer._util.docstrings import in_one_line
 from gossamer.cli import app, headings
 from gossamer.cli._reference.markdown import fenced, prose, table
+from gossamer.cli._reference.repeats import Tables
 
 _PLACEHOLDERS: Final = {int: "N", float: "X", Path: "PATH"}
 
@@ -26,16 +27,17 @@ def commands_page() -> Iterator[str]:
         "`gossamer COMMAND --help` prints the same descriptions, and `gossamer --version` prints the version."
         " The [exit codes](checks.md#exit-codes) are the same for all commands."
     )
+    tables = Tables()
     for heading, names in headings().items():
         commands = [found for name in names for found in _leaves(f"gossamer {name}", root.commands[name])]
         yield f"## {heading}"
         rows = [(f"[`{path}`](#{path.replace(' ', '-')})", prose(one.help.split("\n\n")[0])) for path, one in commands]
         yield table(("Command", "Purpose"), rows)
         for path, command in commands:
-            yield from _command(path, command)
+            yield from _command(path, command, tables)
 
 
-def _command(path: str, command: Any) -> Iterator[str]:
+def _command(path: str, command: Any, tables: Tables) -> Iterator[str]:
     types = get_type_hints(inspect.unwrap(command.callback))
     arguments = [one for one in command.params if one.param_type_name == "argument"]
     options = [one for one in command.params if one not in arguments]
@@ -44,7 +46,10 @@ def _command(path: str, command: Any) -> Iterator[str]:
     yield f"### `{path}`"
     yield prose(in_one_line(command.help))
     yield fenced("text", " ".join(usage) + ("" if all(one.required for one in options) else " [OPTIONS]"))
-    yield table(("Argument or option", "Default", "Description"), ((f"`{typed[one]}`", *_cells(one)) for one in typed))
+    rows = ((f"`{typed[one]}`", *_cells(one)) for one in typed)
+    yield from tables.blocks(
+        f"`{path}`", f"#{path.replace(' ', '-')}", ("Argument or option", "Default", "Description"), rows
+    )
 
 
 def _leaves(path: str, command: Any) -> Iterator[tuple[str, Any]]:

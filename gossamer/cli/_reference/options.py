@@ -7,6 +7,7 @@ from math import inf
 from typing import Any, Final
 
 from gossamer.cli._reference.markdown import prose, table
+from gossamer.cli._reference.repeats import Tables
 from gossamer.cli._schemas import Schema
 from gossamer.experiment import as_toml
 
@@ -25,8 +26,8 @@ _LIMITS: Final = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "
 _NO_LIMIT: Final = 2**32 - 1  # limits from here on only reflect the size of an integer
 
 
-def options_page(kind: str, schema: Schema) -> Iterator[str]:
-    """Yield the blocks of the page."""
+def options_page(kind: str, schema: Schema, tables: Tables) -> Iterator[str]:
+    """Yield the blocks of the page, which may refer to the earlier pages in `tables`."""
     yield f"# {kind.capitalize()} options"
     editor = "[editor](../start/installing.md#editor-support)"
     yield f"{_INTRODUCTIONS[kind]} Your {editor} can complete and check these options."
@@ -34,7 +35,7 @@ def options_page(kind: str, schema: Schema) -> Iterator[str]:
     yield table(_HEAD, _rows({name: one for name, one in schema["properties"].items() if not _inner(one)}, ["name"]))
     for name, option in sorted(schema["properties"].items(), key=lambda item: item[0] != kind):
         if inner := _inner(option):
-            yield from _table(kind, name, inner, option, name in schema["required"])
+            yield from _table(tables, kind, name, inner, option, name in schema["required"])
 
 
 def _inner(option: Schema) -> Schema | None:
@@ -44,7 +45,9 @@ def _inner(option: Schema) -> Schema | None:
     return next(filter(None, map(_inner, option.get("anyOf", [option["items"]] if "items" in option else []))), None)
 
 
-def _table(kind: str, path: str, schema: Schema, option: Schema, is_required: bool = False) -> Iterator[str]:
+def _table(
+    tables: Tables, kind: str, path: str, schema: Schema, option: Schema, is_required: bool = False
+) -> Iterator[str]:
     """Describe a table, its variants, and then the tables inside it."""
     level = "#" * (2 + path.count("."))
     is_single = schema is option or schema in option.get("anyOf", [])
@@ -56,7 +59,8 @@ def _table(kind: str, path: str, schema: Schema, option: Schema, is_required: bo
     cases = schema.get("then", {}).get("allOf", [])
     own = {name for case in cases for name in case["then"]["properties"]}
     shared = {name: one for name, one in schema.get("properties", {}).items() if name not in own}
-    yield table(_HEAD, _rows(shared, schema.get("required", [])))
+    title, address = f"the {kind}'s `{path}`", f"{kind}-options.md#{path.replace('.', '')}"
+    yield from tables.blocks(title, address, _HEAD, _rows(shared, schema.get("required", [])))
     for case in cases:
         ((tag, value),) = case["if"]["properties"].items()
         then = case["then"]
@@ -66,10 +70,11 @@ def _table(kind: str, path: str, schema: Schema, option: Schema, is_required: bo
             yield f"{level}# {'Built-in' if 'enum' in value else 'Custom'} {path}"
         needed = ", ".join(f"`{name}`" for name in then["required"] if name in shared)
         yield prose(then["description"]) + (f" Required: {needed}." if needed else "")
-        yield table(_HEAD, _rows(then["properties"], then["required"]))
+        variant = f"{title} with {_code(value['const'])}" if "const" in value else title
+        yield from tables.blocks(variant, address, _HEAD, _rows(then["properties"], then["required"]))
     for name, one in shared.items():
         if (inner := _inner(one)) and "properties" in inner:
-            yield from _table(kind, f"{path}.{name}", inner, one)
+            yield from _table(tables, kind, f"{path}.{name}", inner, one)
 
 
 def _rows(options: Schema, required: Sequence[str]) -> Iterator[tuple[str, ...]]:
