@@ -1,6 +1,6 @@
-"""Add the loss and the front end of docs/contributing/extending.md to a copy of the tree, and use them in numpy and C.
+"""Add the loss of docs/contributing/extending.md to a copy of the tree, and use it in numpy and C.
 
-Each takes one Python file, one C file and one line. So does the learner below.
+It takes one Python file, one C file and one line. So do the front end and the learner below.
 The second half of this file runs inside the copy.
 """
 
@@ -27,6 +27,84 @@ from tests.fleet.sensors import write_fleet
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil", "firmware", "examples")
+
+# A front end that gives each channel's greatest deviation from its mean, up to a limit.
+FRONT_END = '''
+`gossamer/spec/_fronts/peak.py`:
+
+```python
+"""The front end `peak`."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.spec._fronts import F32, FrontEnd, remove_mean
+
+
+@dataclass(frozen=True)
+class Peak(FrontEnd):
+    limit: int = 32767  # an option in the fleet file
+
+    @property
+    def features(self) -> int:
+        return self.channels
+
+    def problems(self) -> Iterator[tuple[str, str]]:
+        if not 1 <= self.limit <= 65535:
+            yield "limit", "1 .. 65535"
+
+    def tables(self) -> list[F32]:
+        return [np.array([self.limit], np.float32)]
+
+    def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
+        peaks, lively = [], np.zeros(len(readings), np.float32)
+        for channel in range(self.channels):
+            centred, energy = remove_mean(readings[:, :, channel].astype(np.float32))
+            peaks.append(np.minimum(np.abs(centred).max(axis=1), np.float32(self.limit)))
+            lively = lively + energy
+        return np.stack(peaks, axis=1), lively
+```
+
+`firmware/fleet_runtime/sensing/gs_front_peak.c`:
+
+```c
+#include "gs_front.h"
+
+static gs_front_plan_t peak_plan(const gs_fleet_config_t *fleet)
+{
+    return (gs_front_plan_t){
+        .takes_window = true, .features = fleet->channels, .table_floats = 1, .room_floats = fleet->window};
+}
+
+static float peak_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,
+                       uint8_t *features)
+{
+    const float limit = fleet->tables[0];
+    float lively = 0.0f;
+    for (uint32_t channel = 0; channel < fleet->channels; ++channel) {
+        float peak = 0.0f;
+        gs_front_channel(fleet, readings, oldest, channel, room);
+        lively = lively + gs_front_remove_mean(room, fleet->window);
+        for (uint32_t i = 0; i < fleet->window; ++i) {
+            peak = gs_absf(room[i]) > peak ? gs_absf(room[i]) : peak;
+        }
+        features[channel] = gs_front_byte(fleet, channel, peak < limit ? peak : limit);
+    }
+    return lively;
+}
+
+const gs_front_t gs_front_end_peak = {peak_plan, peak_read};
+```
+
+```diff
+--- gossamer/spec/constants.py
+     ROWS = 8
++    PEAK = 9
+```
+'''
 
 # A learner that learns nothing: it answers the second class if any feature reaches its option `level`.
 LEARNER = """
@@ -101,7 +179,8 @@ def apply_page(page: str, copy: Path) -> list[str]:
 def test_the_examples_of_the_page_work(tmp_path: Path) -> None:
     for folder in FOLDERS:
         shutil.copytree(ROOT / folder, tmp_path / folder, symlinks=True)
-    assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 3 + 3
+    assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 2 + 1
+    assert len(apply_page(FRONT_END, tmp_path)) == 2 + 1
     assert len(apply_page(LEARNER, tmp_path)) == 2 + 1
     compiler = tmp_path / "quick-cc"  # the whole core is compiled again, and optimization changes no result
     compiler.write_text(f'#!/bin/sh\nexec {native.find_compiler()} "$@" -O0 -fno-lto -DGS_NO_UNROLLING\n')

@@ -1,30 +1,92 @@
-"""The front page's examples are parts of tutorials that other tests run, and `run --help` is grouped."""
+"""The front page's commands print what it shows, its figures are those of their pages, and `run --help` is grouped."""
 
 import re
+import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from gossamer.cli import main
+from tests.docs.tutorials import follow_text
+from tests.emu.conftest import chain  # noqa: F401
 
 ROOT = Path(__file__).parents[2]
+README = (ROOT / "README.md").read_text("utf-8")
 
 
 def code_lines(text):
     return [line for block in re.findall(r"```\w+\n(.*?)```", text, re.DOTALL) for line in block.splitlines()]
 
 
-@pytest.mark.parametrize(
-    ("start", "stop", "tutorial"),
-    [
-        ("## An algorithm", "## Boards that", "test-an-algorithm.md"),
-        ("## Boards that", "Fleets also run", "arduino.md"),
-    ],
-)
-def test_an_example_has_lines_of_its_tutorial_in_their_order(start, stop, tutorial):
-    shown = code_lines((ROOT / "README.md").read_text("utf-8").partition(start)[2].partition(stop)[0])
-    tested = iter(code_lines((ROOT / "docs/start" / tutorial).read_text("utf-8")))
+def between(start, stop, text=README):
+    return text.split(start, 1)[1].split(stop, 1)[0]
+
+
+def section(address):
+    page, anchor = address.split("#")
+    parts = re.split(r"^#+ ", (ROOT / page).read_text("utf-8"), flags=re.MULTILINE)
+    return next(part for part in parts if part.split("\n")[0].lower().replace("'", "").replace(" ", "-") == anchor)
+
+
+def numbers(text):
+    return re.findall(r"\d+(?:[.,]\d+)*", text)
+
+
+@pytest.fixture
+def clone(tmp_path):
+    shutil.copytree(ROOT / "examples", tmp_path / "examples")
+    return tmp_path
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("chain")
+def test_the_demo_ends_with_the_shown_summary(clone):
+    pytest.importorskip("tflite_micro")
+    done = subprocess.run([sys.executable, ROOT / "scripts/demo.py"], cwd=clone, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.split("\n\n", 1)[1] == between("...\n", "$ make test")
+    assert len(done.stdout.splitlines()) <= 40  # This leaves ten lines for the set-up.
+    log = (clone / "runs/demo.log").read_text("utf-8")
+    assert "over ESP-NOW" in log and "equal to the portable C and tflite-micro on the emulated chip" in log
+    assert not re.findall("warning:|idealized|wear the flash", log)
+    for file in "demo.html", "demo-model/digits.c", "demo-library/examples/Learn/Learn.ino":
+        assert (clone / "runs" / file).is_file()
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("chain")
+def test_the_commands_take_an_algorithm_to_a_library(clone):
+    steps = between("## From your algorithm", "## Boards that").replace("$ . .venv/bin/activate\n", "")
+    assert "warning:" not in follow_text(steps, clone)
+    assert (clone / "libraries/reader_fleet/library.properties").is_file()
+
+
+def test_the_shown_algorithm_is_that_of_its_file():
+    assert (ROOT / "examples/rules/in_turn.py").read_text("utf-8").endswith(between("```python", "```"))
+
+
+def test_the_gestures_have_lines_of_their_tutorial_in_their_order():
+    shown = code_lines(between("## Boards that", "## Try it"))
+    tested = iter(code_lines((ROOT / "docs/start/arduino.md").read_text("utf-8")))
     assert len(shown) >= 8 and [line for line in shown if line not in tested] == []
+
+
+def test_the_results_have_the_figures_of_their_sections():
+    rows = re.findall(r"^\| \[.*?\]\((\S+)\).*? \| (.*) \|$", between("## Results", "## Limits"), re.MULTILINE)
+    assert len(rows) >= 7
+    for address, result in rows:
+        assert set(numbers(result)) <= set(numbers(section(address))), address
+    page = (ROOT / "docs/results/real-boards.md").read_text("utf-8")
+    assert sorted(numbers(between("Our twin ends", "\n"))) == sorted(numbers(between("DFA ends", "A test", page)))
+
+
+def test_the_range_on_tables_reaches_from_the_worst_to_the_best():
+    pairs = re.findall(r"^\| `\w+` \| (\S+) \| (\S+)", section("docs/results/bursts.md#tables"), re.MULTILINE)
+    leads = [float(board) - float(forest) for board, forest in pairs]
+    assert len(leads) == 7
+    assert re.search(f"from {-min(leads):.1f} points behind a random forest .* to {max(leads):.1f} ahead", README)
 
 
 def test_the_options_of_run_stand_under_their_purposes(capsys):

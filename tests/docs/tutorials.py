@@ -18,9 +18,12 @@ AS_FLEET = "## 10. "  # From here on, it needs no hardware again.
 
 
 def follow(page: str, folder: Path, until: str = "## Next steps", again_from: str | None = None) -> None:
-    script, steps = [], []
     before, _, after = (TUTORIALS / page).read_text("utf-8").partition(until)
-    followed = before + (after.partition(again_from)[2] if again_from else "")
+    follow_text(before + (after.partition(again_from)[2] if again_from else ""), folder)
+
+
+def follow_text(followed: str, folder: Path) -> str:
+    script, steps = [], []
     for verb, name, language, text in BLOCK.findall(followed):
         if name:
             redirection = ">" if verb == "Save it as" else ">>"
@@ -44,6 +47,7 @@ def follow(page: str, folder: Path, until: str = "## Next steps", again_from: st
     assert done.returncode == 0, done.stdout
     for (command, shown), output in zip(steps, done.stdout.split(NEXT)[1:], strict=True):
         check_output(command, shown, output)
+    return done.stdout
 
 
 def check_output(command: str, shown: list[str], output: str) -> None:

@@ -30,9 +30,13 @@ def test_a_class_loads(page: str, block: str, tmp_path: Path) -> None:
 
 
 def test_the_tables_name_everything() -> None:
+    reference = (Path(__file__).parents[2] / "docs/reference/python-api.md").read_text("utf-8")
+    members = reference.partition("### `gossamer.rules.Rules`")[2].partition("###")[0]
     for name in (*FACTS, *ARRAYS):
-        assert f"`{name}`" in RULES, name
-    for name in (*VERBS, *FUNCTIONS):
+        assert f"| `{name}` |" in members, name
+    for name in VERBS:
+        assert re.search(rf"\| (`|<code>){name}\(", members), name
+    for name in FUNCTIONS:
         assert re.search(rf"`{name}[(`]", RULES), name
     for name in ENTRIES:
         assert f"| `{name}(self" in RULES, name

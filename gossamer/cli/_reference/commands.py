@@ -31,8 +31,7 @@ def commands_page() -> Iterator[str]:
     for heading, names in headings().items():
         commands = [found for name in names for found in _leaves(f"gossamer {name}", root.commands[name])]
         yield f"## {heading}"
-        rows = [(f"[`{path}`](#{path.replace(' ', '-')})", prose(one.help.split("\n\n")[0])) for path, one in commands]
-        yield table(("Command", "Purpose"), rows)
+        yield ", ".join(f"[`{path.removeprefix('gossamer ')}`](#{path.replace(' ', '-')})" for path, _ in commands)
         for path, command in commands:
             yield from _command(path, command, tables)
 

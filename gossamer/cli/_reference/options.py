@@ -60,7 +60,10 @@ def _table(
     own = {name for case in cases for name in case["then"]["properties"]}
     shared = {name: one for name, one in schema.get("properties", {}).items() if name not in own}
     title, address = f"the {kind}'s `{path}`", f"{kind}-options.md#{path.replace('.', '')}"
-    yield from tables.blocks(title, address, _HEAD, _rows(shared, schema.get("required", [])))
+    required = schema.get("required", [])
+    # A plain table gets a section below, which says all that its row would.
+    listed = {name: one for name, one in shared.items() if "properties" not in one or "default" in one}
+    yield from tables.blocks(title, address, _HEAD, _rows(listed, required))
     for case in cases:
         ((tag, value),) = case["if"]["properties"].items()
         then = case["then"]
@@ -74,7 +77,7 @@ def _table(
         yield from tables.blocks(variant, address, _HEAD, _rows(then["properties"], then["required"]))
     for name, one in shared.items():
         if (inner := _inner(one)) and "properties" in inner:
-            yield from _table(tables, kind, f"{path}.{name}", inner, one)
+            yield from _table(tables, kind, f"{path}.{name}", inner, one, name in required)
 
 
 def _rows(options: Schema, required: Sequence[str]) -> Iterator[tuple[str, ...]]:

@@ -20,6 +20,7 @@ _PACKAGES: Final = {
     " See the [guide](../experiments/rules.md).",
 }
 _ALIASES: Final = "gossamer.rules.declare"  # defines the names that stand for types of numpy
+_FOR_ENGINES: Final = {f"gossamer.rules.{name}" for name in ("Node", "Option", "Plan", "Program")}
 _WIDTH: Final = 88  # of a signature on one line
 
 
@@ -41,7 +42,10 @@ def python_api_page() -> Iterator[str]:
             if isinstance(node, ast.FunctionDef):
                 yield fenced("python", _signature(node, _WIDTH))
             yield _text(ast.get_docstring(node))
-            if isinstance(node, ast.ClassDef):
+            if f"{package}.{name}" in _FOR_ENGINES:
+                source = things[name].__module__.replace(".", "/")
+                yield f"Only an engine that runs rules needs [its members](../../{source}.py)."
+            elif isinstance(node, ast.ClassDef):
                 yield from _members(things[name])
 
 
