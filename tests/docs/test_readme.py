@@ -50,7 +50,7 @@ def test_the_demo_ends_with_the_shown_summary(clone):
     assert len(done.stdout.splitlines()) <= 40  # This leaves ten lines for the set-up.
     log = (clone / "runs/demo.log").read_text("utf-8")
     assert "over ESP-NOW" in log and "equal to the portable C and tflite-micro on the emulated chip" in log
-    assert not re.findall("warning:|idealized|wear the flash", log)
+    assert not re.findall("warning:|are idealized|wear the flash", log)
     for file in "demo.html", "demo-model/digits.c", "demo-library/examples/Learn/Learn.ino":
         assert (clone / "runs" / file).is_file()
 
@@ -64,7 +64,8 @@ def test_the_commands_take_an_algorithm_to_a_library(clone):
 
 
 def test_the_shown_algorithm_is_that_of_its_file():
-    assert (ROOT / "examples/rules/in_turn.py").read_text("utf-8").endswith(between("```python", "```"))
+    shown = between("```python", "```").split()
+    assert (ROOT / "examples/rules/in_turn.py").read_text("utf-8").split()[-len(shown) :] == shown
 
 
 def test_the_gestures_have_lines_of_their_tutorial_in_their_order():

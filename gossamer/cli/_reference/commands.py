@@ -13,7 +13,7 @@ import typer
 
 from gossamer._util.docstrings import in_one_line
 from gossamer.cli import app, headings
-from gossamer.cli._reference.markdown import fenced, prose, table
+from gossamer.cli._reference.markdown import fenced, prose
 from gossamer.cli._reference.repeats import Tables
 
 _PLACEHOLDERS: Final = {int: "N", float: "X", Path: "PATH"}
