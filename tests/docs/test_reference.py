@@ -17,6 +17,7 @@ import gossamer
 import gossamer.rules
 from gossamer._study import load_study
 from gossamer.cli import app, main
+from gossamer.cli._reference.__main__ import files
 from gossamer.cli._reference.c_api import c_api_page
 from gossamer.cli._reference.commands import commands_page
 from gossamer.cli._reference.repeats import Tables
@@ -226,3 +227,15 @@ def test_only_four_or_more_equal_rows_become_a_link_to_where_they_are_written() 
     assert written("changed", [*rows[:3], ("d", "2")]) == [head + "| a | 1 |\n| b | 1 |\n| c | 1 |\n| d | 2 |", ""]
     assert written("longer", [*rows, ("e", "1")]) == [head + "| e | 1 |", link]
     assert written("again", [*rows, ("e", "1")]) == [head + "| e | 1 |", link]  # A link never leads to another link.
+
+
+def test_common_options_are_described_once_and_named_in_the_usage() -> None:
+    page = "\n".join(commands_page())
+    assert "\ngossamer compare RUN... [OPTIONS] [--json]\n" in page
+    assert "\ngossamer toolchain status\n" in page
+    assert page.count("Override an option of the file, such as") == 1
+
+
+@pytest.mark.long
+def test_the_committed_pages_are_the_generated_ones() -> None:
+    assert [path.name for path, text in files().items() if path.read_text("utf-8") != text] == []

@@ -13,10 +13,12 @@ import typer
 
 from gossamer._util.docstrings import in_one_line
 from gossamer.cli import app, headings
-from gossamer.cli._reference.markdown import fenced, prose
-from gossamer.cli._reference.repeats import Tables
+from gossamer.cli._reference.markdown import fenced, prose, table
+from gossamer.cli._reference.repeats import Row, Tables
 
 _PLACEHOLDERS: Final = {int: "N", float: "X", Path: "PATH"}
+_HEAD: Final = ("Argument or option", "Default", "Description")
+_COMMON: Final = ("`--set KEY=VALUE`", "`--json`")
 
 
 def commands_page() -> Iterator[str]:
@@ -27,28 +29,36 @@ def commands_page() -> Iterator[str]:
         "`gossamer COMMAND --help` prints the same descriptions, and `gossamer --version` prints the version."
         " The [exit codes](checks.md#exit-codes) are the same for all commands."
     )
+    common = [row for row in _rows(root.commands["run"]).values() if row[0] in _COMMON]
+    yield "Many commands have these options, as their usage lines show:"
+    yield table(_HEAD, common)
     tables = Tables()
     for heading, names in headings().items():
         commands = [found for name in names for found in _leaves(f"gossamer {name}", root.commands[name])]
         yield f"## {heading}"
         yield ", ".join(f"[`{path.removeprefix('gossamer ')}`](#{path.replace(' ', '-')})" for path, _ in commands)
         for path, command in commands:
-            yield from _command(path, command, tables)
+            yield from _command(path, command, common, tables)
 
 
-def _command(path: str, command: Any, tables: Tables) -> Iterator[str]:
-    types = get_type_hints(inspect.unwrap(command.callback))
-    arguments = [one for one in command.params if one.param_type_name == "argument"]
-    options = [one for one in command.params if one not in arguments]
-    typed = {one: _spelling(one, types[one.name]) for one in arguments + options}
-    usage = [path, *(text for one, text in typed.items() if one.required or one in arguments)]
+def _command(path: str, command: Any, common: list[Row], tables: Tables) -> Iterator[str]:
+    rows = _rows(command)
+    own = {one: row for one, row in rows.items() if row not in common}
+    usage = [row[0] for one, row in own.items() if one.required or one.param_type_name == "argument"]
+    if len(usage) < len(own):
+        usage.append("[OPTIONS]")
+    usage += [f"[{row[0]}]" for row in rows.values() if row in common]
     yield f"### `{path}`"
     yield prose(in_one_line(command.help))
-    yield fenced("text", " ".join(usage) + ("" if all(one.required for one in options) else " [OPTIONS]"))
-    rows = ((f"`{typed[one]}`", *_cells(one)) for one in typed)
-    yield from tables.blocks(
-        f"`{path}`", f"#{path.replace(' ', '-')}", ("Argument or option", "Default", "Description"), rows
-    )
+    yield fenced("text", " ".join([path, *usage]).replace("`", ""))
+    yield from tables.blocks(f"`{path}`", f"#{path.replace(' ', '-')}", _HEAD, own.values())
+
+
+def _rows(command: Any) -> dict[Any, Row]:
+    """Return the row of each parameter, with the arguments first."""
+    types = get_type_hints(inspect.unwrap(command.callback))
+    ordered = sorted(command.params, key=lambda one: one.param_type_name != "argument")
+    return {one: (f"`{_spelling(one, types[one.name])}`", *_cells(one)) for one in ordered}
 
 
 def _leaves(path: str, command: Any) -> Iterator[tuple[str, Any]]:
