@@ -25,6 +25,18 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
     fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
 }
 
+/* Digests are odd, so a visitor marks its own by adding 1. A host's drafts are in no digest yet. It adds 2 while it has
+   any, so that visitors stay until they are published. */
+static uint32_t digest_offset(const gs_fleet_t *fleet)
+{
+    if (fleet->visit.is_on) {
+        return 1;
+    }
+    const bool has_visitors = gs_around_count_hosts(&fleet->around) < gs_around_count_present(&fleet->around);
+    return has_visitors && fleet->learner->ledger && gs_ledger_next(fleet->learner->ledger(fleet), GS_DRAFTS, 0) ? 2
+                                                                                                                 : 0;
+}
+
 /* Write the release and the digests behind the nonce, as far as there are any. Returns the bytes of the payload so far. */
 static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
 {
@@ -32,8 +44,8 @@ static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
     gs_store_u32(payload + GS_HERE_RELEASE_AT, fleet->port.release ? *fleet->port.release : GS_HERE_NO_RELEASE);
     for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
         const uint32_t digest = gs_gossip_digest(fleet->gossip, topic);
-        const bool is_marked = topic == GS_TOPIC_LEARNER && fleet->visit.is_on; /* Digests are odd. */
-        gs_store_u32(payload + HERE_DIGESTS_AT + 4 * topic, is_marked ? digest + 1 : digest);
+        gs_store_u32(payload + HERE_DIGESTS_AT + 4 * topic,
+                     digest + (topic == GS_TOPIC_LEARNER ? digest_offset(fleet) : 0));
         len = digest ? HERE_DIGESTS_END : len;
     }
     return len;

@@ -393,9 +393,7 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
 
 void gs_log_read(const gs_log_t *log, gs_log_visit_t visit)
 {
-    uint32_t stop;
-    (void)visit_older_sectors(log, visit);
-    (void)visit_sector(log, log->sector, log->at, visit, &stop);
+    gs_log_read_with(log, visit, log->owner.ctx);
 }
 
 static void peek_sector(const gs_log_t *log, uint32_t sector, gs_log_visit_t visit)
@@ -416,9 +414,13 @@ static void peek_sector(const gs_log_t *log, uint32_t sector, gs_log_visit_t vis
 
 void gs_log_read_with(const gs_log_t *log, gs_log_visit_t visit, void *ctx)
 {
+    gs_buffered_t buffer;
     gs_log_t borrowed = *log;
+    uint32_t stop;
+    borrowed.driver = gs_buffered_open(&buffer, &log->driver);
     borrowed.owner.ctx = ctx;
-    gs_log_read(&borrowed, visit);
+    (void)visit_older_sectors(&borrowed, visit);
+    (void)visit_sector(&borrowed, log->sector, log->at, visit, &stop);
 }
 
 void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)

@@ -187,19 +187,22 @@ bool convert(const float *reading, int16_t *counts)
 }
 
 // A sensor's clock differs from the board's, so it sometimes has nothing new. A gap would then discard the whole window.
-// It has nothing new either for the calls that catch up after a pause, and those are not counted.
+// It has nothing new either for the calls that catch up after a pause, and those count as readings.
 bool read_and_convert(int16_t *counts)
 {
     static int16_t newest[GS_SKETCH_CHANNELS_MAX];
     static uint32_t repeats_left;
+    static float newest_floats[GS_SKETCH_CHANNELS_MAX];
     static uint32_t newest_ms;
     float reading[GS_SKETCH_CHANNELS_MAX] = {};
     if (read_floats(reading) && convert(reading, newest)) {
         repeats_left = REPEATS_MAX;
         newest_ms = millis();
+        memcpy(newest_floats, reading, sizeof reading);
+    } else if (repeats_left > 0 && millis() - newest_ms < 750 / fleet.signal.rate_hz) {
+        (void)convert(newest_floats, newest);
     } else if (repeats_left > 0) {
-        const bool is_catching_up = millis() - newest_ms < 1000 / fleet.signal.rate_hz;
-        repeats_left -= is_catching_up ? 0 : 1;
+        --repeats_left;
     } else {
         return false;
     }
