@@ -3,7 +3,8 @@
 #include "gs_fleet_internal.h"
 
 #define VISIT_SEARCH_MS 3000u      /* A visit that finds no host ends after this time, which is longer in a crowd. */
-#define VISIT_SEARCH_AGAIN_MS 300u /* between greetings until then */
+#define VISIT_SILENCE_MS 20000u    /* So does one whose hosts fall silent. */
+#define VISIT_SEARCH_AGAIN_MS 300u /* between greetings until a host is found */
 #define VISIT_GREET_AGAIN_MS 2000u /* and afterwards */
 
 bool gs_visit_is_possible(const gs_fleet_t *fleet)
@@ -14,7 +15,7 @@ bool gs_visit_is_possible(const gs_fleet_t *fleet)
 void gs_visit_begin(gs_fleet_t *fleet)
 {
     const uint32_t now_ms = gs_fleet_now(fleet);
-    fleet->visit = (gs_visit_t){.is_on = true, .began_ms = now_ms, .greeted_ms = now_ms};
+    fleet->visit = (gs_visit_t){.is_on = true, .heard_ms = now_ms, .greeted_ms = now_ms};
     gs_fleet_greet(fleet);
 }
 
@@ -43,6 +44,7 @@ static bool visit_agrees(const gs_fleet_t *fleet)
 void gs_visit_hear_host(gs_fleet_t *fleet, uint16_t host, const uint32_t digests[GS_TOPICS])
 {
     gs_visit_t *visit = &fleet->visit;
+    visit->heard_ms = gs_fleet_now(fleet);
     if (visit->is_on && (host == visit->host || !visit_agrees(fleet))) {
         visit->has_host = true;
         visit->host = host;
@@ -59,9 +61,11 @@ bool gs_visit_work(gs_fleet_t *fleet, bool is_busy, gossamer_sync_t *end)
         visit->greeted_ms = now_ms;
         gs_fleet_greet(fleet);
     }
-    if (!visit->has_host) {
+    const uint32_t patience_ms = visit->has_host ? VISIT_SILENCE_MS : VISIT_SEARCH_MS;
+    const bool gives_up = now_ms - visit->heard_ms >= gs_gossip_stretch(fleet->gossip, patience_ms);
+    if (gives_up || !visit->has_host) {
         *end = GOSSAMER_SYNC_NO_PEER;
-        return now_ms - visit->began_ms >= gs_gossip_stretch(fleet->gossip, VISIT_SEARCH_MS);
+        return gives_up;
     }
     const bool is_done = !is_busy && fleet->learner->is_finished(fleet) && visit_agrees(fleet);
     *end = is_done ? GOSSAMER_SYNC_DONE : GOSSAMER_SYNC_TIMEOUT;

@@ -17,7 +17,7 @@ typedef struct {
     bool has_host;
     uint16_t host;
     uint32_t digests[GS_TOPICS]; /* from that host's last greeting */
-    uint32_t began_ms;
+    uint32_t heard_ms;           /* when any host last greeted, or else when the visit began */
     uint32_t greeted_ms;
 } gs_visit_t;
 

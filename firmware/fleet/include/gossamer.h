@@ -77,7 +77,7 @@ typedef enum {
 /* How `gossamer_sync` has ended. */
 typedef enum {
     GOSSAMER_SYNC_DONE,    /* a board that stays on has the same state, which includes this board's lessons */
-    GOSSAMER_SYNC_NO_PEER, /* no such board has answered within about 3 s */
+    GOSSAMER_SYNC_NO_PEER, /* no such board has answered within about 3 s, or it has fallen silent */
     GOSSAMER_SYNC_TIMEOUT, /* the time limit came first; the lessons are kept, and the next call tries again */
     GOSSAMER_SYNC_FAILED,  /* the board has not started, or cannot sync; the log says why */
 } gossamer_sync_t;

@@ -157,6 +157,8 @@ typedef struct {
     uint32_t overheard_ms;                 /* when another board's new tally last came unasked */
     uint32_t flow_ms;                      /* when the first of those came after a pause */
     uint32_t sent_bytes;
+    uint32_t served_ms; /* when it last sent tallies or outlines, */
+    bool has_served;    /* if it has */
 } gs_bursts_radio_t;
 
 typedef struct {
@@ -660,6 +662,9 @@ void gs_outlines_search_again(gs_fleet_t *fleet, uint16_t board);
 
 /* Between rounds: ask for the outlines that are lacking. */
 void gs_outlines_work(gs_fleet_t *fleet);
+
+/* Whether a board that has just got this one's tallies or outlines may be about to ask for more outlines. */
+bool gs_outlines_may_be_asked(const gs_fleet_t *fleet);
 
 /* Take ASK_OUTLINES, or OUTLINES. Both return whether the message is well formed. */
 bool gs_outlines_answer(gs_fleet_t *fleet, const gs_frame_t *frame);

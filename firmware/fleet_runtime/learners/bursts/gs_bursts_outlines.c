@@ -307,6 +307,14 @@ void gs_outlines_work(gs_fleet_t *fleet)
 
 /* --- answering -------------------------------------------------------------------------------------------------- */
 
+/* The wait allows for one lost request. */
+bool gs_outlines_may_be_asked(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->samples > 0 && outlines_rehearsal(fleet)->places > 0 && bursts->radio.has_served &&
+           gs_fleet_since(fleet, bursts->radio.served_ms) < gs_gossip_stretch(fleet->gossip, 3 * OUTLINES_PAUSE_MS);
+}
+
 /* A lesson that is not yet in the tally could be undone without a withdrawal, and would then stay in an outline. */
 static bool outlines_is_published(gs_tallies_t *tallies, uint32_t label)
 {

@@ -94,6 +94,11 @@ void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 
 static void radio_send_message(gs_fleet_t *fleet, uint16_t dst, uint32_t round, size_t len)
 {
+    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
+    if (radio->message[0] == GS_BURST_TALLY || radio->message[0] == GS_BURST_OUTLINES) {
+        radio->has_served = true;
+        radio->served_ms = gs_fleet_now(fleet);
+    }
     /* The highest bit keeps these numbers apart from those of the node's frames. */
     radio_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
                                           .src = fleet->id,
@@ -102,7 +107,7 @@ static void radio_send_message(gs_fleet_t *fleet, uint16_t dst, uint32_t round, 
                                           .seq = ++fleet->published | 1u << 31,
                                           .fragments = 1,
                                           .len = (uint32_t)len,
-                                          .payload = gs_bursts_of(fleet)->radio.message});
+                                          .payload = radio->message});
 }
 
 bool gs_bursts_are_overheard(const gs_fleet_t *fleet)
