@@ -7,7 +7,9 @@ with an address is repeated.
 
 from __future__ import annotations
 
+import ctypes
 import heapq
+import os
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -57,9 +59,13 @@ class Room:
         self._free_us: dict[int, int] = {}  # by channel
 
     def __enter__(self) -> Self:
+        # Only one process runs at a time, and turns are twice as fast if all share a processor.
+        self._processors = os.sched_getaffinity(0)
+        os.sched_setaffinity(0, {ctypes.CDLL(None).sched_getcpu()})
         return self
 
     def __exit__(self, *_: object) -> None:
+        os.sched_setaffinity(0, self._processors)
         for board in self.boards:
             board.close()
             board.flash.unlink()

@@ -73,6 +73,7 @@ def test_the_sketchs_erases_cost_no_gesture(room, trace, program, period_ms, giv
 def test_a_c3_is_fast_enough(room, wand, trace, gives_rows_once):
     board = room.plug(build(wand, HERE / "Gestures.ino", "ESP32C3"), gives_rows_once=gives_rows_once, **C3)
     assert count_found(board, trace) >= 57
+    assert "supply them at that rate" not in board.said
 
 
 @pytest.mark.parametrize("period_ms", [2000, 1000])

@@ -42,6 +42,25 @@ def test_lessons_reach_a_board_that_the_teacher_never_meets(room, either, mains)
         assert board.chip.radio_us == 0
 
 
+def test_teachers_of_one_class_each_need_one_sync_each(room, either, mains):
+    for first in range(3):
+        room.plug(either).do(*WAKE, *ROWS[first::3], "sync", "sleep")
+        room.run(300)
+    mains.do(*QUIZ)
+
+
+def test_a_sync_gives_up_soon_after_its_peer_has_gone(room, calls):
+    mains, board = room.plug(calls), room.plug(calls)
+    mains.do("begin")
+    board.do(*WAKE, *ROWS)
+    board.answers.clear()
+    board.type(["sync-within 120000"])
+    room.run(4)
+    mains.cut_power()
+    room.run(21)
+    assert board.answers == [str(NO_PEER)] and board.chip.channel == 0
+
+
 def test_a_sync_without_news_is_short_and_writes_nothing(room, either, mains):
     teachers = room.plug(either), room.plug(either)
     for turn in range(6):

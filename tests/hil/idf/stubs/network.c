@@ -117,6 +117,16 @@ esp_err_t esp_wifi_init(const wifi_init_config_t *config)
     return config->magic == 0x1F2F3F4F ? ESP_OK : ESP_ERR_INVALID_ARG;
 }
 
+esp_err_t esp_wifi_deinit(void)
+{
+    if (stub_has_radio()) {
+        stub_fail("the Wi-Fi driver is removed before it is stopped");
+    }
+    has_driver = false;
+    stub_return_ram();
+    return ESP_OK;
+}
+
 esp_err_t esp_wifi_set_storage(wifi_storage_t storage)
 {
     return storage == WIFI_STORAGE_RAM ? ESP_OK : ESP_FAIL;
@@ -140,6 +150,9 @@ esp_err_t esp_wifi_set_max_tx_power(int8_t power)
 
 esp_err_t esp_wifi_start(void)
 {
+    if (!has_driver) {
+        return ESP_ERR_WIFI_NOT_INIT;
+    }
     post_later(WIFI_EVENT, WIFI_EVENT_STA_START);
     return stub_start_radio() ? ESP_OK : ESP_FAIL;
 }
