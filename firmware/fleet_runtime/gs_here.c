@@ -25,20 +25,19 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
     fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
 }
 
-/* Digests are odd, so a visitor marks its own by adding 1. A host's drafts are in no digest yet. It adds 2 while it has
-   any, so that visitors stay until they are published. */
-static uint32_t digest_offset(const gs_fleet_t *fleet)
+/* Digests are odd, so a visitor marks its own by adding 1. A host adds 2 while its lessons are pending, so that
+   visitors wait for them. */
+static uint32_t digest_offset(gs_fleet_t *fleet)
 {
     if (fleet->visit.is_on) {
         return 1;
     }
     const bool has_visitors = gs_around_count_hosts(&fleet->around) < gs_around_count_present(&fleet->around);
-    return has_visitors && fleet->learner->ledger && gs_ledger_next(fleet->learner->ledger(fleet), GS_DRAFTS, 0) ? 2
-                                                                                                                 : 0;
+    return has_visitors && gs_visit_is_possible(fleet) && fleet->learner->has_pending(fleet) ? 2 : 0;
 }
 
 /* Write the release and the digests behind the nonce, as far as there are any. Returns the bytes of the payload so far. */
-static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
+static size_t write_digests(gs_fleet_t *fleet, uint8_t *payload)
 {
     size_t len = fleet->port.release ? HERE_DIGESTS_AT : HERE_BYTES;
     gs_store_u32(payload + GS_HERE_RELEASE_AT, fleet->port.release ? *fleet->port.release : GS_HERE_NO_RELEASE);

@@ -9,7 +9,7 @@
 
 bool gs_visit_is_possible(const gs_fleet_t *fleet)
 {
-    return fleet->learner->is_finished && gs_gossip_digest(fleet->gossip, GS_TOPIC_LEARNER) != 0;
+    return fleet->learner->has_pending && gs_gossip_digest(fleet->gossip, GS_TOPIC_LEARNER) != 0;
 }
 
 void gs_visit_begin(gs_fleet_t *fleet)
@@ -67,7 +67,9 @@ bool gs_visit_work(gs_fleet_t *fleet, bool is_busy, gossamer_sync_t *end)
         *end = GOSSAMER_SYNC_NO_PEER;
         return gives_up;
     }
-    const bool is_done = !is_busy && fleet->learner->is_finished(fleet) && visit_agrees(fleet);
+    const gs_learner_t *learner = fleet->learner;
+    const bool is_done = !is_busy && !learner->has_pending(fleet) &&
+                         (!learner->is_finished || learner->is_finished(fleet)) && visit_agrees(fleet);
     *end = is_done ? GOSSAMER_SYNC_DONE : GOSSAMER_SYNC_TIMEOUT;
     return is_done;
 }

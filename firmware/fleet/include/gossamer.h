@@ -169,7 +169,7 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
 gossamer_err_t gossamer_flush(void);
 
 /* With `keeps_radio_off`: start the radio, exchange news with a board that stays on, learn any new lessons, and stop the
-   radio again. This takes about a second without lessons, and a whole burst with them, so allow two minutes. It ends
+   radio again. This takes about a second without lessons, and a whole burst with them, so allow a few minutes. It ends
    with the first step of learning after `limit_ms`. A deep sleep may follow at once. Do not call it in a callback. */
 gossamer_sync_t gossamer_sync(uint32_t limit_ms);
 

@@ -68,8 +68,10 @@ typedef struct gs_learner {
     void (*hear_greeting)(gs_fleet_t *fleet, uint16_t board, const uint8_t *data, size_t len);
     /* Return the store of a learner that keeps all boards' samples. NULL for one that uses fleet->keep. */
     gs_ledger_t *(*ledger)(const gs_fleet_t *fleet);
-    /* In the learning task, when `work` has no more: tell whether all lessons are shared and learned, and bring the digest
-       up to date. NULL for a learner that cannot pay visits (gs_visit.h). */
+    /* In the learning task: tell whether the digest is about to change by this board's own lessons. NULL for a learner
+       without visits (gs_visit.h). */
+    bool (*has_pending)(gs_fleet_t *fleet);
+    /* Likewise, when `work` has no more: update the digest, and tell whether nothing else keeps a visitor. May be NULL. */
     bool (*is_finished)(gs_fleet_t *fleet);
 } gs_learner_t;
 

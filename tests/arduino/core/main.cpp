@@ -86,6 +86,15 @@ void gs_pc_log(char, const char *, const char *, ...)
 {
 }
 
+esp_log_level_t esp_log_level_get(const char *)
+{
+    return ESP_LOG_NONE;
+}
+
+void esp_log_level_set(const char *, esp_log_level_t)
+{
+}
+
 const char *esp_err_to_name(esp_err_t code)
 {
     static char name[16];

@@ -215,7 +215,8 @@ bool gs_bursts_are_finished(gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_bursts_report(fleet);
     return bursts->phase == GS_BURST_RESTING && !bursts->must_count && !bursts->is_withholding &&
-           !bursts->corrections.awaits_verdict && !gs_calls_is_pending(fleet) && !gs_outlines_may_be_asked(fleet);
+           !bursts->corrections.awaits_verdict && gs_bursts_may_disturb(fleet) && !gs_calls_awaits_result(fleet) &&
+           !gs_outlines_may_be_asked(fleet);
 }
 
 /* A round merges at the end of its period, when the others' messages have come, unless it holds up a lesson. */

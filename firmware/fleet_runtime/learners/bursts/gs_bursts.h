@@ -426,6 +426,9 @@ void gs_calls_follow(gs_fleet_t *fleet);
 /* Whether this board is about to call a burst. */
 bool gs_calls_is_pending(gs_fleet_t *fleet);
 
+/* Whether a burst is under way, or has just ended, whose result this board lacks. */
+bool gs_calls_awaits_result(const gs_fleet_t *fleet);
+
 /* --- gs_bursts_rounds.c ----------------------------------------------------------------------------------------- */
 
 void gs_rounds_begin(gs_fleet_t *fleet);

@@ -51,11 +51,6 @@ static bool calls_is_wanted(const gs_fleet_t *fleet)
     return calls_is_left_out(fleet) && !is_under_way && !calls_has_given_up(fleet);
 }
 
-bool gs_calls_is_pending(gs_fleet_t *fleet)
-{
-    return calls_is_wanted(fleet) && gs_spacing_allows(fleet);
-}
-
 /* Report a board that has tried in vain, once no better result can be expected. */
 void gs_calls_show_failure(gs_fleet_t *fleet)
 {
@@ -205,6 +200,28 @@ void gs_calls_consider_substituting(gs_fleet_t *fleet)
                      "outlines; switch a teacher on, or teach the right class",
                      0, 0);
     }
+}
+
+static bool calls_will_substitute(gs_fleet_t *fleet)
+{
+    if (gs_bursts_of(fleet)->phase != GS_BURST_RESTING || calls_can_teach(fleet) || !calls_has_stale_result(fleet)) {
+        return false;
+    }
+    gs_classes_count(fleet, 0);
+    return !gs_bursts_has_lessons(fleet) || gs_classes_can_substitute(fleet);
+}
+
+bool gs_calls_is_pending(gs_fleet_t *fleet)
+{
+    return gs_bursts_may_disturb(fleet) && !(fleet->trouble & GS_TROUBLE_RULES) &&
+           (calls_is_wanted(fleet) || calls_will_substitute(fleet)) && gs_spacing_allows(fleet);
+}
+
+bool gs_calls_awaits_result(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->stored.result.burst < bursts->call.number &&
+           gs_fleet_since(fleet, bursts->call.called_ms) < gs_timing_length_ms(fleet) + CALLS_LEADER_MS;
 }
 
 void gs_calls_follow(gs_fleet_t *fleet)

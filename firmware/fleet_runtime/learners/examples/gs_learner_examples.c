@@ -546,14 +546,14 @@ static gs_ledger_t *examples_ledger(const gs_fleet_t *fleet)
     return &examples->ledger;
 }
 
-static bool examples_is_finished(gs_fleet_t *fleet)
+static bool examples_has_drafts(gs_fleet_t *fleet)
 {
-    return !gs_ledger_next(examples_ledger(fleet), GS_DRAFTS, 0);
+    return gs_ledger_next(examples_ledger(fleet), GS_DRAFTS, 0) != NULL;
 }
 
 const gs_learner_t gs_learner_examples = {.bytes = examples_bytes,
                                           .ledger = examples_ledger,
-                                          .is_finished = examples_is_finished,
+                                          .has_pending = examples_has_drafts,
                                           .open = examples_open,
                                           .work = examples_work,
                                           .guess = examples_guess,

@@ -598,6 +598,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .forget = network_forget,
                                                .undo = gs_fleet_wish_undo,
                                                .check_view = gs_bursts_check_view,
+                                               .has_pending = gs_calls_is_pending,
                                                .is_finished = gs_bursts_are_finished,
                                                .takes_copies = true,
                                                .trains = true};

@@ -451,6 +451,8 @@ GossamerSync GossamerClass::sync(uint32_t limit_ms)
     } else if (end == GOSSAMER_SYNC_TIMEOUT) {
         COMPLAIN("sync() ran out of time, and the next one tries again; if this repeats, raise its limit, or move the "
                  "boards closer");
+    } else if (end == GOSSAMER_SYNC_DONE && store_problem) {
+        COMPLAIN("a deep sleep will lose what sync() has fetched: %s", store_problem);
     }
     return {end, texts[end]};
 }

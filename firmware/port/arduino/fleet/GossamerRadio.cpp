@@ -7,6 +7,7 @@
 #include "GossamerComplain.h"
 
 extern "C" {
+#include "esp_log.h"
 #include "esp_now.h"
 #include "esp_wifi.h"
 #include "gs_espnow.h"
@@ -64,16 +65,19 @@ void on_started(arduino_event_id_t)
     gs_espnow_note_station(true);
 }
 
-// ESP-NOW has one callback for received packets, and the library is about to take it.
+// ESP-NOW has one callback for received packets, and the library is about to take it. The driver logs an error when it
+// is asked before its start, so its log is muted meanwhile.
 void check_callback()
 {
-    static bool has_checked;
     esp_now_peer_num_t peers;
-    if (!has_checked && !gs_espnow_on_foreign && esp_now_get_peer_num(&peers) == ESP_OK) {
+    const esp_log_level_t level = esp_log_level_get("ESPNOW");
+    esp_log_level_set("ESPNOW", ESP_LOG_NONE);
+    const bool is_started = esp_now_get_peer_num(&peers) == ESP_OK;
+    esp_log_level_set("ESPNOW", level);
+    if (is_started) {
         gs_sketch_say("the sketch has started ESP-NOW, whose callbacks the library now takes; to receive your own "
                       "packets, call Gossamer.onPacket() before begin()");
     }
-    has_checked = true;
 }
 
 const char *start()
@@ -93,7 +97,11 @@ const char *start()
     if (WiFi.isConnected()) {
         on_joined(ARDUINO_EVENT_WIFI_STA_CONNECTED);
     }
-    check_callback();
+    static bool has_started;
+    if (is_in_use && !has_started && !gs_espnow_on_foreign) {
+        check_callback();
+    }
+    has_started = true;
     return nullptr;
 }
 

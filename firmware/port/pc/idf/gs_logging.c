@@ -28,14 +28,19 @@ void esp_log_level_set(const char *tag, esp_log_level_t level)
     }
 }
 
-static bool is_logged(char level, const char *tag)
+esp_log_level_t esp_log_level_get(const char *tag)
 {
     for (const tag_level_t *set = tag_levels; set; set = set->next) {
         if (strcmp(set->tag, tag) == 0 || strcmp(set->tag, "*") == 0) {
-            return set->level >= (level == 'E' ? ESP_LOG_ERROR : level == 'W' ? ESP_LOG_WARN : ESP_LOG_INFO);
+            return set->level;
         }
     }
-    return true;
+    return ESP_LOG_INFO;
+}
+
+static bool is_logged(char level, const char *tag)
+{
+    return esp_log_level_get(tag) >= (level == 'E' ? ESP_LOG_ERROR : level == 'W' ? ESP_LOG_WARN : ESP_LOG_INFO);
 }
 
 uint32_t esp_log_timestamp(void)

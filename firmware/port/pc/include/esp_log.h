@@ -12,6 +12,7 @@ typedef enum {
     ESP_LOG_VERBOSE
 } esp_log_level_t;
 
+esp_log_level_t esp_log_level_get(const char *tag);
 void esp_log_level_set(const char *tag, esp_log_level_t level);
 uint32_t esp_log_timestamp(void);
 
