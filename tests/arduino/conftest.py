@@ -1,8 +1,16 @@
 import pytest
+from threadpoolctl import threadpool_limits
 
 from tests.arduino.building import build, example
 from tests.arduino.fleets import PLANTS, write_library
 from tests.arduino.room import Room
+
+
+@pytest.fixture(scope="module", autouse=True)
+def one_thread():
+    """On a busy machine, numpy's threads spin while they wait for each other, which slows `gossamer new` down."""
+    with threadpool_limits(1):
+        yield
 
 
 @pytest.fixture

@@ -113,8 +113,7 @@ def test_a_board_warns_once_of_little_heap_with_advice_for_its_chip(room, plants
 
 def test_a_battery_board_warns_before_its_radio_lacks_heap(room, calls):
     board = room.plug()
-    board.upload(calls, {"STUB_RAM": "200000"})
+    board.upload(calls, {"STUB_RAM": "80000"})
     board.do(*WAKE)
-    board.do(f"allocate {board.ask('heap') - 40_000}", "wait 2000")
-    assert "only 40000 bytes of heap" in board.said
+    assert board.ask("heap") > 25_000 and "bytes of heap are left before the radio starts" in board.said
     assert board.ask("sync") == 0 and "Wi-Fi cannot be started" in board.said

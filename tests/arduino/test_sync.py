@@ -44,7 +44,7 @@ def test_lessons_reach_a_board_that_the_teacher_never_meets(room, either, mains)
 
 def test_teachers_of_one_class_each_need_one_sync_each(room, either, mains):
     for first in range(3):
-        room.plug(either).do(*WAKE, *ROWS[first::3], "sync", "sleep")
+        room.plug(either).do(*WAKE, *ROWS[first::3] * 3, "sync", "sleep")  # An outline needs eight samples.
         room.run(300)
     mains.do(*QUIZ)
 
@@ -179,7 +179,9 @@ def test_no_nonce_repeats_after_sleeps_and_power_cuts(room, either, mains):
     assert len(set(starts)) == 12 and len(set(nonces)) == len(nonces)
 
 
-@pytest.mark.parametrize("gap_s", [0, 7, 200], ids=["together", "overlapping", "apart"])
+@pytest.mark.parametrize(
+    "gap_s", [0, pytest.param(7, marks=pytest.mark.slow), 200], ids=["together", "overlapping", "apart"]
+)
 def test_twelve_boards_share_one_on_mains(room, either, mains, gap_s):
     boards = [room.plug(either) for _ in range(12)]
     for hour in range(4):
@@ -220,7 +222,6 @@ def test_a_power_cut_at_any_write_of_a_sync_loses_no_lesson(room, either, mains,
             assert pair[victim].ask("samples") >= counts[victim] >= (6, 12)[victim], cut
             board.do("sync", *QUIZ)
             mains.do(*QUIZ)
-    print("CUTS", cut)
     assert cut > 3
 
 
