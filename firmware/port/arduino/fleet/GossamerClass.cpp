@@ -294,7 +294,7 @@ bool await_start()
     }
     const int channel = app.keeps_radio_off ? gossamer_radio::settings.channel : WiFi.channel();
     gs_sketch_say("board %u of the fleet %s %s on channel %d, with %u stored samples", gs_sketch_number, fleet.name,
-                  app.keeps_radio_off ? "syncs" : "runs", channel, static_cast<unsigned>(status.samples));
+                  app.keeps_radio_off ? "can sync" : "runs", channel, static_cast<unsigned>(status.samples));
     return true;
 }
 
