@@ -2,13 +2,14 @@
 
 import csv
 import itertools
+import re
 
 import numpy as np
 import pytest
 
 from tests.arduino.boards import C3
 from tests.arduino.building import HERE, build, needs_core
-from tests.arduino.fleets import write_project_library
+from tests.arduino.fleets import write_light_library, write_project_library
 from tests.outside import outside
 
 pytestmark = [pytest.mark.long, needs_core]
@@ -81,6 +82,23 @@ def test_a_board_that_loses_many_windows_says_why(room, trace, program, period_m
     board = room.plug(program, erase_us=400_000)
     assert count_found(board, trace, period_ms) < 57
     assert 1 <= board.said.count("flash") <= 10 and "wiring" not in board.said
+
+
+def test_a_gap_is_reported_by_its_cause_and_again_after_a_good_time(room, tmp_path):
+    library = write_light_library(tmp_path)
+    sketch = """bool read(int16_t *level) {
+      static int calls;
+      *level = 1;
+      return digitalRead(BOOT_PIN) == HIGH || ++calls % 4;
+    }
+    void setup() { Gossamer.begin(read); }
+    void loop() {}"""
+    board = room.plug(build(library, sketch))
+    for is_pressed, warnings in (True, 1), (False, 1), (True, 2):
+        board.chip.is_pressed = is_pressed
+        room.run(100)
+        assert board.said.count("often returns false") == board.said.count("are lost") == warnings
+    assert re.search(r"(49|50) % of the signal", board.said)  # Every fourth reading spoils two windows.
 
 
 def test_a_silent_sensor_is_still_blamed_on_its_wiring(room, program):

@@ -37,8 +37,12 @@ def test_a_board_says_once_that_its_peers_have_vanished(room, pair):
     other.lines.clear()
     joined.chip.router_channel = 1
     joined.do("join")
-    room.skim(1800)
-    assert len(other.lines) == 1 and "channel" in other.said
+    room.skim(900)
+    assert len(other.lines) == 1 and "channel 6" in other.said
+    joined.chip.router_channel = 6
+    joined.do("join")
+    room.skim(600)
+    assert len(other.lines) == 2 and "heard again" in other.said
 
 
 def test_a_board_whose_callback_the_sketch_takes_names_the_fix(room, pair):

@@ -17,7 +17,9 @@ ROWS = [(1, 2.5, "dry"), (-3, 4, "shelf 2, left"), (5, 6, '3" pot'), (7, 8, "roo
 @pytest.fixture(scope="module")
 def reader(tmp_path_factory: pytest.TempPathFactory) -> Path:
     program = tmp_path_factory.mktemp("rows") / "reader"
-    includes = [f"-I{folder}" for folder in (HERE / "core", LIBRARY, FIRMWARE / "port/pc/include")]
+    includes = [
+        f"-I{folder}" for folder in (HERE / "core", LIBRARY, FIRMWARE / "fleet/include", FIRMWARE / "port/pc/include")
+    ]
     subprocess.run(["g++", *includes, HERE / "rows.cpp", LIBRARY / "GossamerRows.cpp", "-o", program], check=True)
     return program
 

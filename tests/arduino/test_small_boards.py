@@ -78,7 +78,8 @@ def test_without_a_store_given_weights_answer_and_teach_says_why_it_cannot(room,
     assert ("holds other data" if system else "Tools > Partition Scheme") in board.said
     teacher.do("begin", *ROWS, "wait 60000")
     board.do(*(["sync"] if start == WAKE else []), *QUIZ)
-    assert board.chip.writes == board.chip.erases == 0 and board.said.count("Gossamer: ") == 1
+    assert board.chip.writes == board.chip.erases == 0
+    assert board.said.count("Gossamer: ") == 1 + (start == WAKE) and ("sleep" in board.said) == (start == WAKE)
 
 
 @pytest.mark.parametrize("start", [["begin"], WAKE], ids=["mains", "battery"])
