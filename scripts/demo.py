@@ -111,7 +111,7 @@ def compare(runs: list[str]) -> list[str]:
 def table_of(result: dict[str, Any]) -> list[str]:
     """Return a heading, and a row for each run in the result of `gossamer compare --json`."""
     equal = ["-", *(f"{pair['equal_rounds']} of {pair['rounds']}" for pair in result["comparisons"])]
-    rows = ["run in          nodes  accuracy  rounds with the same bits"]
+    rows = ["run in          nodes  accuracy  rounds with the same bits as numpy"]
     for run, rounds in zip(result["runs"], equal, strict=True):
         place = PLACES[run["engine"] if run["place"] == "sim" else run["place"]]
         rows.append(f"{place:<16}{run['nodes']:>5}{run['accuracy']:>10.1%}  {rounds}")
