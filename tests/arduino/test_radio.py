@@ -71,3 +71,10 @@ def test_foreign_packets_reach_the_sketch_whatever_they_begin_with(room, calls, 
         room.run(0.15)
     assert board.answers == [f"from 09: {length} bytes, first {first}" for first in range(256)]
     board.do(*QUIZ)
+
+
+def test_a_sync_returns_the_sketchs_station_to_its_channel(room, calls):
+    mains, board = room.plug(calls), room.plug(calls)
+    mains.do("channel 6", "begin")
+    board.do("on", "channel 6", "battery", "begin", "sync")
+    assert board.chip.channel == 1

@@ -42,7 +42,7 @@ void on_joined(arduino_event_id_t)
 {
     const int joined = WiFi.channel();
     if (joined != settings.channel) {
-        COMPLAIN("this board has joined a network on channel %d, and hears only boards on that channel; let the others "
+        COMPLAIN("this board is in a network on channel %d, and hears only boards on that channel; let the others "
                  "join the same access point, or call Gossamer.setChannel(%d) on them",
                  joined, joined);
     }
@@ -85,7 +85,7 @@ const char *start()
     const bool is_in_use = WiFi.getMode() != WIFI_MODE_NULL;
     WiFi.setSleep(false); // A station that sleeps misses the other boards' frames.
     if (!WiFi.enableSTA(true)) {
-        return "Wi-Fi cannot be started; leave it at least 50 kB of free heap";
+        return "Wi-Fi cannot be started; leave it at least 70 kB of free heap";
     }
     if (!apply_power()) {
         return "the radio refuses the power; give Gossamer.setPower() 2 to 20 dBm";
@@ -94,7 +94,7 @@ const char *start()
     if (!has_network() && WiFi.setChannel(settings.channel) != ESP_OK && !is_in_use) {
         return "the radio refuses the channel; give Gossamer.setChannel() one from 1 to 11";
     }
-    if (WiFi.isConnected()) {
+    if (has_network()) {
         on_joined(ARDUINO_EVENT_WIFI_STA_CONNECTED);
     }
     static bool has_started;
@@ -123,6 +123,7 @@ gossamer_sync_t sync(uint32_t limit_ms)
 {
     const uint32_t began_ms = millis();
     const wifi_mode_t mode = WiFi.getMode();
+    const uint8_t channel = static_cast<uint8_t>(WiFi.channel());
     const wifi_ps_type_t saving = WiFi.getSleep();
     gossamer_sync_t end = GOSSAMER_SYNC_FAILED;
     if (const char *problem = start()) {
@@ -132,6 +133,8 @@ gossamer_sync_t sync(uint32_t limit_ms)
         end = gossamer_sync(limit_ms > spent_ms ? limit_ms - spent_ms : 0);
         if (mode == WIFI_MODE_NULL) { // Otherwise the sketch may be using ESP-NOW too.
             (void)esp_now_deinit();
+        } else if (!has_network()) {
+            (void)WiFi.setChannel(channel);
         }
     }
     (void)WiFi.mode(mode);

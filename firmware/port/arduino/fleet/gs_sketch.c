@@ -20,6 +20,7 @@ static const struct {
     {"flash a unique identity", "on one of them, call Gossamer.setNumber() with another number before begin()"},
     {"flash both from one build", "upload to both with the same library"},
     {"or lower its transmit power", "or call Gossamer.setPower(8) before begin()"},
+    {"enable it in Mbed TLS", "leave more free heap"},
     {"raise GOSSAMER_INBOX", "if this repeats, choose a smaller model"},
     {"check the `samples` partition", "see the first message after a restart"},
     {"check the `checkpoints` partition", "see the first message after a restart"},

@@ -8,7 +8,7 @@
 #include "gs_os.h"
 
 #define GS_WARN_HEAP_BYTES (20u * 1024) /* Wi-Fi takes a buffer from the heap for every packet. */
-#define GS_WARN_WIFI_BYTES (50u * 1024) /* Its driver takes about this much when it starts. */
+#define GS_WARN_WIFI_BYTES (60u * 1024) /* Its driver takes about this much when it starts. */
 #define GS_WARN_LOST_PERCENT 25u
 #define GS_WARN_PERIOD_S 20u
 #define GS_WARN_PERIOD_WINDOWS 10u /* A period has at least so many windows, so that one gap never counts as many. */

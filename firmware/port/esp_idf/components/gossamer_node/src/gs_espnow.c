@@ -103,7 +103,7 @@ static bool add_peer(const uint8_t mac[ESP_NOW_ETH_ALEN])
     return is_added;
 }
 
-/* The driver forgets its callbacks and peers when it is stopped, and ignores a second start. */
+/* The driver forgets its callbacks and peers in esp_now_deinit, and ignores a second start. */
 static esp_err_t start_driver(void)
 {
     has_restarted = false;
