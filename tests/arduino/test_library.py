@@ -198,8 +198,8 @@ def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
 
 
 def test_a_sketch_has_the_flash_that_the_build_checks_a_fleet_against() -> None:
-    sizes = re.findall(r"#define (\w+)_BYTES (0x\w+)u", (PORT / "gs_sketch_flash.c").read_text("utf-8"))
-    samples, checkpoints = (int(size, 16) for _, size in sizes)
+    (sectors,) = re.findall(r"FULL_LAYOUT \D*(\d+)\D*(\d+)", (PORT / "gs_sketch_layout.h").read_text("utf-8"))
+    samples, checkpoints = (4096 * int(count) for count in sectors)
     places = places_of(table_of(4))
     assert samples == places["samples"][1]
     assert checkpoints // 4096 // 3 == places["checkpoints"][1] // 4096 // 3  # A board needs three places.

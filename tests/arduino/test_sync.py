@@ -166,6 +166,13 @@ def test_a_sync_leaves_the_sketchs_connection_alone(room, either, mains):
     room.plug(either).do(*WAKE, *ROWS, "join", "sync", "joined", "off", "join", "sync", "joined")
 
 
+def test_a_sync_returns_the_sketchs_station_to_its_channel(room, calls):
+    mains, board = room.plug(calls), room.plug(calls)
+    mains.do("channel 6", "begin")
+    board.do("on", "channel 6", *WAKE, "sync")
+    assert board.chip.channel == 1
+
+
 def test_no_nonce_repeats_after_sleeps_and_power_cuts(room, either, mains):
     board = room.plug(either)
     starts = []

@@ -1,5 +1,5 @@
 // Wi-Fi. A station that restarts is on channel 1 (espressif/esp-idf 9855) at full power. Arduino's WIFI_OFF also removes the
-// driver, and ESP-NOW is assumed to lose its peers and callbacks with it.
+// driver, and here ESP-NOW loses its peers and callbacks with it, since ESP-IDF does not promise to keep them.
 #include <WiFi.h>
 
 #include <vector>
