@@ -73,8 +73,8 @@ esp_err_t esp_now_init(void)
 
 esp_err_t esp_now_deinit(void)
 {
-    on_receive = NULL;
-    on_sent = NULL;
+    (void)esp_now_unregister_recv_cb();
+    (void)esp_now_unregister_send_cb();
     n_peers = 0;
     is_open = false;
     return ESP_OK;
