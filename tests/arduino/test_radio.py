@@ -30,6 +30,13 @@ def test_a_board_learns_again_after_wifi_restarts(room, pair, off, on, pause_ms)
     assert teacher.ask("peers") == pupil.ask("peers") == 1 and "antenna" not in teacher.said
 
 
+@pytest.mark.parametrize(("dbm", "quarters"), [(1, 0), (2, 8), (20, 80), (21, 0)])
+def test_the_power_is_taken_from_2_to_20_dbm(room, calls, dbm, quarters):
+    board = room.plug(calls)
+    board.do(f"power {dbm}")
+    assert (board.ask("begin"), board.chip.power) == (quarters > 0, quarters)
+
+
 def test_a_board_says_once_that_its_peers_have_vanished(room, pair):
     joined, other = pair
     room.skim(900)

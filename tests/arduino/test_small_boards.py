@@ -51,9 +51,10 @@ def test_a_full_small_store_keeps_the_stated_number_of_the_newest_lessons(room, 
     board = room.plug(build(write_library(tmp_path, WIDE + "keep = 1000\n")), MINIMAL)
     board.do("begin")
     (kept,) = map(int, re.findall(r"keeps (\d+) samples instead of 1000", board.said))
+    assert kept == 312  # Samples of 56 bytes fill half of the 3,500 bytes in 10 of the log's 12 sectors.
     board.do(*rows("row", ["c0", "c1"], 2000), *rows("row", ["c1", "c0"], 2 * kept), "sleep")
     board.do("begin", "wait 120000", *rows("knows", ["c1", "c0"], 10))
-    assert board.ask("samples") == kept > 300 and "cannot" not in board.said
+    assert board.ask("samples") == kept and "cannot" not in board.said
 
 
 @pytest.mark.parametrize("percent", [0, 50, 97])
@@ -113,7 +114,9 @@ def test_a_board_warns_once_of_little_heap_with_advice_for_its_chip(room, plants
 
 
 def test_a_battery_board_warns_before_its_radio_lacks_heap(room, calls):
-    board = room.plug()
+    board = room.plug(calls)
+    board.do(*WAKE)
+    assert "heap" not in board.said
     board.upload(calls, {"STUB_RAM": "80000"})
     board.do(*WAKE)
     assert board.ask("heap") > 25_000 and "bytes of heap are left before the radio starts" in board.said

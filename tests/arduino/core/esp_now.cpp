@@ -1,4 +1,6 @@
 // ESP-NOW, whose packets the room carries. As on a chip, there is one callback of each kind, and the Wi-Fi task calls them.
+#include <WiFi.h>
+
 #include <deque>
 #include <set>
 
@@ -143,6 +145,7 @@ esp_err_t esp_now_send(const uint8_t *mac, const uint8_t *data, size_t len)
     if (!peers.count(number_of(mac))) {
         return ESP_ERR_ESPNOW_NOT_FOUND;
     }
+    require(!WiFi.isConnected() || WiFi.getSleep() == WIFI_PS_NONE, "a station that sleeps misses the answer");
     if (chip->cannot_send) {
         return ESP_ERR_ESPNOW_NO_MEM;
     }

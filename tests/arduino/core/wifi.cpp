@@ -189,7 +189,6 @@ int WiFiClass::setChannel(uint8_t channel)
 
 int32_t WiFiClass::channel()
 {
-    require(!is_joined || power_saving == WIFI_PS_NONE, "a station that sleeps misses frames");
     return static_cast<int32_t>(chip->channel);
 }
 
