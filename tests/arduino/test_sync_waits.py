@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.arduino.building import needs_core
-from tests.arduino.fleets import QUIZ, ROWS, WAKE
+from tests.arduino.building import build, needs_core
+from tests.arduino.fleets import QUIZ, ROWS, WAKE, write_project_library
 
 pytestmark = [pytest.mark.long, needs_core]
 
@@ -27,3 +27,13 @@ def test_the_only_teacher_waits_until_its_forgotten_lessons_are_gone(room, calls
     teacher.chip.radio_us = 0
     teacher.do(*WAKE, "sync")
     assert teacher.chip.radio_us < 3e6
+
+
+def test_a_pupil_also_waits_for_the_region_of_a_far_lesson(room, tmp_path):
+    program = build(write_project_library(tmp_path / "flowers"))
+    mains, pupil = room.plug(program), room.plug(program)
+    mains.do("begin", "row 19,19,19,19,virginica", "wait 120000")
+    pupil.do(*WAKE)
+    assert pupil.ask("knows 19,19,19,19,virginica") == 0
+    pupil.do("sync", "sleep")
+    pupil.do(*WAKE, "knows 19,19,19,19,virginica")
