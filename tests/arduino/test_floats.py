@@ -9,14 +9,13 @@ import numpy as np
 import pytest
 
 from gossamer._exporting.arduino.sources import PORT
-from gossamer.native import executable
+from gossamer.native import FIRMWARE, executable
 
 
 @pytest.fixture(scope="module")
 def program() -> Path:
-    return executable(
-        "floats", [Path(__file__).with_name("floats.c"), PORT / "gs_sketch_signal.c"], [f"-I{PORT}", "-lm"]
-    )
+    flags = [f"-I{PORT}", f"-I{FIRMWARE / 'fleet/include'}", "-lm"]
+    return executable("floats", [Path(__file__).with_name("floats.c"), PORT / "gs_sketch_signal.c"], flags)
 
 
 def convert(program: Path, text: str) -> tuple[list[str], list[str]]:

@@ -23,7 +23,7 @@ pytestmark = needs_cmake
 
 # Where ESP-IDF 5.3 to 6 have their headers; the stubs have all in one folder.
 HOMES = {"driver/gpio.h": "esp_driver_gpio", "bootloader_random.h": "bootloader_support", "esp_timer.h": "esp_timer"}
-FOR_ALL = ("esp_heap_caps.h", "esp_log.h", "esp_random.h", "esp_system.h", "freertos/")
+FOR_ALL = ("esp_attr.h", "esp_heap_caps.h", "esp_log.h", "esp_random.h", "esp_system.h", "freertos/")
 
 
 def test_the_component_requires_those_whose_headers_it_includes() -> None:
