@@ -130,6 +130,7 @@ const gs_sketch_fleet_t gs_sketch_fleet = {{
     .features = {count_features(fleet)},
     .has_events = {int(fleet.own.labels == "event")},
     .needs_numbers = {int(needs_numbers(fleet))},
+    .trains = {int(fleet.learner.trains)},
     .image = image,
     .image_len = sizeof image,
     .key = key,

@@ -21,6 +21,7 @@ typedef struct {
     uint32_t features;  /* The length of a row, or 0 if the fleet reads a signal. */
     bool has_events;    /* Its labels name events, not states. */
     bool needs_numbers; /* The fleet file names boards by their numbers. */
+    bool trains;        /* Its learner trains a network, and writes checkpoints. */
     const uint8_t *image;
     size_t image_len;
     const uint8_t *key;

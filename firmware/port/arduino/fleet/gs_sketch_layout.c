@@ -15,13 +15,11 @@ gs_sketch_needs_t gs_sketch_needs(void)
 {
     gs_config_t config;
     uint32_t bad_word;
-    size_t len;
     if (gs_config_load(&config, gs_sketch_fleet.image, gs_sketch_fleet.image_len, &bad_word) != GS_OK ||
         !gs_config_select(&config, gs_sketch_number)) {
         return (gs_sketch_needs_t){.sample_bytes = 1, .keep = 1}; /* The learning task explains a bad image. */
     }
-    const uint8_t *learner = gs_config_block(&config, GS_BLOCK_LEARNER, &len);
-    const bool is_network = !learner || gs_load_u32(learner) == GS_LEARNER_NETWORK;
+    const bool is_network = gs_sketch_fleet.trains;
     const uint32_t place_bytes = is_network ? GS_FLASH_HEAD_BYTES + (uint32_t)gs_node_checkpoint_bytes(&config) : 0;
     return (gs_sketch_needs_t){.checkpoint_sectors = (place_bytes + GS_FLASH_SECTOR_BYTES - 1) / GS_FLASH_SECTOR_BYTES,
                                .sample_bytes = (is_network ? SAMPLE_HEAD_BYTES : EXAMPLE_HEAD_BYTES) + config.row_bytes,
