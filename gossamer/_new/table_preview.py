@@ -12,9 +12,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._new.signals import flat_weights, inputs_of
+from gossamer._util.progress import report_progress
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet import BYTES_PER_UNIT, Given, row_checksum, row_scaling
+from gossamer.fleet import BYTES_PER_UNIT, IDLE_APP, Given, row_checksum, row_scaling
+from gossamer.fleet.boards import Event, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import read_journal
 from gossamer.runs.trying import SURE, TryRequest, try_boards
@@ -87,6 +89,10 @@ class Preview:
         }
         return References(scores, flat_weights(network.coefs_, network.intercepts_), forest)
 
+    def compile(self) -> None:
+        """Build the boards' program. Whatever asks for their sizes later can then borrow its objects."""
+        build_board(IDLE_APP)
+
     def together(self) -> tuple[float, F32]:
         """Return the untaught board's accuracy in `fleet try`, and its weights for the classes that were taught."""
         accuracies, adopted = self._try()
@@ -130,12 +136,17 @@ class Preview:
 
     def _try(self, *overrides: str) -> tuple[list[float], F32 | None]:
         """Run the fleet file as it is now. Return each board's accuracy, and the last result that the last one took."""
+        ends_ms: list[int] = []
+
+        def follow(event: Event, fleet: Fleet) -> None:
+            report_progress("simulated", min(event.ms, ends_ms[-1]) // 1000, ends_ms[-1] // 1000, "s")
+
         with TemporaryDirectory(prefix="gossamer-") as folder:
             out = Path(folder, "try")
             request = TryRequest(
                 self._fleet.path, overrides, app=None, traces=None, speed=None, seconds=None, out=out, sure=SURE
             )
-            scores = try_boards(request, lambda line: None, lambda event, fleet: None).scores
+            scores = try_boards(request, lambda line: None, follow, ends_ms.append).scores
             journal = read_journal(out / str(len(scores) - 1) / JOURNAL)
         results = [np.frombuffer(entry.data, "<f4") for entry in journal.entries if entry.kind is Note.ADOPT]
         return [score.right / max(1, score.windows) for score in scores], results[-1] if results else None

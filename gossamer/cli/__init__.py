@@ -6,6 +6,7 @@ Commands import what they need when they run: `gossamer --help` loads neither nu
 from __future__ import annotations
 
 import atexit
+import contextlib
 import copy
 import gc
 import io
@@ -162,19 +163,22 @@ def _app_for(arguments: list[str]) -> typer.Typer:
 def main(arguments: list[str] | None = None) -> int:
     """Run the command line and return its exit code; errors are one line each, without a traceback."""
     from gossamer._system import system
+    from gossamer._util.progress import showing_progress
     from gossamer.errors import GossamerError, describe_os_error
 
     if arguments is None:  # The process is ours. Imports and tables create many objects, but hardly any cycles.
         gc.set_threshold(500_000 if sys.argv[1:3] == ["fleet", "try"] else 10_000)
         atexit.register(gc.freeze)  # This spares the last collections, which would visit every object.
-        if sys.argv[1:2] == ["fleet"]:  # Otherwise, importing NumPy makes a thread spin on each processor for 0.1 s.
+        # Otherwise, importing NumPy and each product of matrices make a thread spin on each processor for 0.1 s.
+        if sys.argv[1:2] in (["fleet"], ["new"]):
             os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
     given = system.expanded(sys.argv[1:]) if arguments is None else arguments
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")  # a name that the locale lacks must not end a run
     try:
-        return _app_for(given)(given or ["--help"], standalone_mode=False) or 0
+        with showing_progress() if arguments is None else contextlib.nullcontext():
+            return _app_for(given)(given or ["--help"], standalone_mode=False) or 0
     except _REFUSED as error:
         context = getattr(error, "ctx", None)
         text = error.format_message().rstrip(".")

@@ -91,17 +91,18 @@ def _learn(fleet_file: Path, plan: Plan, network: str | None, seed: int) -> tupl
     return preview(fleet, plan, given), lines
 
 
-def _choose_network(trials: tuple[Trial, Trial] | None) -> tuple[bool, list[str]]:
+def _choose_network(trials: tuple[Trial, Trial | None] | None) -> tuple[bool, list[str]]:
     """Return whether to take the narrow network, and the lines that say why."""
     wide_line = f"network: wide; --network narrow {_FITS}"
     if trials is None:
         return False, [wide_line, "  there are too few recordings to measure what that costs"]
     narrow, wide = trials
-    cost = (
-        f"  in validation, narrow finds {narrow.found:.1%} with {counted(narrow.alarms, 'false alarm')}, "
-        f"and wide {wide.found:.1%} with {wide.alarms}; {narrow.lost_against(wide):.1%} are found only by wide"
-    )
-    if narrow.is_as_good_as(wide):
+    cost = f"  in validation, narrow finds {narrow.found:.1%} with {counted(narrow.alarms, 'false alarm')}"
+    if wide:
+        cost += (
+            f", and wide {wide.found:.1%} with {wide.alarms}; {narrow.lost_against(wide):.1%} are found only by wide"
+        )
+    if not wide or narrow.is_as_good_as(wide):
         return True, [f"network: narrow, which {_FITS}; --network wide has fewer false alarms after lessons", cost]
     return False, [wide_line, cost]
 

@@ -55,9 +55,13 @@ class Inputs:
             digest.update(seen[path].to_bytes(4))
         return digest.hexdigest()
 
-    def mentions(self, source: Path, word: str) -> bool:
-        """Tell whether a word occurs in a source file or in anything that it includes. Raises OSError."""
-        return any(word.encode() in self._read(path).text for path in set(self._walk(source, self._forced)))
+    def mentions(self, source: Path, word: str, except_in: str = "") -> bool:
+        """Tell whether a word occurs in a source file or in anything that it includes. Raises OSError.
+
+        A header whose name is `except_in` does not count.
+        """
+        paths = {path for path in self._walk(source, self._forced) if os.path.basename(path) != except_in}
+        return any(word.encode() in self._read(path).text for path in paths)
 
     def _walk(self, source: Path, forced: Sequence[str]) -> list[str]:
         """List a source and the files that it includes, each as often as an include names it."""

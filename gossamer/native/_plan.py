@@ -6,7 +6,7 @@ from functools import cache
 from typing import Any, Final
 
 from gossamer.errors import RunError
-from gossamer.native import FIRMWARE, core_sources, declarations, shared_library
+from gossamer.native import FIRMWARE, SIZES_ONLY, core_sources, declarations, shared_library
 from gossamer.native._rules import room_defines
 from gossamer.spec.constants import COORDINATOR
 
@@ -17,7 +17,7 @@ _TEXT_BYTES: Final = 1024
 def _library(*defines: str) -> tuple[Any, Any]:
     port = FIRMWARE / "port" / "native"
     sources = [*core_sources(), *sorted(port.glob("*.c"))]
-    flags = ("-O0", "-DGS_LANES=1", *(f"-D{define}" for define in defines))  # It only adds up sizes.
+    flags = (*SIZES_ONLY, *(f"-D{define}" for define in defines))
     return shared_library("gossamer-arena", sources, declarations(port / "gs_native.h"), flags)
 
 

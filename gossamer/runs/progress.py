@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Self
 
 from gossamer._results.standing import Scores, Standing
 from gossamer._util.outcome import row_scores
+from gossamer._util.progress import showing_progress
 from gossamer._util.text import counted
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
@@ -41,17 +42,7 @@ def waiting(text: str, after_s: float = 1.0) -> Iterator[None]:
 @contextlib.contextmanager
 def building(text: str, every_s: float = 5.0) -> Iterator[None]:
     """Say that the firmware core is being built, if it takes long, and from time to time how far that is."""
-    from gossamer.native import followed_by
-
-    told_s = time.monotonic()
-
-    def follow(done: int, files: int) -> None:
-        nonlocal told_s
-        if time.monotonic() >= told_s + every_s:
-            told_s = time.monotonic()
-            print(f"compiled {done} of {files} files", file=sys.stderr, flush=True)
-
-    with waiting(text), followed_by(follow):
+    with waiting(text), showing_progress(every_s):
         yield
 
 

@@ -23,6 +23,7 @@ from typing import Final
 from gossamer._system import quoted
 from gossamer._util.cache import building, forget_unused, reuse
 from gossamer._util.files import whole_file
+from gossamer._util.progress import with_progress
 from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs, shared_object
 from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain
@@ -105,7 +106,8 @@ def build_image(
     folders = [*_FOLDERS, *include]
     digests = _digests(toolchain, sources, flags, folders)
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        objects = list(pool.map(lambda path: _object(toolchain, target, path, folders, digests[path], flags), sources))
+        builds = [pool.submit(_object, toolchain, target, path, folders, digests[path], flags) for path in sources]
+        objects = [build.result() for build in with_progress(builds, "compiled", "files for the chip")]
     output.parent.mkdir(parents=True, exist_ok=True)
     defined = [f"--defsym={name}={value}" for name, value in symbols.items()]
     command = [toolchain.linker, *_LINK_FLAGS, *defined, "-T", str(script), *map(str, objects), "-o", str(output)]

@@ -46,7 +46,7 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer.cli._new_tables": ({"gossamer"}, {"joblib"}),
     "gossamer._new.from_run": ({"gossamer", "models"}, {"numpy"}),
     "gossamer._new.tables": ({"gossamer", "models"}, {"numpy", "sklearn"}),
-    "gossamer._new.signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn"}),
+    "gossamer._new.signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn", "threadpoolctl"}),
     "models.files._edge_impulse": ({"gossamer", "models"}, {"numpy", "cbor2"}),
     "gossamer._reader": ({"gossamer", "models"}, {"numpy", "orjson", "matplotlib"}),
     "gossamer._api._torch_datasets": ({"gossamer", "models"}, {"numpy"}),

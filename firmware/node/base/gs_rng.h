@@ -25,12 +25,11 @@ void gs_rng_init(gs_rng_t *rng, const uint32_t seed[2], uint32_t stream, uint32_
 /* Draw number `index`, index < 2^34 - 4 as blocks count (so any uint32_t). */
 uint32_t gs_rng_at(gs_rng_t *rng, uint32_t index);
 
-#if GS_LANES > 1
 #define GS_RNG_MANY 64u
 
-/* Write draws first, first + 1, ... first + GS_RNG_MANY - 1, at once; `first` is a multiple of GS_RNG_MANY. */
+/* Write draws first, first + 1, ... first + GS_RNG_MANY - 1, at once; `first` is a multiple of GS_RNG_MANY.
+   Only builds for a vector unit have this function. */
 void gs_rng_many(const gs_rng_t *rng, uint32_t first, uint32_t out[GS_RNG_MANY]);
-#endif
 
 /* 0 <= result < n. */
 static inline uint32_t gs_rng_below(uint32_t u, uint32_t n)

@@ -123,8 +123,6 @@ def make_plan(signals: Signals, request: Request) -> Plan:
 
 def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[int, list[Recording], list[Recording]]:
     """Return the fleet's rate, and the recordings and the scraps at that rate."""
-    from scipy.signal import resample_poly  # This import takes a second.
-
     rates = sorted(recording.rate_hz for recording in signals.recordings if recording.rate_hz) or [DEFAULT_HZ]
     usual_hz = request.rate_hz or rates[len(rates) // 2]
     if not (request.rate_hz or signals.is_rate_stated):
@@ -139,6 +137,8 @@ def _at_one_rate(signals: Signals, request: Request, notes: list[str]) -> tuple[
         if not 1 / 100 <= ratio <= 100:
             what = f"a recording of {recording.label!r} is too far from a rate of {rate_hz} Hz"
             raise RunError(what, None, "state the true rate with --rate, or use --as rows")
+        from scipy.signal import resample_poly  # This import takes a second.
+
         mean = recording.readings.mean(axis=0)
         centred = resample_poly(recording.readings - mean, ratio.numerator, ratio.denominator, padtype="edge")
         recordings.append(replace(recording, readings=centred + mean))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Final, Self
 
 import numpy as np
@@ -77,10 +78,20 @@ class Sensor:
         low, high = np.log(_NOISE)
         white, tremor = np.exp(rng.uniform(low, high, size=(2, 1)) + rng.normal(0, 0.4, (2, channels)))
         knots = rng.normal(size=(channels, count // int(rng.integers(4, 32)) + 2))
-        times = np.linspace(0, knots.shape[1] - 1, count)
-        slow = np.column_stack([np.interp(times, np.arange(len(values)), values) for values in knots])
-        readings: F64 = pose + self.spread * (white * rng.normal(size=(count, channels)) + tremor * slow)
-        return readings
+        before, after, share = _grid(knots.shape[1], count)
+        lower = knots.take(before, axis=1)
+        slow = (knots.take(after, axis=1) - lower) * share + lower
+        noise = np.ascontiguousarray(rng.standard_normal((count, channels)).T)  # NumPy is faster along the long axis.
+        readings: F64 = pose[:, None] + self.spread[:, None] * (white[:, None] * noise + tremor[:, None] * slow)
+        return np.ascontiguousarray(readings.T)
+
+
+@lru_cache(maxsize=1024)
+def _grid(knots: int, count: int) -> tuple[NDArray[np.intp], NDArray[np.intp], F64]:
+    """Return the knots before and after each of `count` evenly spaced points, and its distance from the former."""
+    times = np.linspace(0, knots - 1, count)
+    before = times.astype(np.intp)
+    return before, np.minimum(before + 1, knots - 1), times - before
 
 
 def eased(rest: F64, start: F64, count: int) -> F64:

@@ -9,11 +9,13 @@ from typing import Final, Self
 
 import numpy as np
 from numpy.typing import NDArray
+from threadpoolctl import threadpool_limits
 
 from gossamer._new.signals.movement import movements
 from gossamer._new.signals.planning import Plan
 from gossamer._new.signals.sizing import front_of
 from gossamer._new.signals.windows import recorded_windows, resting_windows
+from gossamer._util.progress import with_progress
 from gossamer.experiment import Fleet
 from gossamer.fleet import BYTES_PER_UNIT, Given, scaling_for_spread
 from gossamer.models.files import F64
@@ -48,7 +50,8 @@ class Background:
     def of(cls, plan: Plan, seed: int) -> Self:
         """Make them up for a plan with events."""
         rng = np.random.default_rng([seed, 1])
-        moving = [_features(plan, movements(plan, _BATCH_WINDOWS, plan.window, rng)) for _ in range(_MOVEMENT_BATCHES)]
+        batches = with_progress(range(_MOVEMENT_BATCHES), "made", "batches of everyday movement")
+        moving = [_features(plan, movements(plan, _BATCH_WINDOWS, plan.window, rng)) for _ in batches]
         return cls(_labelled(plan, resting_windows(plan, rng))[0], np.concatenate(moving))
 
 
@@ -78,7 +81,7 @@ def train_states(fleet: Fleet, plan: Plan, seed: int) -> Given:
     samples = _scaled(plan, features, names, features[:0], rng)
     inputs = inputs_of(samples.stored)
     network = _Network(fleet, names, _STATE_RATE, _STATE_DECAY, seed)
-    for _ in range(_EPOCHS):
+    for _ in network.epochs():
         network.learn(inputs + _STATE_NOISE * rng.standard_normal(inputs.shape, np.float32))
     return network.given(samples)
 
@@ -95,7 +98,7 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
     # Drawing noise takes as long as training, so each epoch shifts the same noise by one row.
     noise = _event_noise(fleet, len(names) + _EPOCHS, rng)
     difficulty = np.zeros(len(moving))
-    for epoch in range(_EPOCHS):
+    for epoch in network.epochs():
         odds = difficulty + _DIFFICULTY_MIN
         drawn = rng.choice(moving, _MOVEMENTS_PER_EPOCH, p=odds / odds.sum())
         network.learn(np.concatenate([inputs, drawn]) + noise[epoch : epoch + len(names)])
@@ -118,12 +121,17 @@ class _Network:
     def __init__(self, fleet: Fleet, names: list[str], rate: float, decay: float, seed: int) -> None:
         from sklearn.neural_network import MLPClassifier  # This import takes a second.
 
-        hidden = fleet.rules.values()["model"]["layers"][1:-1]
+        self._layers = fleet.rules.values()["model"]["layers"]
         state = np.random.RandomState(seed)
         self._fleet = fleet
         self._labels = np.array([fleet.own.classes.index(name) for name in names])
-        self._model = MLPClassifier(hidden, alpha=decay, learning_rate_init=rate, random_state=state)
+        self._model = MLPClassifier(self._layers[1:-1], alpha=decay, learning_rate_init=rate, random_state=state)
         self._history: list[F32] = []
+
+    def epochs(self) -> Iterator[int]:
+        """Yield the epochs' numbers. BLAS has one thread meanwhile, since more would only spin on such small matrices."""
+        with threadpool_limits(1):
+            yield from with_progress(range(_EPOCHS), "trained", f"epochs of the network {self._layers}")
 
     def learn(self, inputs: F32) -> None:
         self._model.partial_fit(inputs, self._labels, classes=np.arange(len(self._fleet.own.classes)))

@@ -55,8 +55,11 @@ class Trial:
         return self.lost_against(other) <= _LOST_MAX and self.alarms <= other.alarms + _ALARMS_TOLERANCE
 
 
-def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Trial, Trial] | None:
-    """Return the trials of the narrow and the wide network, or None if no event can be spared for them."""
+def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Trial, Trial | None] | None:
+    """Return the trials of the narrow and the wide network, or None if no event can be spared for them.
+
+    The wide one is not trained if even a flawless result could not outweigh the narrow one's.
+    """
     inner = replace(plan, split=hold_out_events(plan.split.training, plan.window, plan.rest))
     events = [recording for recording in inner.split.tests if recording.label != plan.rest]
     if not events:
@@ -78,4 +81,6 @@ def compare_networks(plan: Plan, background: Background, seed: int) -> tuple[Tri
             fleet = load_fleet(fleet_file)
         return Trial.of(board_score(fleet, train_events(fleet, samples, seed), trace))
 
-    return trial(is_narrow=True), trial(is_narrow=False)
+    narrow = trial(is_narrow=True)
+    flawless = Trial(narrow.events, frozenset(), alarms=0)
+    return narrow, None if narrow.is_as_good_as(flawless) else trial(is_narrow=False)

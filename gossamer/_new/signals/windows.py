@@ -17,6 +17,7 @@ from gossamer._new.signals.planning import Plan
 from gossamer._new.signals.sensor import eased
 from gossamer._new.signals.spacing import movement_in, spacing_of
 from gossamer._new.signals.splitting import is_long_rest
+from gossamer._util.progress import with_progress
 from gossamer.models.files import F64, Recording, by_class
 
 _SCENES: Final = 2000  # The recordings are varied until all classes together have at least so many.
@@ -89,8 +90,8 @@ def _windows_of_events(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F
     middles = {one: float(np.mean(movement_in(plan, one.readings))) for group in groups.values() for one in group}
     events = list(middles)
     spacing = min(spacing_of(plan), plan.window)
-    for group in groups.values():
-        for index in range(max(len(group), _SCENES // len(groups))):
+    for name, group in groups.items():
+        for index in with_progress(range(max(len(group), _SCENES // len(groups))), "made", f"variations of {name}"):
             event = group[index % len(group)]
             passage = surroundings[event]
             if len(passage) == 1 or rng.random() >= _AS_RECORDED:

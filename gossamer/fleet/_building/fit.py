@@ -27,7 +27,7 @@ from gossamer.experiment import (
 )
 from gossamer.fleet._building.profiles import Finding, Needs, check_group
 from gossamer.fleet._building.sdkconfig import enables_psram
-from gossamer.native import FIRMWARE, BuildError, core_sources, fleet_sources, shared_library
+from gossamer.native import FIRMWARE, SIZES_ONLY, BuildError, core_sources, fleet_sources, shared_library
 from gossamer.spec import roles_of
 from gossamer.spec.constants import COORDINATOR
 from gossamer.spec.image import parse_image
@@ -54,7 +54,7 @@ class Fit:
 def _library() -> tuple[Any, Any]:
     sources = [*core_sources(), *fleet_sources(with_api=False)]
     sources += [FIRMWARE / "port/bare/gs_flash.c", FIRMWARE / "port/replay/gs_board_sizes.c"]
-    flags = "-O0", "-DGS_LANES=1", f"-I{FIRMWARE / 'fleet/include'}"
+    flags = *SIZES_ONLY, f"-I{FIRMWARE / 'fleet/include'}"
     return shared_library(
         "sizes", sources, "size_t gs_board_sizes(uint16_t, const uint8_t *, size_t, size_t *);", flags
     )

@@ -125,7 +125,7 @@ def remove_mean(values: F32) -> tuple[F32, F32]:
 def row_sums(values: F32) -> F32:
     """Add up values [..., N] along the last axis, in order from +0."""
     total = np.zeros(values.shape[:-1], np.float32)
-    for column in np.moveaxis(values, -1, 0):
+    for column in np.ascontiguousarray(np.moveaxis(values, -1, 0)):  # Scattered columns would evict each other.
         total = total + column
     return total
 

@@ -8,7 +8,7 @@
 #define GS_SUMS 4u /* the most numbers that a task adds up over samples for its score */
 
 /* A model's outputs for samples first .. first + count - 1 of a batch; output i of the s-th is z[i * stride + s].
-   There are 1 to GS_LANES samples. With two or more, each output has room for GS_LANES. */
+   The samples fill at most one vector. With two or more, each output has room for a whole one. */
 typedef struct {
     const gs_model_t *model;
     const gs_batch_t *batch;
