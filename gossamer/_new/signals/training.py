@@ -129,7 +129,7 @@ class _Network:
         self._history: list[F32] = []
 
     def epochs(self) -> Iterator[int]:
-        """Yield the epochs' numbers. BLAS has one thread meanwhile, since more would only spin on such small matrices."""
+        """Yield the epochs' numbers. BLAS has one thread meanwhile, since more would only spin on small matrices."""
         with threadpool_limits(1):
             yield from with_progress(range(_EPOCHS), "trained", f"epochs of the network {self._layers}")
 
