@@ -11,6 +11,8 @@ import os
 import shutil
 import subprocess
 import sys
+import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,6 +30,7 @@ GOSSAMER: Final = (sys.executable, "-m", "gossamer.cli")
 INSTALL_CHECKER: Final = (sys.executable, "scripts/install.py", "--tested", "-e", ".[check]")
 HAS_PROCESSES: Final = os.name == "posix"  # Windows lacks `--on host`.
 ERROR_LINES: Final = 10
+REDRAW_S: Final = 1.0
 PLACES: Final = {"numpy": "numpy", "native": "simulator in C", "host": "C processes", "emu": "emulated chips"}
 
 
@@ -46,13 +49,29 @@ def logged(*command: str) -> list[str]:
     with Path(LOG).open("a+b", buffering=0) as log:
         log.write(f"\n$ {' '.join(command)}\n".encode())
         start = log.tell()
-        status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment) as process:
+            status = follow(process, start) if sys.stdout.isatty() else process.wait()
         log.seek(start)
         lines = log.read().decode(errors="replace").splitlines()
     if status:
         readable = [line for line in lines if not line.startswith("{")]
         raise CommandError("\n".join(readable[-ERROR_LINES:]) or f"exit code {status}")
     return lines
+
+
+def follow(process: subprocess.Popen[bytes], start: int) -> int:
+    """Show a command's newest line, from `start` on in the log, until it ends. Return its exit code."""
+    width = shutil.get_terminal_size().columns - 1
+    began_s = time.monotonic()
+    try:
+        while True:
+            with suppress(subprocess.TimeoutExpired):
+                return process.wait(REDRAW_S)
+            lines = Path(LOG).read_bytes()[start:].decode(errors="replace").splitlines()
+            text = f"      {time.monotonic() - began_s:.0f} s  {lines[-1] if lines else ''}"
+            print(f"\r{text[:width]:{width}}", end="", flush=True)
+    finally:
+        print(f"\r{'':{width}}\r", end="", flush=True)
 
 
 def gossamer(arguments: str) -> list[str]:

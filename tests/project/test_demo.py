@@ -56,6 +56,18 @@ def test_a_missing_part_is_named_and_left_out(failing, part, demo, monkeypatch, 
     assert len(shown.splitlines()) <= 40
 
 
+def test_a_terminal_shows_the_newest_line_of_a_slow_command_and_then_erases_it(demo, monkeypatch, capsys):
+    monkeypatch.setenv("COLUMNS", "31")
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    demo.REDRAW_S = 0.01
+    demo.remove_earlier_results()
+    slow = "import time; print('first\\ncompiled 7 of 9 files, which is too long'); time.sleep(0.3); exit(3)"
+    with pytest.raises(demo.CommandError, match="first"):
+        demo.logged(sys.executable, "-S", "-c", slow)
+    *_, shown, erased, rest = capsys.readouterr().out.split("\r")
+    assert len(shown) == 30 and " s  compiled 7 of 9" in shown and (erased, rest) == (" " * 30, "")
+
+
 def test_windows_runs_the_c_in_the_simulator(demo, capsys):
     demo.HAS_PROCESSES = False
     assert demo.main() == 0

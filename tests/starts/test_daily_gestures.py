@@ -8,10 +8,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import Plan, Preview, Request, Stretch, Trial, make_plan, write_trace
+from gossamer._new.signals import Plan, Preview, Request, Stretch, Trial, make_plan, validation, write_trace
 from gossamer._new.signals.logs import held_out_passages, training_passages
 from gossamer._new.signals.movement import _periodic, _turned, movements
 from gossamer._new.signals.recordings import Signals
+from gossamer._new.signals.sensor import Sensor
 from gossamer._new.signals.spacing import movement_in, quickest_repeat, spacing_of
 from gossamer._new.signals.splitting import hold_out_events
 from gossamer._new.signals.traces import as_trace, held_out_events
@@ -135,6 +136,38 @@ def test_the_narrow_network_must_be_as_good(missed: set[int], alarms: int, is_ta
     is_narrow, said = _choose_network((Trial(200, frozenset(missed), alarms), Trial(200, frozenset({1, 2, 3}), 3)))
     assert is_narrow == is_taken and mentions(" ".join(said), f"--network {'wide' if is_taken else 'narrow'}", "98.5%")
     assert not _choose_network(None)[0]
+
+
+def test_a_narrow_network_without_a_rival_is_taken() -> None:
+    is_narrow, said = _choose_network((Trial(200, frozenset({1}), 2), None))
+    assert is_narrow and said[1].endswith("99.5% with 2 false alarms")
+
+
+@pytest.mark.parametrize(("missed", "alarms", "trials"), [({1, 2}, 2, 1), ({1, 2, 3}, 0, 2), (set(), 3, 2)])
+def test_the_wide_network_is_trained_only_if_it_could_win(
+    missed: set[int], alarms: int, trials: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    narrow = Trial(200, frozenset(missed), alarms)
+    hidden = []
+    monkeypatch.setattr(validation, "_VARIATIONS", 20)
+    monkeypatch.setattr(validation, "_MOVEMENTS", 20)
+    for name in "event_samples", "board_score":
+        monkeypatch.setattr(validation, name, lambda *_: None)
+    monkeypatch.setattr(validation, "train_events", lambda fleet, *_: hidden.append(fleet.rules.network.parameters))
+    monkeypatch.setattr(Trial, "of", lambda score: narrow)
+    found = validation.compare_networks(plan_of(write_blocks(tmp_path)), None, seed=0)
+    assert found == (narrow, narrow if trials == 2 else None)
+    assert len(set(hidden)) == trials and hidden == sorted(hidden)
+
+
+def test_the_tremor_at_rest_runs_straight_between_random_knots() -> None:
+    sensor = Sensor(np.ones(2), np.zeros(2), np.array([2.0, 3.0]), [], 0.0)
+    rng = np.random.default_rng(5)
+    white, tremor = np.exp(rng.uniform(np.log(0.001), np.log(0.1), (2, 1)) + rng.normal(0, 0.4, (2, 2)))
+    knots = rng.normal(size=(2, 100 // rng.integers(4, 32) + 2))
+    slow = np.array([np.interp(np.linspace(0, len(row) - 1, 100), range(len(row)), row) for row in knots]).T
+    expected = [7, -1] + sensor.spread * (white * rng.normal(size=(100, 2)) + tremor * slow)
+    assert np.allclose(sensor.rest(np.array([7.0, -1.0]), 100, np.random.default_rng(5)), expected, rtol=1e-14, atol=0)
 
 
 @pytest.mark.parametrize(
