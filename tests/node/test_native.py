@@ -166,7 +166,7 @@ def test_a_library_of_sizes_borrows_only_the_objects_that_it_would_compile_alike
     }
     for name, text in texts.items():
         (tmp_path / f"{name}.c").write_text(f'#include "gs_lane_count.h"\n{text}\n')
-    plain = [FIRMWARE / "node/base/gs_err.c", FIRMWARE / "node/methods/gs_lr.c", FIRMWARE / "node/base/gs_math.c"]
+    plain = [FIRMWARE / "node/base/gs_err.c", FIRMWARE / "node/wire/gs_cobs.c", FIRMWARE / "node/base/gs_crc.c"]
     sources = [*plain, *(tmp_path / f"{name}.c" for name in texts)]
     shared_path("fast", sources, FAST)
     _, sizes = shared_library("sizes", sources, "int width(void); int padded(void);", SIZES_ONLY)
