@@ -26,6 +26,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import UTC, datetime
+from functools import cache
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from types import TracebackType
@@ -419,6 +420,7 @@ def _versions(experiment: Experiment) -> dict[str, Any]:
     return {**found, "python": platform.python_version()}
 
 
+@cache  # A process keeps the code that it started with.
 def _git_describe() -> str | None:
     command = ["git", "-C", str(Path(__file__).parent), "describe", "--always", "--dirty", "--tags"]
     try:

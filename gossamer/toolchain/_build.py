@@ -24,7 +24,7 @@ from gossamer._system import quoted
 from gossamer._util.cache import building, forget_unused, reuse
 from gossamer._util.files import whole_file
 from gossamer._util.progress import with_progress
-from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs, shared_object
+from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs, shared_object, without_unused_options
 from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain
 from gossamer.toolchain._install import cache_folder
@@ -104,9 +104,13 @@ def build_image(
             raise ToolchainError(what, toolchain.tool("gcc"), "gossamer toolchain install")
         flags = [*flags, *_WITHOUT_LOOPS]
     folders = [*_FOLDERS, *include]
-    digests = _digests(toolchain, sources, flags, folders)
+    inputs = Inputs(flags, [*folders, _TOOLCHAIN])
+    digests = _digests(toolchain, sources, inputs)
+    needed = {path: without_unused_options(path, tuple(flags), inputs) for path in sources}
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        builds = [pool.submit(_object, toolchain, target, path, folders, digests[path], flags) for path in sources]
+        builds = [
+            pool.submit(_object, toolchain, target, path, folders, digests[path], needed[path]) for path in sources
+        ]
         objects = [build.result() for build in with_progress(builds, "compiled", "files for the chip")]
     output.parent.mkdir(parents=True, exist_ok=True)
     defined = [f"--defsym={name}={value}" for name, value in symbols.items()]
@@ -132,7 +136,7 @@ def build_cached(
     symbols: Mapping[str, int] = MappingProxyType({}),
 ) -> Image:
     """Build a program into the cache, under a hash of everything that decides its bytes. Raises ToolchainError."""
-    digests = _digests(toolchain, sources, flags, [*_FOLDERS, *include])
+    digests = _digests(toolchain, sources, Inputs(flags, [*_FOLDERS, *include, _TOOLCHAIN]))
     words = [target, *FLAGS, *flags, *_WITHOUT_LOOPS, *_LINK_FLAGS, repr(sorted(symbols.items()))]
     key = hashlib.sha256("\0".join(words).encode())
     key.update("".join(digests.values()).encode() + script.read_bytes())
@@ -215,11 +219,8 @@ def _too_large(toolchain: Toolchain, error: ToolchainError, objects: Sequence[Pa
     return ToolchainError(f"{first}; the largest symbols: {shown}", error.where, "make these smaller")
 
 
-def _digests(
-    toolchain: Toolchain, sources: Sequence[Path], flags: Sequence[str], folders: Sequence[Path]
-) -> dict[Path, str]:
+def _digests(toolchain: Toolchain, sources: Sequence[Path], inputs: Inputs) -> dict[Path, str]:
     """Identify each source with its includes, the compiler, the processor's description and the assembler's macros."""
-    inputs = Inputs(flags, [*folders, _TOOLCHAIN])
     described = (inputs.digest(path) for path in sorted(_TOOLCHAIN.glob("*.*")))
     shared = "\0".join([toolchain.prefix, toolchain.version(), *described])
     return {source: shared + inputs.digest(source) for source in sources}

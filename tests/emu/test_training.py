@@ -35,7 +35,8 @@ def train(job: Job, folder: Path, wide_loads: bool) -> int:
 @pytest.mark.parametrize("wide_loads", [False, True])
 @pytest.mark.parametrize("name", ["dense odd", "dense two", "dense float odd", "conv odd", "conv deep", "conv groups"])
 def test_rows_may_begin_anywhere(name: str, wide_loads: bool, tmp_path: Path) -> None:
-    train(prepare(BASE, [*CASES[name], *SMALL], quiet=True), tmp_path, wide_loads)
+    few = "data.test_fraction=0.95", "data.test_max=18", "data.validation=0.1"  # Counted nodes have a slow line.
+    train(prepare(BASE, [*CASES[name], *SMALL, *few], quiet=True), tmp_path, wide_loads)
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import shutil
 import subprocess
 import sys
@@ -30,7 +31,8 @@ def test_both_systems_have_the_same_functions() -> None:
 
 
 def test_only_emulated_boards_use_posix_modules_themselves() -> None:
-    found = {module_name(path) for path in SOURCES for _, name in imports(parsed(path), path) if name in POSIX}
+    naming = [path for path in SOURCES if POSIX & set(re.findall(r"\w+", path.read_text("utf-8")))]
+    found = {module_name(path) for path in naming for _, name in imports(parsed(path), path) if name in POSIX}
     assert found == {"gossamer._system._posix", "twin_emu._machines.virtual"}
 
 
