@@ -16,9 +16,13 @@ TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tes
 # SHARE=3/10 runs the third tenth of the exhaustive cases, and PART=1/2 the first half of the files.
 # REPORTS names a folder for JUnit files, and EXCEPT_PASSED such a file whose passed tests `make test` leaves out.
 # ROTATED_OUT names a list of the files whose long tests are left out (.ci/rotation.toml).
+# ONLY='tests/fleet tests/docs' limits `make test-long` to these folders.
 SHARE ?= 1/1
 PART ?= 1/1
+ONLY =
 ROTATION = --share=$(SHARE) $(if $(ROTATED_OUT),--rotated-out=$(ROTATED_OUT))
+# pytest exits with 5 if it finds no test, and a folder need not have both kinds of long ones.
+CHOSEN = $(if $(ONLY),$(ONLY) || [ $$? = 5 ])
 pytest = -m pytest $(PYTEST_OPTIONS) $(if $(REPORTS),--junitxml=$(REPORTS)/$(1).xml)
 
 help: ## Print what there is to make
@@ -44,11 +48,11 @@ test-long: test-untimed test-realtime ## Run the others: sanitizers, emulators, 
 
 test-untimed: setup-dev # of test-long
 	-gossamer toolchain install </dev/null
-	python $(call pytest,long) -m '(long or slow) and not realtime' $(ROTATION) --part=$(PART) </dev/null
+	python $(call pytest,long) -m '(long or slow) and not realtime' $(ROTATION) --part=$(PART) </dev/null $(CHOSEN)
 
 test-realtime: setup-dev # of test-long; these need a machine that does nothing else
 	-gossamer toolchain install </dev/null
-	python $(call pytest,realtime) -m '(long or slow) and realtime' $(ROTATION) </dev/null
+	python $(call pytest,realtime) -m '(long or slow) and realtime' $(ROTATION) </dev/null $(CHOSEN)
 
 test-all: test test-long ## Run both
 

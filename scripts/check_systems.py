@@ -31,6 +31,7 @@ WORK: Final = Path(os.environ.get("GOSSAMER_SYSTEMS") or ROOT / "build/systems")
 TOOLS: Final = WORK / "tools"
 PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "--durations=4", "-p", "no:cacheprovider")
+TEST_LIMIT_S: Final = 1800  # Emulated tests are slow, and share the processors with the other steps of CI.
 ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it
 NOT_PASSED_ON: Final = ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE")  # or each process compiles its modules again
 
@@ -110,7 +111,7 @@ def install(home: Path, platform: str, conda: list[str], packages: Path, tags: l
         call("micromamba", "create", "-y", "-q", "-p", home, "--platform", platform, "-c", "conda-forge", *conda)
         # pip evaluates markers for the system that it runs on.
         own = [name.partition(";")[0] for name in PROJECT["dependencies"] if ";" not in name or platform == "win-64"]
-        wanted = [*own, *more, "pytest", "pyserial", "ai-edge-litert"]
+        wanted = [*own, *more, "pytest", "pytest-timeout", "pyserial", "ai-edge-litert"]
         platforms = [f"--platform={tag}" for tag in tags]
         call(*pip, "--no-compile", "--only-binary=:all:", *platforms, *wanted, PIP_CONSTRAINT="")
         (home / "whole").touch()
@@ -259,7 +260,7 @@ def check_macos() -> None:
 def make_reference() -> None:
     """Make the files on this machine that the other systems must equal."""
     tests = shutil.copytree(ROOT / "tests/systems", fresh("tests"), dirs_exist_ok=True)  # away from our sources
-    (tests / "pytest.ini").write_text("[pytest]\nmarkers = long\n", "utf-8")
+    (tests / "pytest.ini").write_text(f"[pytest]\nmarkers = long\ntimeout = {TEST_LIMIT_S}\n", "utf-8")
     run_here(fresh("made"), "same_bytes or same_bits")
 
 

@@ -32,7 +32,7 @@ def set_up() -> None:
         venv.create(ROOT / ".venv", with_pip=True)
     if not stamp.exists() or stamp.read_bytes() != now:
         print("installing Gossamer and a C compiler into .venv", flush=True)
-        python("scripts/install.py", "--tested", "-e", ".[cc,check,hil]", "pytest")
+        python("scripts/install.py", "--tested", "-e", ".[cc,check,hil]", "pytest", "pytest-timeout")
         python("scripts/check_packages.py")
         stamp.write_bytes(now)
 

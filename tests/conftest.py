@@ -1,4 +1,4 @@
-"""Make every run of the tests the same, select cases, time them, and skip what needs a missing package or program."""
+"""Make every run of the tests the same, select cases, time and limit them, and skip what needs a missing program."""
 
 from __future__ import annotations
 
@@ -12,9 +12,11 @@ import warnings
 import zlib
 from collections import defaultdict
 from collections.abc import Generator
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from typing import Final
+from types import FrameType
+from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree
 
 import pytest
@@ -24,6 +26,9 @@ from hypothesis import settings
 from gossamer import native
 from gossamer._util.cache import cache_folder
 from gossamer.errors import GossamerError
+
+if TYPE_CHECKING:
+    from pytest_timeout import Settings
 
 settings.register_profile("same", derandomize=True, deadline=None, database=None, print_blob=True)
 settings.load_profile("same")
@@ -85,6 +90,8 @@ _ALL_LONG: Final = re.compile(r"^pytestmark = (\[\s+|.*)pytest\.mark\.(long|slow
 _TIMES: Final = Path(__file__).with_name("times.tsv")  # .ci/times.py writes it.
 _EARLY_S: Final = 30  # Files that take longer start first.
 _CPU_BEFORE_S: Final = pytest.StashKey[float]()
+_TIME_LIMIT: Final = pytest.StashKey["Settings"]()
+_INTERRUPT_AGAIN_S: Final = 30  # A test that has exceeded its limit may hang again, as when Hypothesis repeats it.
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -247,9 +254,45 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         item.user_properties.append(("cpu_s", f"{_cpu_s() - item.stash[_CPU_BEFORE_S]:.2f}"))
 
 
+@pytest.hookimpl(wrapper=True, optionalhook=True)
+def pytest_timeout_set_timer(item: pytest.Item, settings: Settings) -> Generator[None, object, object]:
+    """Kill all child processes when a test's time is up, or a `with` block or a teardown would wait for them."""
+    item.stash[_TIME_LIMIT] = settings
+    is_set = yield
+    if settings.method != "signal":  # The other method, that of Windows, ends the whole process.
+        return is_set
+    fail_test = signal.getsignal(signal.SIGALRM)
+
+    def on_alarm(number: int, frame: FrameType | None) -> None:
+        try:
+            fail_test(number, frame)  # It returns if a debugger is active.
+        except pytest.fail.Exception:
+            _kill_child_processes()
+            raise
+
+    signal.signal(signal.SIGALRM, on_alarm)
+    signal.setitimer(signal.ITIMER_REAL, settings.timeout, _INTERRUPT_AGAIN_S)
+    return is_set
+
+
+def _kill_child_processes() -> None:
+    """Include those of shared fixtures, since one of them that hangs would cost each later test its whole limit."""
+    import psutil
+
+    for child in psutil.Process().children(recursive=True):
+        with suppress(psutil.Error):
+            child.kill()
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
-    """Collect the sockets that a library is permitted to leak in this test, or they would fail a later one."""
+    """Start the time limit anew, because pytest-timeout cancels it when a test fails.
+
+    Afterwards, collect the sockets that a library is permitted to leak in this test, or they would fail a later one.
+    """
+    if (limit := item.stash.get(_TIME_LIMIT, None)) and not limit.func_only:
+        item.ihook.pytest_timeout_cancel_timer(item=item)
+        item.ihook.pytest_timeout_set_timer(item=item, settings=limit)
     yield
     if any("Unraisable" in rule for mark in item.iter_markers("filterwarnings") for rule in mark.args):
         with warnings.catch_warnings(action="ignore", category=ResourceWarning):

@@ -97,8 +97,8 @@ def pytest_in(folder: Path, files: dict[str, str], *options: str) -> subprocess.
     for name, text in files.items():
         (folder / "tests" / name).write_text(f"import pytest\n{text}\n")
     command = [sys.executable, "-m", "pytest", "-q", "tests", "-p", "xdist", *options]
-    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
+    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "COLUMNS": "200"}
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=300)
 
 
 @pytest.mark.long
@@ -236,6 +236,51 @@ def test_a_run_in_real_time_imports_only_files_with_such_tests(tmp_path: Path) -
     assert done.returncode == 0 and "2 passed" in done.stdout
 
 
+HANGING = """
+import signal, subprocess, sys
+
+def hanging():
+    return subprocess.Popen([sys.executable, "-c", "import time; time.sleep(600)"], stdout=subprocess.PIPE)
+
+@pytest.fixture
+def board():
+    with hanging() as process:  # It waits for the process at the end.
+        yield process
+
+@pytest.mark.timeout(2)
+def test_call(board):
+    try:
+        with hanging() as process:
+            process.stdout.readline()
+    finally:
+        assert signal.getitimer(signal.ITIMER_REAL)[0] > 0, "the next wait has no limit"
+
+@pytest.mark.timeout(2)
+def test_teardown(board): assert False
+
+def test_later(): pass
+"""
+
+
+@pytest.mark.long
+@pytest.mark.realtime
+@pytest.mark.skipif(sys.platform == "win32", reason="there, a test that exceeds its limit ends its process")
+def test_a_hanging_process_ends_its_test_or_teardown_and_the_run_goes_on(tmp_path: Path) -> None:
+    done = pytest_in(tmp_path, {"test_a.py": HANGING}, "-p", "timeout", "-n1", "-rA")
+    assert re.findall(r"^([A-Z]+) tests/test_a.py::test_(\w+)(?: - (Failed: Timeout|assert))?", done.stdout, re.M) == [
+        ("PASSED", "later", ""),
+        ("ERROR", "teardown", "Failed: Timeout"),
+        ("FAILED", "call", "Failed: Timeout"),
+        ("FAILED", "teardown", "assert"),
+    ]
+
+
+def test_every_test_has_a_time_limit(pytestconfig: pytest.Config) -> None:
+    """It must exceed the recorded duration of every whole file."""
+    durations_s = [float(row.split()[3]) for row in (ROOT / "tests/times.tsv").read_text("utf-8").splitlines()[1:]]
+    assert float(pytestconfig.getini("timeout")) > max(durations_s)
+
+
 def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: Path) -> None:
     def case(file: str, name: str, more: str = "") -> str:
         cpu = '<properties><property name="cpu_s" value="2"/></properties>'
@@ -282,6 +327,9 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     shutil.copytree(ROOT / ".ci", folder / ".ci")
     shutil.copy(ROOT / "Makefile", folder)
     (folder / "firmware/port/esphome").mkdir(parents=True)
+    for name in "docs/test_a.py", "fleet/test_a.py", "hil/idf/test_a.py", "stored/a.py":
+        (folder / "tests" / name).parent.mkdir(parents=True)
+        (folder / "tests" / name).touch()
     note = 'echo "${0##*/} $*" >>"$CALLS"'
     scripts = {f"{place}/{name}": note for place, names in STAND_INS.items() for name in names.split()}
     scripts[".venv/bin/git"] = "echo false"  # The clone is not shallow.
@@ -421,6 +469,46 @@ def test_everything_runs_if_the_rotation_fails(stand_ins, tmp_path) -> None:
     broken = shutil.copytree(stand_ins, tmp_path / "broken")
     (broken / ".ci/rotation.py").write_text("print('tf')\nraise RuntimeError")
     assert "setup tf" in calls_of("", broken, tmp_path / "clone")
+
+
+@needs_linux
+@pytest.mark.long
+def test_chosen_folders_run_only_their_long_tests_and_none_is_rotated_out(stand_ins, tmp_path) -> None:
+    rotating = shutil.copytree(stand_ins, tmp_path / "rotating")
+    (rotating / ".ci/rotation.py").write_text("print('tests/fleet/test_a.py')")
+    calls = calls_of("--only fleet --only tests/hil/idf/", rotating, tmp_path / "clone")
+    long, realtime = (call for call in calls if "-m pytest" in call)
+    assert "long.xml" in long and long.endswith(" tests/fleet tests/hil/idf")
+    assert "realtime.xml" in realtime and realtime.endswith(" tests/fleet tests/hil/idf")
+    assert (tmp_path / "clone/build/ci/rotated-out.txt").read_text() == ""
+
+
+@needs_linux
+@pytest.mark.parametrize(
+    ("only", "code", "passes"), [("tests/docs", 5, True), ("tests/docs", 1, False), ("", 5, False)]
+)
+def test_only_chosen_folders_may_lack_tests(only: str, code: int, passes: bool, stand_ins, tmp_path) -> None:
+    clone = shutil.copytree(stand_ins, tmp_path / "clone")
+    (clone / ".venv/bin/python").write_text(f"#!/bin/sh\nexit {code}\n")
+    environment = {"PATH": f"{clone}/.venv/bin:{os.environ['PATH']}", "CALLS": str(tmp_path / "calls")}
+    for target in "test-untimed", "test-realtime":
+        done = subprocess.run(["make", target, f"ONLY={only}"], cwd=clone, env=environment, capture_output=True)
+        assert (done.returncode == 0) == passes
+
+
+@needs_linux
+@pytest.mark.parametrize(
+    ("arguments", "said"),
+    [
+        ("--only flee", "docs fleet hil/idf;"),
+        ("--only docs --only stored", "--only stored"),
+        ("--only", "docs fleet hil/idf;"),
+        ("quick --only docs", "long and realtime"),
+    ],
+)
+def test_a_choice_of_folders_that_would_test_nothing_is_refused(arguments: str, said: str, stand_ins: Path) -> None:
+    done = subprocess.run([stand_ins / ".ci/run", *arguments.split()], capture_output=True, text=True)
+    assert done.returncode == 2 and said in done.stderr
 
 
 def work_in(calls: list[str]) -> set[str]:
