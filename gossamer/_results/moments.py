@@ -114,6 +114,18 @@ class History:
             seconds, joules = self.cost.elapsed_s, self.cost.spent_j
         return Course(seconds, self.latest_scores, rounds, self._bytes_so_far, joules)
 
+    def round_costs(self) -> tuple[F64, F64]:
+        """Return the modelled seconds and all nodes' joules after each round, both [R]; NaN if they are unknown.
+
+        Free-running nodes count as of their own ends of the round, as their scores and bytes do in `by_round`. The
+        seconds are the mean over those that ended it.
+        """
+        if self.cost is None or self.cost.accounts is None or self.at_s is None:
+            course = self.by_round()
+            return course.seconds, course.joules.sum(axis=1)
+        accounts = self.cost.accounts
+        return node_means(np.where(self.at_s > 0, accounts.ended_s, np.nan)), accounts.ended_j.sum(axis=1)
+
     def reaching(self, target: float) -> Moment | None:
         """Return the first moment at which the nodes' mean score was a target or better; None if it never was."""
         merit = self.metric.merit

@@ -522,8 +522,26 @@ def _writer(info: Mapping[str, Any]) -> str:
 
 def correction_warnings(run: Recorded) -> Iterator[str]:
     """Warn if a later version has corrected what the run computed."""
+    if faults := _corrected_faults(run):
+        yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
+
+
+def corrections_between(earlier: Recorded, later: Recorded) -> list[str]:
+    """Name the faults of the version that began one run which no longer shaped another. They can part the two."""
+    gone = [fault for fault in _corrected_faults(earlier) if fault not in _corrected_faults(later)]
+    is_corrected = earlier.info.get("reading", 1) < BURSTS_PLANNED <= later.info.get("reading", 1)
+    if not (is_corrected and not earlier.of_fleet and earlier.experiment.data.kind == "fleet"):
+        return gone
+    then, now = (int(run.columns["test_count"].max(initial=0)) for run in (earlier, later))
+    if then != now and not different_keys(earlier.experiment, later.experiment):
+        # The training and test samples are shuffled together.
+        return [*gone, f"a fleet's file gave {then} test rows instead of {now}, and so another order of training rows"]
+    return [*gone, "a run on a fleet's file did not follow its burst, and could scramble the channels of raw windows"]
+
+
+def _corrected_faults(run: Recorded) -> list[str]:
     if run.of_fleet:
-        return
+        return []
     merged, tested = run.columns["messages_merged"], int(run.columns["test_count"].max(initial=0))
     reading = run.info.get("reading", 1)
     faults = corrected_since(run.experiment, reading, merged, tested)
@@ -532,5 +550,4 @@ def correction_warnings(run: Recorded) -> Iterator[str]:
     has_stopped = run.is_finished and run.rounds < run.experiment.experiment.rounds
     if reading < AT_MOMENTS and run.clock is not None and has_stopped:
         faults.append("--stop-at-target left out later rounds of fast nodes, which can lengthen the time to the target")
-    if faults:
-        yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
+    return faults

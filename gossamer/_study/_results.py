@@ -246,9 +246,9 @@ class Outcome:
         return found
 
     def cost_curves(self) -> dict[str, Values]:
-        """Return the modelled seconds and all nodes' joules by round, each [R]; NaN if unknown, or nodes run free."""
-        course = self.history.by_round()
-        return {"modelled_seconds": course.seconds, "joules": course.joules.sum(axis=1)}
+        """Return the modelled seconds and all nodes' joules by round, each [R]; NaN if they are unknown."""
+        seconds, joules = self.history.round_costs()
+        return {"modelled_seconds": seconds, "joules": joules}
 
 
 @dataclass(frozen=True)
@@ -367,7 +367,7 @@ def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> 
 
 
 def curves(found: Sequence[tuple[Trial, Outcome]]) -> str:
-    """Return the learning curves as CSV, one row a trial and round. Rounds of free-running nodes have no cost."""
+    """Return the learning curves as CSV, one row a trial and round."""
     rows: list[Mapping[str, Any]] = []
     names = extra_names(found)
     for trial, outcome in found:

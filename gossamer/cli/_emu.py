@@ -171,13 +171,14 @@ def write_manifest(
     image: str,
     flags: Sequence[str] = (),
     group_size: int = 1,
+    batches: bool = True,
 ) -> None:
     """Write a cluster's files, and say what to do with them. `flags` are added to the coordinator's command."""
     from gossamer.twin_emu import cluster_name
     from gossamer.twin_emu import write_manifest as write
 
     job = prepare(path, overrides)
-    for file in write(job.experiment, kind, folder, image, flags, group_size=group_size, job=job):
+    for file in write(job.experiment, kind, folder, image, flags, group_size=group_size, job=job, batches=batches):
         print(f"wrote {file}")
     if job.plan.nodes >= _MANY_NODES and group_size == 1:
         print("note: each node has a container of its own; --group-size 25 needs much less memory", file=sys.stderr)

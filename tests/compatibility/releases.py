@@ -39,6 +39,7 @@ RELEASED = (
     "3d78460e",
     "7837d1b6",
     "fe2259a3",
+    "d89c6023",
 )
 ROOT = Path(__file__).parents[2]
 

@@ -57,7 +57,7 @@ class Release:
         if module not in self.sources:
             return module, None
         tree = tree_of(self.sources[module])
-        source = imported(tree.body + lazy_imports(tree)).get(name)
+        source = all_imported(tree).get(name)
         if source and source != (module, name):
             return self.find(*source)
         return module, definitions(tree).get(name)
@@ -114,10 +114,28 @@ class Release:
                 found[line.target.id] = Field(None if is_required else line.value, are_named or "kw_only=True" in text)
         return found
 
-    def breaks(self, module: str, now: object) -> Iterator[str]:
-        """Yield what is gone from a module, or cannot be called as it was."""
+    def lineage(self, module: str, definition: ast.stmt | None) -> tuple[ast.stmt | None, ...]:
+        """Return a definition, and those of all classes that it or a class within it inherits from."""
+        found = [definition]
+        if isinstance(definition, ast.ClassDef):
+            for base in definition.bases:
+                found += self.lineage(*self.find(module, ast.unparse(base)))
+            for member in definition.body:
+                if isinstance(member, ast.ClassDef):
+                    found += self.lineage(module, member)
+        return tuple(found)
+
+    def breaks(self, module: str, now: object, known: dict[object, list[str]]) -> Iterator[str]:
+        """Yield what is gone from a module, or cannot be called as it was.
+
+        `known` collects the results for each definition, so that a release costs only what it has changed.
+        """
         for name in self.offered(module):
-            yield from self.breaks_of(module, now, name, *self.find(module, name))
+            home, then = self.find(module, name)
+            key = (module, name, self.lineage(home, then))
+            if key not in known:
+                known[key] = list(self.breaks_of(module, now, name, home, then))
+            yield from known[key]
 
     def breaks_of(self, where: str, owner: object, name: str, home: str, then: ast.stmt | None) -> Iterator[str]:
         where = f"{where}.{name}"
@@ -150,11 +168,13 @@ def imported(statements: list[ast.stmt]) -> dict[str, tuple[str, str]]:
     return {name.asname or name.name: (line.module, name.name) for line in lines for name in line.names}
 
 
-def lazy_imports(module: ast.Module) -> list[ast.stmt]:
-    """Return the statements under `if TYPE_CHECKING:`, which tell where a lazily imported name is defined."""
-    return [line for block in module.body if isinstance(block, ast.If) for line in block.body]
+@cache
+def all_imported(module: ast.Module) -> dict[str, tuple[str, str]]:
+    """Include the statements under `if TYPE_CHECKING:`, which tell where a lazily imported name is defined."""
+    return imported(module.body + [line for block in module.body if isinstance(block, ast.If) for line in block.body])
 
 
+@cache
 def definitions(scope: ast.Module | ast.ClassDef) -> dict[str, ast.stmt]:
     """Return the functions, classes, constants and fields of a module or a class."""
     found: dict[str, ast.stmt] = {}
@@ -240,8 +260,21 @@ def test_a_break_in_a_package_is_noticed(then: str, now: str, found: str | None)
     release = Release({"gossamer/part/__init__.py": then.encode(), "gossamer/part/_inner.py": b"def fit(data): ..."})
     names = {"__name__": __name__, "dataclass": dataclass, "NamedTuple": NamedTuple}
     exec(now, names)
-    breaks = list(release.breaks("gossamer.part", SimpleNamespace(**names)))
+    breaks = list(release.breaks("gossamer.part", SimpleNamespace(**names), {}))
     assert breaks == ([f"gossamer.part.{found}"] if found else [])
+
+
+def test_an_unchanged_class_is_checked_again_if_its_parent_has_changed() -> None:
+    @dataclass
+    class Dot:
+        x: int
+        y: int = 0
+
+    child = {"gossamer/dots.py": b"from gossamer._points import Point\n@dataclass\nclass Dot(Point): ..."}
+    known: dict[object, list[str]] = {}
+    for parent, breaks in (POINT, 0), (POINT + "    z: int = 0", 1), (POINT, 0):
+        release = Release(child | {"gossamer/_points.py": parent.encode()})
+        assert len(list(release.breaks("gossamer.dots", SimpleNamespace(Dot=Dot), known))) == breaks
 
 
 @pytest.mark.parametrize(
@@ -258,14 +291,19 @@ def test_a_changed_signature_is_noticed(now: object, fits: bool) -> None:
     assert takes(inspect.signature(now), ast.parse("def f(a, b=1, *, c=2): ...").body[0].args) == fits
 
 
+@pytest.fixture(scope="module")
+def known() -> dict[object, list[str]]:
+    return {}
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("commit", RELEASED)
-def test_what_was_released_can_be_called_as_it_was(commit: str) -> None:
+def test_what_was_released_can_be_called_as_it_was(commit: str, known: dict[object, list[str]]) -> None:
     release = Release.of(commit)
     found = []
     for name in [name for name in release.sources if "._" not in name]:
         try:
-            found += release.breaks(name, importlib.import_module(name))
+            found += release.breaks(name, importlib.import_module(name), known)
         except ModuleNotFoundError as error:
             if error.name.partition(".")[0] in PACKAGES:  # Otherwise an extra is not installed.
                 found.append(f"{name} is gone")

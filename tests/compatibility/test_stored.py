@@ -155,6 +155,32 @@ def test_a_run_with_faults_that_were_corrected_since_goes_on_to_its_own_bits(run
     assert [fault in "".join(one.warnings) for one in (then, resumed, new)] == [True, True, False]
 
 
+def test_equal_to_names_the_correction_that_parts_a_run_from_a_stored_one(capsys: pytest.CaptureFixture[str]) -> None:
+    needs("native")
+    unpack("uncorrected")
+    assert main(["run", "uncorrected/slow.toml", "--out", "new", "--set=train.lr=1e-6"]) == 0
+    for judged, other in ("new", "uncorrected/sim"), ("uncorrected/sim", "new"):
+        assert main(["run", judged, "--equal-to", other]) == 4
+        failure = "".join(capsys.readouterr()).partition("failed:")[2]
+        assert mentions(failure, "began uncorrected/sim", "negative weight") and "began new" not in failure
+
+
+@pytest.mark.long
+def test_a_run_that_missed_a_fleets_test_row_is_not_repeated_and_equal_to_says_why(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    """Each of four boards is tested on the 30 rows of test.csv, of which 0.14.0 left out the first."""
+    needs("native")
+    unpack("fewer-test-rows")
+    assert main(["run", "oldrun/experiment.toml", "--out", "new", "--equal-to", "oldrun"]) == 4
+    assert mentions("".join(capsys.readouterr()), "round 0", "began oldrun", "116 test rows instead of 120")
+    command = ["run", "oldrun/experiment.toml", "--set=experiment.rounds=1", "--set=data.test_max=50", "--out", "other"]
+    assert main([*command, "--equal-to", "oldrun"]) == 4
+    assert "test rows instead" not in (said := "".join(capsys.readouterr())) and "its burst" in said
+    assert main(["run", "other", "--equal-to", "new"]) == 4
+    assert "correction" not in "".join(capsys.readouterr())
+
+
 def test_a_journal_with_merges_that_were_no_means_is_replayed() -> None:
     needs("native")
     unpack("uncorrected")

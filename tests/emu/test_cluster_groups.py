@@ -13,6 +13,7 @@ from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.link.lines import Line, NodeLog
 from gossamer.twin_emu import EmuPlace
+from gossamer.twin_emu._clusters import manifest
 from gossamer.twin_emu._clusters._manifest_needs import Needs
 from gossamer.twin_emu._clusters.gateway import Door, Elsewhere, _RemoteLines
 from tests.emu.supervised import STARTER, Supervised
@@ -54,6 +55,22 @@ def test_700_nodes_reserve_about_what_they_use(tmp_path, kind):
         count, command, mib = len(nodes), nodes[-1]["command"], int(nodes[-1]["mem_limit"][:-1]) / 2
     assert count == 15 and "--group-size 48" in " ".join(command)
     assert 1 <= mib / (48 * 26 + 60) < 1.1
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_manifest_can_keep_the_topics_of_each_node(tmp_path, kind):
+    assert main(["emu", "manifest", str(STARTER), kind, "-o", str(tmp_path / "c"), "--no-batch"]) == 0
+    text = (tmp_path / "c" / KINDS[kind]).read_text()
+    assert "--listen" in text and "--batch" not in text and ("--once" in text) == (kind != "compose")
+
+
+def test_a_program_that_gives_no_job_gets_the_same_reservations_and_batches(tmp_path):
+    experiment = load_experiment(STARTER, ["emu.run=same"])
+    manifest.write(experiment, "swarm", tmp_path / "without", "a")
+    manifest.write(experiment, "swarm", tmp_path / "with", "a", job=models.prepare(experiment))
+    without, given = ((tmp_path / name / KINDS["swarm"]).read_text() for name in ("without", "with"))
+    assert without == given and "reservations" in without and "--batch" in without
 
 
 def test_the_estimates_grow_with_the_model_and_the_run():

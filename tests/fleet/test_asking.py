@@ -21,6 +21,7 @@ from gossamer.fleet.watch import watching
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.asking import (
+    CLASSES,
     FEATURES,
     answer_frame,
     matrix,
@@ -31,6 +32,7 @@ from tests.fleet.asking import (
     write_teacher,
 )
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of
+from tests.fleet.test_corrections import CORRECTIONS_RECORD
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -163,6 +165,22 @@ def test_answers_teach_nothing_without_learn(tmp_path: Path) -> None:
         desk.send(desk.frame(0, vote(2)))
         desk.run(1000)
     assert desk.closed[0][:2] == (2, 1) and not desk.store()
+
+
+@pytest.mark.parametrize("by_person", [False, True])
+def test_only_a_persons_answer_is_a_correction(by_person: bool, tmp_path: Path) -> None:
+    """The board knows all classes, and is told another than its guess. Corrections are a record of 192 bytes."""
+    labels = {20 * lesson + 10: CLASSES[lesson % 3] for lesson in range(6)}
+    file = write_panel(tmp_path, 1, 200, labels)
+    record = struct.pack("<HBB", 192, CORRECTIONS_RECORD, 1)
+    with desk_of(file, ALWAYS, "model.bursts=true", "fleet.labels=state") as desk:
+        desk.until_question(183)
+        records = (desk.folder / "0/flash.bin").read_bytes().count(record)
+        other = (desk.closed[180][0] + 1) % 3
+        desk.send(desk.frame(180, bytes([3, other]) if by_person else vote(other)))
+        desk.run(500)
+    assert desk.store()[desk.features(180)][0] == other
+    assert (desk.folder / "0/flash.bin").read_bytes().count(record) - records == by_person
 
 
 def test_a_wrong_teacher_gives_way_to_a_person(tmp_path: Path) -> None:

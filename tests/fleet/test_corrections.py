@@ -155,6 +155,19 @@ def test_neither_a_right_answer_nor_a_new_class_is_corrected(house):
     assert listed(house, 0) == [(23, 0, 1)]
 
 
+def test_a_lesson_for_means_is_no_correction(tmp_path):
+    house = House(tmp_path, "means", sanitize=False)
+    try:
+        teach_two_classes(house)
+        features = house.make(0)
+        assert house.show(0, features).likeliest == 0
+        add(house, 0, 1, features)
+        house.run(500)
+        assert (1, features) in house.samples(0)[0] and listed(house, 0) == []
+    finally:
+        house.close()
+
+
 def test_a_board_says_that_a_burst_has_not_learned_its_correction(house):
     """The rate is too low to learn anything."""
     teach_two_classes(house, "train.lr=1e-4")

@@ -126,6 +126,17 @@ def test_a_node_that_has_left_or_was_lost_sleeps(tmp_path: Path) -> None:
     assert lost and lost.spent_j[-1, 0] == pytest.approx(MESSAGE_S * SENDING_W + (10 + 2 * MESSAGE_S) * ASLEEP_W)
 
 
+def test_curves_count_each_free_node_at_its_own_end_of_a_round(tmp_path: Path) -> None:
+    """Node 0 leaves in its third round, and node 1 sleeps for the first 10 s."""
+    absent = [{"node": 0, "leaves_s": 2.5 * MESSAGE_S}, {"node": 1, "leaves_s": 0.0, "returns_s": 10.0}]
+    uneven_pair(tmp_path, churn={"absent": absent})
+    study = gs.study(write_study(tmp_path), out=tmp_path / "study", jobs=1, show=False)
+    rows = list(csv.DictReader((study.folder / "curves.csv").read_text().splitlines()))
+    seconds, joules = ([float(row[name]) for row in rows] for name in ("modelled_seconds", "joules"))
+    assert seconds == pytest.approx([5 + MESSAGE_S, 5 + 2 * MESSAGE_S, 10 + 3 * MESSAGE_S], rel=1e-5)
+    assert joules == pytest.approx([10 * ASLEEP_W + sent * MESSAGE_S * SENDING_W for sent in (2, 4, 5)], rel=1e-4)
+
+
 def test_only_a_battery_that_was_overdrawn_for_a_round_hides_the_cost(tmp_path: Path) -> None:
     def history(joules: float) -> History:
         return outcome_of(uneven_pair(tmp_path), f"energy.battery_mah=[{joules / 10.8}, 1000]").history
@@ -177,7 +188,8 @@ def test_a_straggler_does_not_decide_the_time_to_a_target(tmp_path: Path) -> Non
     rows = list(csv.DictReader((study.folder / "moments.csv").read_text().splitlines()))
     first = next(row for row in rows if float(row["accuracy"]) >= 0.7)
     assert float(first["modelled_seconds"]) == pytest.approx(expected_s, rel=0.15)
-    assert {row["joules"] for row in csv.DictReader((study.folder / "curves.csv").read_text().splitlines())} == {""}
+    rows = list(csv.DictReader((study.folder / "curves.csv").read_text().splitlines()))
+    assert [float(row["modelled_seconds"]) for row in rows] == pytest.approx(run.at_s.mean(axis=1))
 
 
 def write_study(folder: Path, grid: str = "") -> Path:

@@ -76,7 +76,7 @@ def compose(cluster: Cluster) -> dict[str, str]:
         stop_grace_period=_GRACE,
         depends_on=["broker", "gateway", *nodes],  # and so it is the first to be stopped
     )
-    gateway = part.like(command=gateway_words(once=False), restart="on-failure", depends_on=["broker"])
+    gateway = part.like(command=gateway_words(cluster, once=False), restart="on-failure", depends_on=["broker"])
     project = {
         "x-part": part,
         "x-node": node,
@@ -121,7 +121,7 @@ def swarm(cluster: Cluster) -> dict[str, str]:
                 "configs": [{"source": "mosquitto", "target": BROKER_FILE_INSIDE}],
                 "deploy": found,
             },
-            "gateway": {**ours, "command": gateway_words(once=True), "deploy": found},
+            "gateway": {**ours, "command": gateway_words(cluster, once=True), "deploy": found},
             "node": {
                 **ours,
                 "entrypoint": ["sh", "-c", " ".join(["exec", "python", "-m", "gossamer.cli", *words])],

@@ -64,7 +64,7 @@ _SECRET_SAYS: Final = "Anyone with this key can impersonate any node: protect th
 def kubernetes(cluster: Cluster) -> dict[str, str]:
     """Return the files for Kubernetes: nodes are an indexed Job, and the index of a pod names its group."""
     name, image = cluster.name, cluster.image
-    gateway = _pod(name, image, "gateway", gateway_words(once=True), cluster.needs.gateway)
+    gateway = _pod(name, image, "gateway", gateway_words(cluster, once=True), cluster.needs.gateway)
     node = _pod(name, image, "node", node_words(cluster, _INDEX, f"{name}-gateway"), cluster.needs.nodes)
     coordinator = _pod(name, image, "coordinator", coordinator_words(cluster), cluster.needs.coordinator)
     coordinator["terminationGracePeriodSeconds"] = _GRACE_S

@@ -42,6 +42,7 @@ class Cluster:
     flags: tuple[str, ...]  # The coordinator's thresholds.
     group_size: int  # Nodes per container.
     needs: Needs
+    batches: bool  # Whether the gateway puts many frames into one MQTT message.
 
     @property
     def groups(self) -> int:
@@ -74,10 +75,12 @@ def environment() -> dict[str, str]:
     return {KEY_FILE_VARIABLE: KEY_INSIDE, CODE_VARIABLE: code_digest()}
 
 
-def gateway_words(*, once: bool) -> list[str]:
+def gateway_words(cluster: Cluster, *, once: bool) -> list[str]:
     """Return the command of the gateway. Only under Compose does it serve more than one run."""
     words = ["emu", "gateway", EXPERIMENT_INSIDE, "--listen", f"0.0.0.0:{GATEWAY_PORT}", "--logs", "/tmp/nodes"]
-    return [*words, "--batch", "--once"] if once else [*words, "--batch"]
+    if cluster.batches:
+        words.append("--batch")
+    return [*words, "--once"] if once else words
 
 
 def node_words(cluster: Cluster, group: str, gateway: str = "gateway") -> list[str]:

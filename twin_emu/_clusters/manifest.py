@@ -81,12 +81,14 @@ def write(
     *,
     group_size: int = 1,
     job: Job | None = None,
+    batches: bool = True,
 ) -> list[Path]:
     """Write a cluster's files into a new folder; return their paths. `image` is the container image that has gossamer.
 
     The folder is also what the image is built from, and has the experiment's own files. The run key is new, in files
     that only we can read. `flags` are added to the coordinator's command. A container runs `group_size` nodes.
-    `job` saves preparing the experiment again. Raises RunError: the folder is not new.
+    `job` saves preparing the experiment again. Without `batches`, each node's frames have their own MQTT topics.
+    Raises RunError: the folder is not new.
     """
     run = experiment.emu.run
     if run is None:
@@ -102,7 +104,7 @@ def write(
     key = secrets.token_hex(KEY_BYTES)
     group_size = min(group_size, experiment.experiment.nodes)
     needs = Needs.of(job or models.prepare(experiment), group_size)
-    texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags), group_size, needs))
+    texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags), group_size, needs, batches))
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
     table = experiment.data.table_format

@@ -142,6 +142,9 @@ def emu_manifest(
     max_lost: MaxLost = None,
     stop_at_target: StopAtTarget = False,
     group_size: Annotated[int, typer.Option(metavar="K", min=1, help="Nodes per container.")] = 1,
+    no_batch: Annotated[
+        bool, typer.Option("--no-batch", help="Use MQTT topics per node, for tools that read the frames.")
+    ] = False,
 ) -> None:
     """Write the files that run an experiment on a cluster.
 
@@ -155,7 +158,7 @@ def emu_manifest(
     flags = thresholds.flags()
     if stop_score(thresholds, stop_at_target) is not None:
         flags.append("--stop-at-target")
-    write_manifest(experiment, set_ or [], kind.value, out, image, flags, group_size)
+    write_manifest(experiment, set_ or [], kind.value, out, image, flags, group_size, batches=not no_batch)
 
 
 @app.command("renode")

@@ -6,6 +6,7 @@ import math
 from typing import Final
 
 from gossamer._results.comparison import compare, mean
+from gossamer._results.recorded import corrections_between
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_events
@@ -122,4 +123,8 @@ def _check_equal(other: Run, run: Run) -> Check:
         message += f": {found.parting}"
     elif other.rounds != run.rounds:
         message += f": {counted(run.rounds, 'round')} instead of {other.rounds}"
+    for earlier, later in (other, run), (run, other):
+        if faults := corrections_between(earlier, later):
+            message += f"; in the version that began {earlier.folder}, {' and '.join(faults)}"
+            message += "; that correction can explain the difference, so repeat that run with this version"
     return Check("--equal-to", False, f"not {message}")
