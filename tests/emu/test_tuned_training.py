@@ -22,15 +22,6 @@ def cases(tmp_path_factory: pytest.TempPathFactory) -> Cases:
     return Cases(tmp_path_factory.mktemp("tuned"))
 
 
-@pytest.mark.slow(after=1)
-@pytest.mark.parametrize("flags", [toolchain.WIDE_LOADS, TUNED], ids=["wide loads", "plain loads"])
-@pytest.mark.usefixtures("chain")
-def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...]) -> None:
-    output = cases.folder / "a.elf"  # It has the memory of the cycle model, since a node's is too small for the cases.
-    image = link(SOURCES, output, include=[cases.folder], flags=flags, target=toolchain.Target.QEMU)
-    assert not cases.differing(toolchain.run_image(image, timeout_s=300))
-
-
 @pytest.mark.usefixtures("chain")
 @pytest.mark.parametrize(
     ("file", "least"), [("examples/digits_gist.toml", 1e6), ("tests/timing/later_layers.toml", 2e5)]
@@ -58,3 +49,13 @@ def test_training_that_outgrows_internal_ram_is_also_timed_in_psram(capsys: pyte
     assert activations_kib < kib < 1.1 * activations_kib
     fetching_ms = activations_kib * 1024 / 32 * 82 / 240_000  # Each line of 32 bytes waits 82 cycles at least once.
     assert psram_ms > float(lines[1].split()[-1]) + fetching_ms
+
+
+# It comes last, because a file's first test also runs while the file is rotated out.
+@pytest.mark.slow(after=1)
+@pytest.mark.parametrize("flags", [toolchain.WIDE_LOADS, TUNED], ids=["wide loads", "plain loads"])
+@pytest.mark.usefixtures("chain")
+def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...]) -> None:
+    output = cases.folder / "a.elf"  # It has the memory of the cycle model, since a node's is too small for the cases.
+    image = link(SOURCES, output, include=[cases.folder], flags=flags, target=toolchain.Target.QEMU)
+    assert not cases.differing(toolchain.run_image(image, timeout_s=300))

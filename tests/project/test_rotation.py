@@ -1,19 +1,27 @@
 """Only the tests of unchanged subsystems rotate, and each of them has its turn."""
 
+import re
+import runpy
 import shutil
 import subprocess
 import sys
-import tomllib
-from fnmatch import filter as matching
+from collections import defaultdict
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
+from tests.project.sources import ROOT, imports, inside, module_name, parsed
+
 RULES = """
 turns = 3
 shared_sources = ["pins.txt"]
+growing = ["pins.txt", "radio/numbers.h"]
+unrelated = ["radio/toys/*"]
+[base]
+sources = ["base/*"]
 [radio]
+builds_on = ["base"]
 sources = ["radio/*"]
 tests = ["tests/radio/*"]
 always = ["*/test_whole.py"]
@@ -24,8 +32,15 @@ steps = ["tf"]
 """
 FRAMES = "tests/radio/test_frames.py"
 PICTURES = "tests/radio/test_pictures.py"
-WEIGHTS = "tests/tflite/test_weights_file.py"
-PRECISION = "tests/onnx/test_precision.py"
+NUMBERS = "#define ONE 1\n#define ALL(X) \\\n    X(ONE)\n"
+FILES = {
+    FRAMES: "from tests.air import (\n    links,\n)",
+    PICTURES: "def test():\n    import tests.lens",
+    "tests/air/links.py": "from tests.air.noise import hiss",
+    "radio/numbers.h": NUMBERS,
+    **dict.fromkeys(["tests/radio/test_whole.py", "tests/other/test_a.py", "tests/air/noise.py", "tests/lens.py"], ""),
+    **dict.fromkeys(["radio/deep/send.c", "pins.txt"], "a line"),
+}
 
 pytestmark = pytest.mark.skipif(not shutil.which("git") or not (ROOT / ".git").exists(), reason="this is no clone")
 
@@ -43,8 +58,8 @@ def write(path: Path, text: str) -> None:
 @pytest.fixture
 def clone(tmp_path: Path) -> Path:
     """Return a repository at its latest release."""
-    for name in FRAMES, PICTURES, "tests/radio/test_whole.py", "tests/other/test_a.py", "radio/deep/send.c", "pins.txt":
-        write(tmp_path / name, name)
+    for name, text in FILES.items():
+        write(tmp_path / name, text)
     write(tmp_path / ".ci/rotation.toml", RULES)
     shutil.copy(ROOT / ".ci/rotation.py", tmp_path / ".ci")
     for command in "init -q", "add .", "commit -m release":
@@ -71,6 +86,14 @@ def left_out_in_three_turns(clone: Path) -> list[str]:
         ("camera/new.c", [FRAMES]),
         (FRAMES, [PICTURES, "tf"]),
         ("pins.txt", []),
+        ("base/new.c", ["tf"]),
+        ("radio/toys/new.c", [FRAMES, PICTURES, "tf"]),
+        ("tests/air/noise.py", [PICTURES, "tf"]),
+        ("tests/air/cases.c", [PICTURES, "tf"]),
+        ("tests/air/test_other.py", [FRAMES, PICTURES, "tf"]),
+        ("tests/lens.py", [FRAMES, "tf"]),
+        ("tests/times.tsv", [FRAMES, PICTURES, "tf"]),
+        ("tests/radio/conftest.py", ["tf"]),
     ],
 )
 def test_what_a_change_concerns_runs_in_every_turn_and_the_rest_in_one(clone, changed, rotating) -> None:
@@ -83,39 +106,111 @@ def test_an_added_pin_leaves_the_rotation_alone(clone: Path) -> None:
     assert left_out_in_three_turns(clone) == sorted(2 * [FRAMES, PICTURES, "tf"])
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("text", "rotates"),
+    [
+        ("#define TWO 2\n" + NUMBERS.replace("X(ONE)", "X(ONE) \\\n    X(TWO)"), True),
+        (NUMBERS.replace("1", "10"), False),
+        ("".join(reversed(NUMBERS.splitlines(keepends=True))), False),
+        (None, False),
+    ],
+)
+def test_only_added_constants_leave_it_alone(text: str | None, rotates: bool, clone: Path) -> None:
+    (clone / "radio/numbers.h").unlink()
+    if text:
+        write(clone / "radio/numbers.h", text)
+    assert (FRAMES in left_out_in_three_turns(clone)) == rotates
+
+
 def test_a_source_that_an_earlier_commit_moved_away_is_a_change(clone: Path) -> None:
     for command in "mv radio/deep/send.c send.c", "commit -m move", "commit --allow-empty -m later":
         git(clone, *command.split())
     assert left_out_in_three_turns(clone) == ["tf", "tf"]
 
 
+# --- the project's own rules ---
+
+ROTATION = SimpleNamespace(**runpy.run_path(str(ROOT / ".ci/rotation.py")))
+OURS = ROTATION.Rules.read()
+EXPORTER = {"exporter", "exporter_on_chip"}
+NODE = {"layers", "node_on_chip", "training_on_chip"}
+# Most releases change these, and no rotating test may depend on them.
+CHANGING = ("gossamer.fleet", "gossamer._new", "gossamer._exporting.arduino", "models.files", "tests.fleet")
+
+
+@pytest.fixture(scope="module")
+def files() -> set[str]:
+    return {file for file in git(ROOT, "ls-files").splitlines() if (ROOT / file).is_file()}
+
+
 @pytest.mark.parametrize(
-    ("changed", "rotating"),
+    ("changed", "running"),
     [
-        ("README.md", {WEIGHTS, PRECISION, "tf"}),
-        ("codegen/emit.py", set()),
-        ("gossamer/_exporting/new/module.py", set()),
-        ("models/files/new.py", {WEIGHTS}),
-        ("firmware/q8/new.h", {"tf"}),
+        ("codegen/emit.py", {*EXPORTER, "tensorflow"}),
+        ("codegen/_tools/vector_unit.py", {*EXPORTER, "tensorflow"}),
+        ("gossamer/_exporting/new/module.py", {*EXPORTER, "tensorflow"}),
+        ("gossamer/cli/_codegen.py", EXPORTER),
+        ("firmware/q8/new.h", EXPORTER),
+        ("firmware/fleet/include/gs_picture_rows.h", EXPORTER),
+        ("gossamer/native/_build.py", EXPORTER | NODE),
+        ("firmware/node/base/gs_spec.h", EXPORTER | NODE),
+        ("firmware/node/nn/gs_conv.c", NODE),
+        ("gossamer/toolchain/_build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip"}),
+        ("models/files/new.py", {"tensorflow"}),
+        ("gossamer/_exporting/arduino/texts.py", set()),
+        ("firmware/fleet_runtime/gs_fleet.c", set()),
+        ("gossamer/experiment/_data.py", set()),
     ],
 )
-def test_the_projects_rules_run_the_tests_of_a_changed_folder(clone: Path, changed: str, rotating: set[str]) -> None:
-    shutil.copy(ROOT / ".ci/rotation.toml", clone / ".ci")
-    for name in WEIGHTS, PRECISION:
-        write(clone / name, name)
-    for command in "add .", "commit --amend -m release":
-        git(clone, *command.split())
-    write(clone / changed, "changed")
-    assert set(left_out_in_three_turns(clone)) == rotating
+def test_a_change_runs_the_tests_of_its_subsystems(changed: str, running: set[str]) -> None:
+    tested = {name: one for name, one in OURS.subsystems.items() if one.tests or one.steps}
+    assert {name for name, one in tested.items() if OURS.sources_among({changed}, one)} == running
 
 
-def test_every_pattern_of_the_rules_matches_a_file_and_sources_are_whole_folders() -> None:
+def test_every_pattern_of_the_rules_matches_a_file(files: set[str]) -> None:
     """After a rename, a stale pattern would hide all changes to a subsystem."""
-    rules = tomllib.loads((ROOT / ".ci/rotation.toml").read_text("utf-8"))
-    del rules["turns"]
-    patterns = rules.pop("shared_sources")
-    for table in rules.values():
-        assert all(source.endswith("/*") and (ROOT / source[:-2]).is_dir() for source in table["sources"])
-        patterns += [*table["sources"], *table.get("tests", ()), *table.get("always", ())]
-    files = git(ROOT, "ls-files").splitlines()
-    assert not [pattern for pattern in patterns if not matching(files, pattern)]
+    patterns = [*OURS.shared_sources, *OURS.growing, *OURS.unrelated]
+    for one in OURS.subsystems.values():
+        patterns += [*one.sources, *one.tests, *one.always]
+    assert not [pattern for pattern in patterns if not ROTATION.matching(files, [pattern])]
+
+
+def rotating_modules(subsystem: object, files: set[str]) -> set[str]:
+    """Return a subsystem's rotating test files, with the modules of tests/ that they import."""
+    tests = ROTATION.matching(files, subsystem.tests) - ROTATION.matching(files, subsystem.always)
+    return {module for test in tests if "/test_" in test for module in ROTATION.modules_of(test)} & files
+
+
+def importers(files: set[str], modules: tuple[str, ...]) -> list[str]:
+    """Name the files that import any of some modules or packages."""
+    paths = [ROOT / file for file in sorted(files) if file.endswith(".py")]
+    return [f"{path}: {name}" for path in paths for _, name in imports(parsed(path), path) if inside(name, modules)]
+
+
+@pytest.mark.long
+def test_no_source_imports_what_is_called_unrelated_and_no_rotating_test_what_changes_often(files: set[str]) -> None:
+    unrelated = tuple(module_name(ROOT / file) for file in ROTATION.matching(files, OURS.unrelated))
+    for one in OURS.subsystems.values():
+        if one.tests:
+            assert not importers(OURS.sources_among(files, one), unrelated)
+            assert not importers(rotating_modules(one, files), unrelated + CHANGING)
+
+
+@pytest.mark.long
+def test_the_c_of_a_subsystem_includes_only_its_sources(files: set[str]) -> None:
+    forwarders = ROTATION.matching(files, ["firmware/core/*"])  # They serve the builds of earlier releases.
+    # Exported models run on the chip without these parts of the node's program.
+    of_node = {"firmware/port/bare/main.c", "firmware/port/bare/gs_driver.h", "firmware/port/xtensa_qemu/gs_meter.c"}
+    homes = defaultdict(set)
+    for file in ROTATION.matching(files, ["firmware/*"]) - forwarders:
+        homes[Path(file).name].add(file)
+    outside = []
+    for name, one in OURS.subsystems.items():
+        sources = OURS.sources_among(files, one) if one.tests else set()
+        for file in ROTATION.matching(sources, ["*.[chS]"]) - forwarders - (of_node if name in EXPORTER else set()):
+            headers = re.findall(r'#\s*include "(?:.*/)?(gs_.+?)"', (ROOT / file).read_text("utf-8"))
+            outside += [
+                f"{name} {file} {header}" for header in headers if homes[header] and not homes[header] & sources
+            ]
+    assert not outside, "\n".join(outside)
