@@ -42,12 +42,33 @@ RELEASED = (
     "d89c6023",
 )
 ROOT = Path(__file__).parents[2]
+_CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
+
+
+def _git(commit: str, *arguments: str, given: str = "") -> bytes:
+    if not (ROOT / ".git").exists():
+        pytest.skip("this is no clone")
+    done = subprocess.run(["git", *arguments], cwd=ROOT, input=given.encode(), capture_output=True, check=False)
+    if done.returncode:
+        pytest.skip(f"this clone lacks {commit}")
+    return done.stdout
 
 
 def archive_of(commit: str, *patterns: str) -> tarfile.TarFile:
-    if not (ROOT / ".git").exists():
-        pytest.skip("this is no clone")
-    done = subprocess.run(["git", "archive", commit, *patterns], cwd=ROOT, capture_output=True, check=False)
-    if done.returncode:
-        pytest.skip(f"this clone lacks {commit}")
-    return tarfile.open(fileobj=io.BytesIO(done.stdout))
+    return tarfile.open(fileobj=io.BytesIO(_git(commit, "archive", commit, *patterns)))
+
+
+def hashes_of(commit: str, suffix: str, *folders: str) -> dict[str, str]:
+    """Return the hash of each of a commit's files that has a suffix and lies below one of some folders."""
+    rows = (row.split(maxsplit=3) for row in _git(commit, "ls-tree", "-r", commit, *folders).decode().splitlines())
+    return {path: digest for _, _, digest, path in rows if path.endswith(suffix)}
+
+
+def files_of(commit: str, suffix: str, *folders: str) -> dict[str, bytes]:
+    """Return the contents of those files. Only those that no other commit had are read."""
+    hashes = hashes_of(commit, suffix, *folders)
+    new = sorted(set(hashes.values()) - _CONTENTS.keys())
+    stream = io.BytesIO(_git(commit, "cat-file", "--batch=%(objectsize)", given="\n".join(new)))
+    for digest in new:
+        _CONTENTS[digest] = stream.read(int(stream.readline()) + 1)[:-1]  # A line break follows each file.
+    return {path: _CONTENTS[digest] for path, digest in hashes.items()}

@@ -21,7 +21,7 @@ from gossamer.codegen.program import Settings, Target
 from gossamer.fleet._trying.notices import Notices
 from gossamer.fleet.score import Confusion, Score
 from gossamer.native import FIRMWARE, executable
-from tests.compatibility.releases import RELEASED, ROOT, archive_of
+from tests.compatibility.releases import RELEASED, ROOT, archive_of, files_of, hashes_of
 
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 # These classes were released with two orders of their fields, and tell them apart by the type of one argument.
@@ -47,8 +47,7 @@ class Release:
 
     @classmethod
     def of(cls, commit: str) -> Release:
-        with archive_of(commit, *(f"{package}/*.py" for package in PACKAGES)) as archive:
-            return cls({file.name: archive.extractfile(file).read() for file in archive if file.isfile()})
+        return cls(files_of(commit, ".py", *PACKAGES))
 
     def find(self, module: str, name: str) -> tuple[str, ast.stmt | None]:
         """Follow a name through imports, and return the module that defines it, and its definition."""
@@ -213,6 +212,14 @@ def is_built_by(kind: type, then: ast.arguments) -> bool:
     return True
 
 
+@pytest.mark.long
+def test_a_releases_files_are_those_of_its_archive() -> None:
+    for commit in RELEASED[-2:]:
+        with archive_of(commit, "codegen/*.py", "hil/*.py") as archive:
+            archived = {file.name: archive.extractfile(file).read() for file in archive if file.isfile()}
+        assert files_of(commit, ".py", "codegen", "hil") == archived
+
+
 def test_a_score_takes_its_fields_in_both_released_orders() -> None:
     shared = range(15)
     confusion = Confusion(7)
@@ -312,8 +319,7 @@ def test_what_was_released_can_be_called_as_it_was(commit: str, known: dict[obje
 
 @cache
 def c_files_of(commit: str) -> list[Path]:
-    with archive_of(commit, "firmware/*.c") as archive:
-        return [Path(name) for name in archive.getnames() if name.endswith(".c")]
+    return [Path(name) for name in hashes_of(commit, ".c", "firmware")]
 
 
 def sources_of(commit: str, *rooms: str) -> list[Path]:

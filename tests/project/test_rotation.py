@@ -200,8 +200,8 @@ def test_no_source_imports_what_is_called_unrelated_and_no_rotating_test_what_ch
 @pytest.mark.long
 def test_the_c_of_a_subsystem_includes_only_its_sources(files: set[str]) -> None:
     forwarders = ROTATION.matching(files, ["firmware/core/*"])  # They serve the builds of earlier releases.
-    # Exported models run on the chip without these parts of the node's program.
-    of_node = {"firmware/port/bare/main.c", "firmware/port/bare/gs_driver.h", "firmware/port/xtensa_qemu/gs_meter.c"}
+    # Exported models run on the chip without these parts of the programs that train.
+    of_node = ROTATION.matching(files, ["*/bare/main.c", "*/bare/gs_driver.h", "*/gs_meter.c", "*/_cycles/training.c"])
     homes = defaultdict(set)
     for file in ROTATION.matching(files, ["firmware/*"]) - forwarders:
         homes[Path(file).name].add(file)
