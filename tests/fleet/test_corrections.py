@@ -1,6 +1,7 @@
 """One lesson among hundreds is obeyed, stays so, and can be undone (SPEC.md 16.16)."""
 
 import struct
+from contextlib import closing
 from pathlib import Path
 
 import numpy as np
@@ -155,17 +156,15 @@ def test_neither_a_right_answer_nor_a_new_class_is_corrected(house):
     assert listed(house, 0) == [(23, 0, 1)]
 
 
-def test_a_lesson_for_means_is_no_correction(tmp_path):
-    house = House(tmp_path, "means", sanitize=False)
-    try:
-        teach_two_classes(house)
+@pytest.mark.parametrize(("learner", "expected"), [("means", []), ("bursts", [(2, 0, 1)])])
+def test_another_label_for_a_row_is_no_correction_with_means(learner, expected, tmp_path):
+    with closing(House(tmp_path, learner, sanitize=False)) as house:
+        house.on(0)
         features = house.make(0)
-        assert house.show(0, features).likeliest == 0
-        add(house, 0, 1, features)
-        house.run(500)
-        assert (1, features) in house.samples(0)[0] and listed(house, 0) == []
-    finally:
-        house.close()
+        for label in 0, 1:
+            add(house, 0, label, features)
+            house.run(500)
+        assert len(house.samples(0)[0]) == 2 and listed(house, 0) == expected
 
 
 def test_a_board_says_that_a_burst_has_not_learned_its_correction(house):
