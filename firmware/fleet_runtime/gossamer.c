@@ -207,6 +207,7 @@ static void open_radio_mode(void)
 
 static bool open(void)
 {
+    static gs_fleet_parts_t parts; /* The task's stack has little room. */
     uint32_t bad_word = 0;
     board.keeps_radio_off = app->keeps_radio_off;
     board.lacks_ram = "there is not enough free RAM; choose a smaller backbone, model or fleet.keep, or enable PSRAM";
@@ -222,12 +223,14 @@ static bool open(void)
         board.port.release = &board.releases->running->number;
     }
     board.port.backbone = gs_release_backbone(board.releases ? board.releases->running : NULL);
-    const size_t bytes = gs_fleet_bytes_of(board.id, board.image, board.image_len, &bad_word);
+    board.port.parts = &parts;
+    const size_t bytes = gs_fleet_list_parts(board.id, board.image, board.image_len, &bad_word, &parts);
     void *memory = bytes ? gs_os_memory(bytes) : NULL;
-    const gs_err_t err =
-        memory ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image, board.image_len, memory, bytes)
-               : GS_ERR_CONFIG;
-    const char *const text = bytes && !memory ? board.lacks_ram : gs_err_text(err);
+    const bool has_memory = memory || (bytes && board.allocate_parts && board.allocate_parts(&parts, 0));
+    const gs_err_t err = has_memory ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image,
+                                                    board.image_len, memory, bytes)
+                                    : GS_ERR_CONFIG;
+    const char *const text = bytes && !has_memory ? board.lacks_ram : gs_err_text(err);
     while (err || refusal()) { /* repeated, because a console is often attached long after the start */
         board.port.log(board.port.ctx, refusal() ? refusal() : text);
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);

@@ -41,6 +41,14 @@ typedef struct {
     uint8_t *out; /* does not overlap `in` */
 } gs_aead_t;
 
+#define GS_FLEET_PARTS (GS_LEARNER_PARTS + 8u)
+
+/* A board's memory, for a heap that has no single block for all of it. */
+typedef struct {
+    size_t bytes[GS_FLEET_PARTS]; /* multiples of 16, or 0 */
+    void *at[GS_FLEET_PARTS];     /* aligned to 16 */
+} gs_fleet_parts_t;
+
 typedef struct {
     void *ctx;
     uint32_t (*now_ms)(void *ctx); /* counts up modulo 2^32 */
@@ -80,6 +88,7 @@ typedef struct {
        last counter, so that a wake need not reserve new ones in the flash. */
     uint32_t *last_counter;
     uint32_t samples_max; /* A network keeps no more than these, because `samples` is small; 0 sets no limit. */
+    const gs_fleet_parts_t *parts; /* Only gs_fleet_init reads this, if its `memory` is NULL. */
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
@@ -194,6 +203,7 @@ struct gs_fleet {
     gs_bridges_t *bridges; /* NULL if the neighbours are simply the links or those of the ring */
     gs_regions_t *regions; /* NULL without `unknown_beyond` */
     gs_visit_t visit;
+    void *const *parts; /* of the learner's memory; valid only during its `open` */
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */
@@ -202,7 +212,12 @@ size_t gs_fleet_bytes(const uint8_t *image, size_t image_len, uint32_t *bad_word
 /* The same of one board, which needs fewer if the image makes it frugal. */
 size_t gs_fleet_bytes_of(uint16_t id, const uint8_t *image, size_t image_len, uint32_t *bad_word);
 
-/* Start a board, which goes on where it was. The image stays in place; `memory` is aligned to 16. */
+/* Likewise, and raise each of parts->bytes to what this image needs, so that the parts can serve several images.
+   `parts` may be NULL. */
+size_t gs_fleet_list_parts(uint16_t id, const uint8_t *image, size_t image_len, uint32_t *bad_word,
+                           gs_fleet_parts_t *parts);
+
+/* Start a board, which goes on where it was. The image stays in place; `memory` is aligned to 16, or NULL for port->parts. */
 gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_BYTES], const gs_fleet_port_t *port,
                        const uint8_t *image, size_t image_len, void *memory, size_t memory_len);
 

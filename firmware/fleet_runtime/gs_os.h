@@ -39,6 +39,8 @@ typedef struct {
     void (*stop_radio)(void);
     void (*watch)(uint32_t hosts); /* It gets gs_around_count_hosts once a second; may be NULL. */
     const char *lacks_ram;         /* The port may replace this message by one with better advice. */
+    /* If gs_os_memory has failed: gs_parts_allocate in the port's heap. May be NULL. */
+    bool (*allocate_parts)(gs_fleet_parts_t *parts, size_t later_bytes);
 } gs_os_board_t;
 
 /* For a port whose application cannot feed sound while it waits: gossamer_flush, by gs_fleet_check_queue. */

@@ -12,8 +12,8 @@ static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
 enum {
-    PART_LEARNER,
-    PART_SENSING,
+    PART_LEARNER, /* the first of its parts */
+    PART_SENSING = GS_LEARNER_PARTS,
     PART_ROOM,
     PART_WISHED,
     PART_ASKING,
@@ -23,6 +23,7 @@ enum {
     PART_REGIONS,
     BOARD_PARTS
 };
+_Static_assert(BOARD_PARTS == GS_FLEET_PARTS, "gs_fleet_parts_t has all parts");
 
 static const gs_learner_t *learner_of(const gs_learning_t *learning, const gs_config_t *config)
 {
@@ -40,7 +41,13 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
                          size_t parts[BOARD_PARTS])
 {
     const size_t answer_floats = greater(gs_nn_scratch_floats(&config->model, 1), config->model.values);
-    parts[PART_LEARNER] = learner_of(learning, config)->bytes(config, learning);
+    const gs_learner_t *learner = learner_of(learning, config);
+    memset(parts, 0, GS_LEARNER_PARTS * sizeof *parts);
+    if (learner->list_parts) {
+        (void)learner->list_parts(config, learning, parts);
+    } else {
+        parts[PART_LEARNER] = learner->bytes(config, learning);
+    }
     parts[PART_SENSING] = gs_fleet_sensing_bytes(fleet);
     parts[PART_ROOM] = sizeof(float) * answer_floats;
     parts[PART_WISHED] = GS_FLEET_WISHES * gs_fleet_window_bytes(fleet);
@@ -96,13 +103,37 @@ size_t gs_fleet_bytes(const uint8_t *image, size_t image_len, uint32_t *bad_word
 
 size_t gs_fleet_bytes_of(uint16_t id, const uint8_t *image, size_t image_len, uint32_t *bad_word)
 {
+    return gs_fleet_list_parts(id, image, image_len, bad_word, NULL);
+}
+
+size_t gs_fleet_list_parts(uint16_t id, const uint8_t *image, size_t image_len, uint32_t *bad_word,
+                           gs_fleet_parts_t *parts)
+{
     gs_config_t config;
     gs_fleet_config_t fleet;
     gs_learning_t learning;
-    size_t parts[BOARD_PARTS];
-    return load(id, &config, &fleet, &learning, image, image_len, bad_word)
-               ? 0
-               : list_parts(&config, &fleet, &learning, parts);
+    size_t bytes[BOARD_PARTS];
+    if (load(id, &config, &fleet, &learning, image, image_len, bad_word)) {
+        return 0;
+    }
+    const size_t sum = list_parts(&config, &fleet, &learning, bytes);
+    for (uint32_t i = 0; parts && i < BOARD_PARTS; ++i) {
+        parts->bytes[i] = greater(parts->bytes[i], bytes[i]);
+    }
+    return sum;
+}
+
+/* Find and clear the port's parts; returns whether each is large enough. An empty part still gets a valid address. */
+static bool clear_parts(const gs_fleet_parts_t *given, const size_t parts[BOARD_PARTS], void *at[BOARD_PARTS])
+{
+    for (uint32_t i = 0; i < BOARD_PARTS; ++i) {
+        if (!given || given->bytes[i] < parts[i]) {
+            return false;
+        }
+        at[i] = given->at[parts[i] ? i : PART_LEARNER];
+        memset(at[i], 0, parts[i]);
+    }
+    return true;
 }
 
 /* The key of the frames between boards. Only those with the same model can hear each other: it is made of both. */
@@ -132,11 +163,14 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     if (config->pace != GS_PACE_FREE || !config->auth) {
         return GS_ERR_CONFIG;
     }
-    if (memory_len < list_parts(config, &fleet->fleet, &fleet->learning, parts)) {
+    const size_t bytes = list_parts(config, &fleet->fleet, &fleet->learning, parts);
+    if (memory ? memory_len < bytes : !clear_parts(port->parts, parts, at)) {
         return GS_ERR_ARENA;
     }
-    memset(memory, 0, memory_len); /* what was there before must not get into the journal */
-    gs_parts_place(parts, BOARD_PARTS, memory, at);
+    if (memory) {
+        memset(memory, 0, memory_len); /* what was there before must not get into the journal */
+        gs_parts_place(parts, BOARD_PARTS, memory, at);
+    }
     fleet->config = config;
     fleet->image = image;
     fleet->image_len = image_len;
@@ -159,7 +193,10 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     gs_asking_open(fleet, at[PART_ASKING]);
     gs_regions_open(fleet, at[PART_REGIONS]);
     gs_fleet_greet(fleet);
-    return fleet->learner->open(fleet, data_key);
+    fleet->parts = at;
+    const gs_err_t opened = fleet->learner->open(fleet, data_key);
+    fleet->parts = NULL;
+    return opened;
 }
 
 /* --- for learners ----------------------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
+from gossamer._new.chips import fit_chips
 from gossamer._new.signals import (
     Background,
     Plan,
@@ -56,7 +57,8 @@ def learn_signals(fleet_file: Path, plan: Plan, is_blank: bool, network: str | N
     lines += [*choice, *_scores(plan, found)]
     if plan.has_events:
         lines += [*_repeats(plan), *_false_alarms(found)]
-    return [*lines, f"boards start from what was learned, which is in {fleet_file.with_name(WEIGHTS_FILE)}"]
+    lines.append(f"boards start from what was learned, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+    return [*lines, *fit_chips(fleet_file)]
 
 
 def fails_on_postures(plan: Plan) -> bool:

@@ -36,7 +36,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     print(f"{len(samples.classes)} classes: {listed(samples.classes)}")
     print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
     try:
-        scores, forest = _learn(fleet_file, tables, is_blank)
+        scores, forest, chip_notes = _learn(fleet_file, tables, is_blank)
     except GossamerError as error:
         print(f"warning: the tables could not be learned: {error}")
         return
@@ -51,10 +51,13 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     if not is_blank:
         source = "what they learned together" if "together" in scores else "the pooled network"
         print(f"boards start from {source}, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+    for note in chip_notes:
+        print(note)
 
 
-def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[str, float], Any]:
-    """Complete the project, and return the accuracies and the forest. Raises GossamerError."""
+def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[str, float], Any, list[str]]:
+    """Complete the project, and return the accuracies, the forest and the notes on chips. Raises GossamerError."""
+    from gossamer._new.chips import fit_chips
     from gossamer._new.table_preview import Preview, Rows
     from gossamer.fleet import write_learned_rows
 
@@ -73,9 +76,11 @@ def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[
         given = preview.starting_weights(weights)
         write_weights(fleet_file, given.dumps())
         write_learned_rows(fleet, given)
-        if "together" in scores:  # Taught boards also know far rows, and may have been tested during a burst.
-            scores["together"] = preview.as_uploaded()
-    return scores, references.forest
+    # The weights were learned with all rows. Blank boards still need room for theirs.
+    chip_notes = fit_chips(fleet_file, max(map(len, tables.boards)) if is_blank else 0)
+    if not is_blank and "together" in scores:
+        scores["together"] = preview.as_uploaded()  # Taught boards also know far rows, and may be tested in a burst.
+    return scores, references.forest, chip_notes
 
 
 def _warn_of_no_gain(accuracy: float, constant: float, tables: BoardTables) -> None:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.backbone import export_backbone, runnable
     from gossamer.fleet._building.board_notes import describe_boards
     from gossamer.fleet._building.cautions import cautions, settle_bits
+    from gossamer.fleet._building.chip_memory import ChipMemory
     from gossamer.fleet._building.default_folder import check_build_folder, check_flash_folder
     from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of, fingerprints_by_folder
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit

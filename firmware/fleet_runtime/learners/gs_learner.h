@@ -12,6 +12,7 @@
 #include "gs_config.h"
 
 #define GS_GREETING_BYTES 152u /* With so many from the learner, a greeting still fits one packet of ESP-NOW. */
+#define GS_LEARNER_PARTS 8u    /* the most parts of a learner's memory */
 
 typedef struct gs_fleet gs_fleet_t;
 
@@ -73,6 +74,9 @@ typedef struct gs_learner {
     bool (*has_pending)(gs_fleet_t *fleet);
     /* Likewise, when `work` has no more: update the digest, and tell whether nothing else keeps a visitor. May be NULL. */
     bool (*is_finished)(gs_fleet_t *fleet);
+    /* Divide `bytes` into parts, which need not be adjacent in a heap. May be NULL. Otherwise `open` finds each part in
+       fleet->parts, zeroed and aligned to 16, and fleet->state is only the first. Returns their sum. */
+    size_t (*list_parts)(const gs_config_t *config, const gs_learning_t *learning, size_t *parts);
 } gs_learner_t;
 
 /* gs_learner_NAME.c defines the table gs_learner_NAME. */

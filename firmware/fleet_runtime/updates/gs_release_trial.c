@@ -61,6 +61,7 @@ typedef struct {
     gs_fleet_t *fleet;
     void *memory;
     size_t memory_bytes;
+    gs_fleet_parts_t *parts; /* instead of `memory`, if that is NULL */
     uint32_t rounds;
     const char *(*refusal)(void); /* why the application cannot use the fleet that has started; NULL: it can */
 } trial_t;
@@ -78,7 +79,8 @@ static bool rehearse(const trial_t *trial, const gs_release_t *release, gs_score
                                   .samples = read_only(real->port.samples),
                                   .checkpoints = read_only(real->port.checkpoints),
                                   .rules = real->port.rules,
-                                  .backbone = gs_release_backbone(release)};
+                                  .backbone = gs_release_backbone(release),
+                                  .parts = trial->parts};
     if (gs_fleet_init(own, real->id, real->key, &port, image.bytes, image.len, trial->memory, trial->memory_bytes) ||
         trial->refusal()) {
         return false;
@@ -108,12 +110,12 @@ __attribute__((noinline)) static size_t frame_bytes_of(gs_layer_bytes_t image)
 }
 
 /* Returns the bytes that a release needs, with the buffers for frames in *frame_bytes; 0: its image is refused. */
-static size_t memory_of(uint16_t id, const gs_release_t *release, size_t *frame_bytes)
+static size_t memory_of(uint16_t id, const gs_release_t *release, size_t *frame_bytes, gs_fleet_parts_t *parts)
 {
     const gs_layer_bytes_t image = release->layers[GS_RELEASE_IMAGE];
     uint32_t bad_word;
     *frame_bytes = frame_bytes_of(image);
-    return gs_fleet_bytes_of(id, image.bytes, image.len, &bad_word);
+    return gs_fleet_list_parts(id, image.bytes, image.len, &bad_word, parts);
 }
 
 static uint8_t judge(trial_t *trial, const gs_release_t *running, gs_release_t *candidate)
@@ -121,16 +123,18 @@ static uint8_t judge(trial_t *trial, const gs_release_t *running, gs_release_t *
     const uint8_t tolerance = candidate->ticket[AT_TOLERANCE];
     const bool judges = gs_release_ticket_judge(candidate->ticket) == trial->board->id;
     size_t frames_now, frames_then;
-    const size_t bytes_now = memory_of(trial->board->id, running, &frames_now);
-    const size_t bytes_then = memory_of(trial->board->id, candidate, &frames_then);
+    const size_t bytes_now = memory_of(trial->board->id, running, &frames_now, trial->parts);
+    const size_t bytes_then = memory_of(trial->board->id, candidate, &frames_then, trial->parts);
     if (bytes_then == 0) {
         return GS_VERDICT_REFUSED;
     }
-    const size_t needed = bytes_then + (frames_then > frames_now ? frames_then - frames_now : 0);
+    const size_t more_frame_bytes = frames_then > frames_now ? frames_then - frames_now : 0;
+    const size_t needed = bytes_then + more_frame_bytes;
     trial->memory_bytes = needed > bytes_now ? needed : bytes_now;
     trial->memory = gs_os_memory(trial->memory_bytes);
     trial->rounds = judges ? GS_RELEASE_TRIAL_ROUNDS : 1;
-    if (!trial->memory) {
+    if (!trial->memory &&
+        !(trial->board->allocate_parts && trial->board->allocate_parts(trial->parts, more_frame_bytes))) {
         return GS_VERDICT_NO_MEMORY;
     }
     if (!rehearse(trial, candidate, &candidate->scores[1])) {
@@ -167,7 +171,8 @@ void gs_release_hold_trial(const gs_os_board_t *board, gs_fleet_t *fleet, const 
 {
     gs_releases_t *releases = board->releases;
     const gs_fleet_port_t *port = &board->port;
-    trial_t trial = {.board = board, .fleet = fleet, .refusal = refusal};
+    gs_fleet_parts_t parts = {0};
+    trial_t trial = {.board = board, .fleet = fleet, .parts = &parts, .refusal = refusal};
     if (gs_release_is_misplaced(releases->other, board->id)) {
         releases->other->verdict = GS_VERDICT_FOR_ANOTHER;
     }

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from gossamer._exporting.arduino.chips import check_classic_memory
 from gossamer._exporting.arduino.continuity import check_class_numbers, check_key
 from gossamer._exporting.arduino.sketchbook import sketchbooks
 from gossamer._exporting.arduino.sources import KEY_HEADER, PORT, key_header, source_files
@@ -18,7 +17,7 @@ from gossamer._util.keys import guarding
 from gossamer.codegen import Package, check_package_names, title_of, write_package, written_before
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet import check_backbone, check_fit, linked_folder, needs_numbers
+from gossamer.fleet import ChipMemory, check_backbone, check_fit, linked_folder, needs_numbers
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
 
@@ -80,7 +79,7 @@ def write_fleet_library(
 
 def _warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
     yield from (str(finding) for finding in check_fit(fleet, image).findings if finding.warns)
-    yield from check_classic_memory(fleet, image)
+    yield from ChipMemory.of(fleet, image).notes()
     if needs_numbers(fleet):
         yield "warning: the fleet file names boards by number, so each board's sketch must call Gossamer.setNumber()"
     if (constant_bytes := len(image) + check_backbone(fleet)[1]) > _SPARE_PROGRAM_BYTES:

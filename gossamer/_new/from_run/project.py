@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer._new.chips import fewer_samples_note
 from gossamer._new.from_run.files import write_checks, write_fleet_file, write_readme
 from gossamer._new.from_run.forms import Rows, Windows, choose_form
 from gossamer._new.from_run.learning import Learning, take_learning
@@ -23,7 +24,7 @@ from gossamer._results.recorded import MODEL, Recorded
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import WEIGHTS_FILE, Fleet, load_foreign_fleet
-from gossamer.fleet import Given, check_fit, read_given
+from gossamer.fleet import ChipMemory, Given, check_fit, read_given
 from gossamer.fleet.image import build_fleet_image
 from gossamer.models import dump_kept
 from gossamer.spec.front import to_bytes
@@ -83,10 +84,11 @@ def _of_fleet(fleet_file: Path, run: Recorded, request: Request, is_blank: bool)
     learning = take_learning(run, fleet_file.parent, int(kept_of(run).config["shard_max"]), is_blank=is_blank)
     draft = _Draft(fleet_file, run, learning, options)
     given = draft.read_weights(None)
+    chip_notes = list(draft.memory(given, is_blank).notes())
     fit = draft.finish(given, is_blank)
     write_checks(fleet_file, None)
     origin = f"the boards sense and store as those of {run.experiment.data.called}, and have its traces"
-    return [origin, *(f"note: {note}" for note in (*given.notes, *notes, *learning.notes)), fit]
+    return [origin, *(f"note: {note}" for note in (*given.notes, *notes, *learning.notes)), fit, *chip_notes]
 
 
 def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: bool) -> list[str]:
@@ -102,8 +104,13 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     given = replace(given, scaling=(given.scaling * [form.counts_per_unit, 1 / form.counts_per_unit]).astype("f4"))
 
     longest = max(map(len, samples.boards))
-    wanted = max(_KEEP_USUAL, min(longest, form.lessons_max) * _SPARE_SHARE // (_SPARE_SHARE - 1))
-    keep = draft.choose_keep(given, min(wanted, _SAMPLES_BYTES // samples.interface.width), is_blank)
+    needed = min(longest, form.lessons_max) * _SPARE_SHARE // (_SPARE_SHARE - 1)
+    wanted = max(_KEEP_USUAL, needed)
+    roomy = draft.choose_keep(given, min(wanted, _SAMPLES_BYTES // samples.interface.width), is_blank)
+    memory = draft.memory(given, is_blank)
+    keep = memory.choose_keep(needed if is_blank else 0)  # Blank boards have nothing but their lessons.
+    options["keep"] = keep
+    chip_notes = [fewer_samples_note(keep, roomy)] if keep < roomy else list(memory.notes())
     most = min(form.lessons_max, keep - keep // _SPARE_SHARE)
     boards = [_mixed(thinned(places, samples.y, most)) for places in samples.boards]
     tests = thinned(samples.tests, samples.y, _TESTS_MAX)
@@ -125,6 +132,7 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
         *(f"note: {note}" for note in notes),
         fit,
         *(["boards start blank"] if is_blank else _scores(run, accuracy, len(tests))),
+        *chip_notes,
     ]
 
 
@@ -181,6 +189,19 @@ class _Draft:
         while self._options["keep"] > _KEEP_MIN and not self._fits(given, is_blank):
             self._options["keep"] = max(2 * self._options["keep"] // 3, _KEEP_MIN)
         return int(self._options["keep"])
+
+    def memory(self, given: Given, is_blank: bool) -> ChipMemory:
+        """Describe the fleet as it is now. The file is only right again after `finish`. Raises GossamerError."""
+
+        def image_with(keep: int) -> bytes:
+            options = self._options
+            self._options = options | {"keep": keep}
+            try:
+                return self._build(given, is_blank)[1]
+            finally:
+                self._options = options
+
+        return ChipMemory(*self._build(given, is_blank), image_with)
 
     def finish(self, given: Given, is_blank: bool) -> str:
         """Write the file, and return what boards need of their RAM. Raises GossamerError if they lack that."""

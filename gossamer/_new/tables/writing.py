@@ -46,11 +46,16 @@ def write_tables(fleet_file: Path, tables: BoardTables) -> None:
         write_table(folder / name, samples.features, samples.x[rows], [samples.classes[y] for y in samples.y[rows]])
     for key, names in ("classes", samples.classes), ("features", samples.features):
         _replace(fleet_file, rf"(?<=^{key} = )\[.*?\]", f"[{', '.join(map(as_toml, names))}]")
-    _replace(fleet_file, r"(?<=^keep = )\d+", str(tables.keep))
+    write_keep(fleet_file, tables.keep)
     if layers := tables.narrow_layers:
         line = f"layers = {layers} # features, hidden units and classes; more units need more RAM and airtime"
         _replace(fleet_file, r"^# The network has .*", line)
     _replace(fleet_file.with_name("README.md"), _IN_README, tables.origin)
+
+
+def write_keep(fleet_file: Path, keep: int) -> None:
+    """Set how many samples a project's boards store. Raises OSError."""
+    _replace(fleet_file, r"(?<=^keep = )\d+", str(keep))
 
 
 def write_weights(fleet_file: Path, content: bytes) -> None:

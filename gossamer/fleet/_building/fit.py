@@ -37,6 +37,10 @@ _CHECKPOINT_BYTES_MAX: Final = _PLACE_SECTORS * SECTOR_BYTES - CHECKPOINT_HEAD_B
 _LEAST_PSRAM_BYTES: Final = 1_500_000  # of the smallest PSRAM, 2 MiB, beside a camera's frames
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 _CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"
+_DECLARATIONS: Final = """
+size_t gs_board_sizes(uint16_t, const uint8_t *, size_t, size_t *);
+size_t gs_board_parts(uint16_t, const uint8_t *, size_t, size_t *, size_t);
+"""
 
 
 @dataclass(frozen=True)
@@ -55,9 +59,7 @@ def _library() -> tuple[Any, Any]:
     sources = [*core_sources(), *fleet_sources(with_api=False)]
     sources += [FIRMWARE / "port/bare/gs_flash.c", FIRMWARE / "port/replay/gs_board_sizes.c"]
     flags = "-O0", "-DGS_LANES=1", f"-I{FIRMWARE / 'fleet/include'}"
-    return shared_library(
-        "sizes", sources, "size_t gs_board_sizes(uint16_t, const uint8_t *, size_t, size_t *);", flags
-    )
+    return shared_library("sizes", sources, _DECLARATIONS, flags)
 
 
 def board_sizes(image: bytes, board: int | None = None) -> tuple[int, int]:
@@ -69,6 +71,15 @@ def board_sizes(image: bytes, board: int | None = None) -> tuple[int, int]:
     checkpoint_bytes = ffi.new("size_t *")
     number = COORDINATOR if board is None else board
     return lib.gs_board_sizes(number, ffi.from_buffer(image), len(image), checkpoint_bytes), checkpoint_bytes[0]
+
+
+def board_parts(image: bytes) -> list[int]:
+    """Return the bytes of the parts that a board allocates if no block has room for their sum. Raises BuildError."""
+    ffi, lib = _library()
+    board = COORDINATOR, ffi.from_buffer(image), len(image)
+    parts = ffi.new("size_t[]", lib.gs_board_parts(*board, ffi.NULL, 0))
+    lib.gs_board_parts(*board, parts, len(parts))
+    return [part for part in parts if part]
 
 
 def check_backbone(fleet: Fleet) -> tuple[int, int]:

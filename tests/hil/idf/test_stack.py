@@ -44,5 +44,5 @@ def test_the_deepest_direct_calls_fit_the_stack(tmp_path: Path) -> None:
 
     (learn,) = (name for name in frames if name.endswith("gossamer.c:learn"))
     needed, chain = deepest(learn)
-    assert {"gs_fleet_bytes_of", "gs_asking_bytes", "gs_model_read"} <= set(chain)  # SOURCES still hold the whole way
+    assert {"gs_fleet_list_parts", "gs_asking_bytes", "gs_model_read"} <= set(chain)  # SOURCES still hold the whole way
     assert needed + SYSTEM_BYTES <= int(kconfig()["GOSSAMER_STACK_BYTES"]), chain

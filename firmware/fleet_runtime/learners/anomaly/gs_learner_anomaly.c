@@ -21,6 +21,7 @@ enum {
     ANOMALY_STORE,
     ANOMALY_PARTS
 };
+_Static_assert(ANOMALY_PARTS <= GS_LEARNER_PARTS, "a board has room for all parts");
 
 typedef struct {
     /* Behind the guard. */
@@ -476,8 +477,9 @@ static bool anomaly_follows(const gs_config_t *config)
     return config->model.classes == 3 && gs_load_u32(words + 4 * GS_FLEET_FRONT) == GS_FRONT_VIBRATION;
 }
 
-static size_t anomaly_parts(const gs_config_t *config, size_t parts[ANOMALY_PARTS])
+static size_t anomaly_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[ANOMALY_PARTS])
 {
+    (void)learning;
     parts[ANOMALY_STATE] = sizeof(anomaly_t);
     parts[ANOMALY_SCORES] = sizeof(uint32_t) * config->shard_max;
     parts[ANOMALY_PENDING] = config->row_bytes;
@@ -496,19 +498,17 @@ static size_t anomaly_bytes(const gs_config_t *config, const gs_learning_t *lear
                       config->row_bytes <= ANOMALY_FEATURES_MAX &&
                       (config->model.classes == 2 || anomaly_follows(config)) && config->model.layers == 1 &&
                       gs_model_is_perceptron(&config->model) && gs_machine_sensitivity(config) > 0;
-    return fits && learning->options_bytes >= 4 && gs_drift_read_bound(config, &bound) ? anomaly_parts(config, parts)
-                                                                                       : 0;
+    return fits && learning->options_bytes >= 4 && gs_drift_read_bound(config, &bound)
+               ? anomaly_parts(config, learning, parts)
+               : 0;
 }
 
 static gs_err_t anomaly_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
 {
-    size_t parts[ANOMALY_PARTS];
-    void *at[ANOMALY_PARTS];
+    void *const *at = fleet->parts;
     anomaly_t *own = fleet->state;
     const gs_keep_t *keep = &fleet->keep;
     (void)key;
-    (void)anomaly_parts(fleet->config, parts);
-    gs_parts_place(parts, ANOMALY_PARTS, fleet->state, at);
     own->scores = at[ANOMALY_SCORES];
     own->pending = at[ANOMALY_PENDING];
     fleet->learned.weights = own->layer = at[ANOMALY_LAYER];
@@ -532,6 +532,7 @@ static gs_err_t anomaly_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
 }
 
 const gs_learner_t gs_learner_anomaly = {.bytes = anomaly_bytes,
+                                         .list_parts = anomaly_parts,
                                          .open = anomaly_open,
                                          .work = anomaly_work,
                                          .guess = anomaly_guess,

@@ -31,31 +31,40 @@ typedef struct {
     float range[2];       /* of the scores of the samples that were measured for the owner */
 } examples_t;
 
-enum { EXAMPLES_STATE, EXAMPLES_LEDGER, EXAMPLES_POOL, EXAMPLES_SOLVER, EXAMPLES_TYPED, EXAMPLES_SYNC, EXAMPLES_PARTS };
-
-static size_t list_examples_parts(const gs_config_t *config, const gs_given_t *given, size_t parts[EXAMPLES_PARTS])
-{
-    parts[EXAMPLES_STATE] = sizeof(examples_t);
-    parts[EXAMPLES_LEDGER] = gs_ledger_bytes(config);
-    parts[EXAMPLES_POOL] = gs_pool_bytes(config, given);
-    parts[EXAMPLES_SOLVER] = gs_discriminant_bytes(config, given);
-    parts[EXAMPLES_TYPED] = gs_typed_bytes(given);
-    parts[EXAMPLES_SYNC] = gs_sync_bytes(config);
-    return gs_parts_align(parts, EXAMPLES_PARTS);
-}
+enum {
+    EXAMPLES_STATE,
+    EXAMPLES_LEDGER,
+    EXAMPLES_POOL,
+    EXAMPLES_SOLVER,
+    EXAMPLES_TYPED,
+    EXAMPLES_SYNC,
+    EXAMPLES_SIGNATURES,
+    EXAMPLES_NEAREST,
+    EXAMPLES_PARTS
+};
+_Static_assert(EXAMPLES_PARTS <= GS_LEARNER_PARTS, "a board has room for all parts");
 
 static bool examples_is_nearest(const gs_learning_t *learning)
 {
     return learning->options_bytes == 4 && gs_load_u32(learning->options) == 1;
 }
 
-static size_t examples_signature_bytes(const gs_config_t *config, const gs_learning_t *learning,
-                                       const gs_given_t *given)
+static size_t list_examples_parts(const gs_config_t *config, const gs_learning_t *learning,
+                                  size_t parts[EXAMPLES_PARTS])
 {
-    return learning->has_signatures ? (gs_pool_most(config, given) + 1) * GS_SIGNATURE_BYTES : 0;
+    gs_given_t given;
+    (void)gs_given_load(&given, config);
+    parts[EXAMPLES_STATE] = sizeof(examples_t);
+    parts[EXAMPLES_LEDGER] = gs_ledger_bytes(config);
+    parts[EXAMPLES_POOL] = gs_pool_bytes(config, &given);
+    parts[EXAMPLES_SOLVER] = gs_discriminant_bytes(config, &given);
+    parts[EXAMPLES_TYPED] = gs_typed_bytes(&given);
+    parts[EXAMPLES_SYNC] = gs_sync_bytes(config);
+    parts[EXAMPLES_SIGNATURES] = learning->has_signatures ? (gs_pool_most(config, &given) + 1) * GS_SIGNATURE_BYTES : 0;
+    parts[EXAMPLES_NEAREST] = examples_is_nearest(learning) ? gs_nearest_bytes(config, &given) : 0;
+    return gs_parts_align(parts, EXAMPLES_PARTS);
 }
 
-/* The signatures follow the parts, and then the samples of `nearest`. */
 static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     const gs_model_t *model = &config->model;
@@ -71,8 +80,7 @@ static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *lea
     if (!is_taken || (learning->options_bytes && (!examples_is_nearest(learning) || has_texts))) {
         return 0;
     }
-    return list_examples_parts(config, &given, parts) + examples_signature_bytes(config, learning, &given) +
-           (examples_is_nearest(learning) ? gs_nearest_bytes(config, &given) : 0);
+    return list_examples_parts(config, learning, parts);
 }
 
 /* --- journal and owner ------------------------------------------------------------------------------------------ */
@@ -175,8 +183,7 @@ static void examples_on_evict(void *ctx, uint16_t board, uint8_t label)
 static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
 {
     examples_t *own = fleet->state;
-    size_t parts[EXAMPLES_PARTS];
-    void *at[EXAMPLES_PARTS];
+    void *const *at = fleet->parts;
     size_t names_bytes;
     const gs_ledger_owner_t owner = {.config = fleet->config,
                                      .names = gs_config_block(fleet->config, GS_BLOCK_CLASSES, &names_bytes),
@@ -187,11 +194,8 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
                                      .on_evict = examples_on_evict};
     (void)key;
     (void)gs_given_load(&own->pool.given, fleet->config);
-    const size_t parts_bytes = list_examples_parts(fleet->config, &own->pool.given, parts);
-    const size_t signature_bytes = examples_signature_bytes(fleet->config, &fleet->learning, &own->pool.given);
-    own->signatures = signature_bytes ? (uint8_t *)own + parts_bytes : NULL;
-    own->nearest.rows = examples_is_nearest(&fleet->learning) ? (uint8_t *)own + parts_bytes + signature_bytes : NULL;
-    gs_parts_place(parts, EXAMPLES_PARTS, own, at);
+    own->signatures = fleet->learning.has_signatures ? at[EXAMPLES_SIGNATURES] : NULL;
+    own->nearest.rows = examples_is_nearest(&fleet->learning) ? at[EXAMPLES_NEAREST] : NULL;
     gs_ledger_open(&own->ledger, &owner, &fleet->port.samples, at[EXAMPLES_LEDGER]);
     gs_sync_open(&own->sync, fleet, &own->ledger, at[EXAMPLES_SYNC]);
     own->pool.ledger = &own->ledger;
@@ -552,6 +556,7 @@ static bool examples_has_drafts(gs_fleet_t *fleet)
 }
 
 const gs_learner_t gs_learner_examples = {.bytes = examples_bytes,
+                                          .list_parts = list_examples_parts,
                                           .ledger = examples_ledger,
                                           .has_pending = examples_has_drafts,
                                           .open = examples_open,

@@ -217,6 +217,7 @@ gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
 enum { NETWORK, NODE, COPY, KEEP, PEERS, RANGES, PACER, NETWORK_PARTS };
+_Static_assert(NETWORK_PARTS <= GS_LEARNER_PARTS, "a board has room for all parts");
 
 static size_t list_network_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[NETWORK_PARTS])
 {
@@ -256,9 +257,8 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     const gs_config_t *config = fleet->config;
     const gs_fleet_port_t *port = &fleet->port;
     size_t parts[NETWORK_PARTS];
-    void *at[NETWORK_PARTS];
+    void *const *at = fleet->parts;
     (void)list_network_parts(config, &fleet->learning, parts);
-    gs_parts_place(parts, NETWORK_PARTS, fleet->state, at);
     fleet->peers = at[PEERS];
     fleet->peers_count = UINT32_MAX; /* nothing was told yet */
     fleet->ranges = at[RANGES];
@@ -587,6 +587,7 @@ static gossamer_err_t network_forget(gs_fleet_t *fleet, uint16_t board)
 }
 
 static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
+                                               .list_parts = list_network_parts,
                                                .open = network_open,
                                                .work = network_work,
                                                .guess = network_guess,
@@ -604,6 +605,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .trains = true};
 
 const gs_learner_t gs_learner_network = {.bytes = network_bytes,
+                                         .list_parts = list_network_parts,
                                          .open = network_open,
                                          .work = network_work,
                                          .guess = network_guess,

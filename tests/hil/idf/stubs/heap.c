@@ -1,9 +1,10 @@
 /* The heap, divided as on the chip: an allocation must fit one block.
 
    STUB_RAM: the free bytes of each block of internal RAM, with commas between them. STUB_PSRAM: the bytes of the PSRAM, by
-   default 0; only a program with CONFIG_SPIRAM can allocate them. The port frees nothing. */
+   default 0; only a program with CONFIG_SPIRAM can allocate them. heap_caps_free takes only what heap_caps_aligned_alloc gave. */
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "esp_heap_caps.h"
 #include "esp_psram.h"
@@ -63,7 +64,8 @@ size_t heap_caps_get_largest_free_block(uint32_t caps)
     return most;
 }
 
-static bool take(size_t size, uint32_t caps)
+/* Returns the block, which is beyond PSRAM if none has room. */
+static size_t take(size_t size, uint32_t caps)
 {
     size_t i = 0;
     pthread_mutex_lock(&lock);
@@ -74,7 +76,7 @@ static bool take(size_t size, uint32_t caps)
         blocks[i] -= size;
     }
     pthread_mutex_unlock(&lock);
-    return i <= PSRAM;
+    return i;
 }
 
 bool stub_take_ram(size_t bytes)
@@ -110,10 +112,45 @@ size_t heap_caps_get_minimum_free_size(uint32_t caps)
 
 void *heap_caps_malloc(size_t size, uint32_t caps)
 {
-    return take(size, caps) ? malloc(size) : NULL;
+    return take(size, caps) <= PSRAM ? malloc(size) : NULL;
 }
+
+typedef struct allocation {
+    struct allocation *next;
+    void *memory;
+    size_t size;
+    size_t block;
+} allocation_t;
+
+static allocation_t *allocations;
 
 void *heap_caps_aligned_alloc(size_t alignment, size_t size, uint32_t caps)
 {
-    return take(size, caps) ? aligned_alloc(alignment, (size + alignment - 1) / alignment * alignment) : NULL;
+    const size_t block = take(size, caps);
+    if (block > PSRAM) {
+        return NULL;
+    }
+    void *memory = aligned_alloc(alignment, (size + alignment - 1) / alignment * alignment);
+    memset(memory, 0xA5, size); /* A chip's heap is not zeroed either. */
+    allocation_t *made = malloc(sizeof *made);
+    pthread_mutex_lock(&lock);
+    *made = (allocation_t){allocations, memory, size, block};
+    allocations = made;
+    pthread_mutex_unlock(&lock);
+    return memory;
+}
+
+void heap_caps_free(void *memory)
+{
+    pthread_mutex_lock(&lock);
+    allocation_t **link = &allocations;
+    while ((*link)->memory != memory) {
+        link = &(*link)->next;
+    }
+    allocation_t *found = *link;
+    *link = found->next;
+    blocks[found->block] += found->size;
+    pthread_mutex_unlock(&lock);
+    free(found);
+    free(memory);
 }

@@ -6,9 +6,9 @@
 
 #include "gs_heap.h"
 #include "gs_os.h"
+#include "gs_parts.h"
 
 #define GS_WARN_HEAP_BYTES (20u * 1024) /* Wi-Fi takes a buffer from the heap for every packet. */
-#define GS_WARN_WIFI_BYTES (60u * 1024) /* Its driver takes about this much when it starts. */
 #define GS_WARN_LOST_PERCENT 25u
 #define GS_WARN_PERIOD_S 20u
 #define GS_WARN_PERIOD_WINDOWS 10u /* A period has at least so many windows, so that one gap never counts as many. */
@@ -26,7 +26,7 @@ static inline void gs_warn_of_heap(bool awaits_wifi)
 {
     static bool has_warned;
     const size_t free_bytes = heap_caps_get_free_size(GS_HEAP_INTERNAL);
-    if (!has_warned && free_bytes < GS_WARN_HEAP_BYTES + (awaits_wifi ? GS_WARN_WIFI_BYTES : 0)) {
+    if (!has_warned && free_bytes < GS_WARN_HEAP_BYTES + (awaits_wifi ? GS_PARTS_WIFI_BYTES : 0)) {
         has_warned = true;
         ESP_LOGW("gossamer", "only %u bytes of heap are left%s, so Wi-Fi, BLE and TLS may fail; " GS_WARN_RAM_FIX,
                  (unsigned)free_bytes, awaits_wifi ? " before the radio starts" : "");

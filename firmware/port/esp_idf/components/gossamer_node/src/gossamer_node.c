@@ -187,7 +187,7 @@ static gs_placement_t follow_profile(const gs_config_t *config, uint16_t id, gs_
 
 static void *take_arena(size_t bytes, bool is_external)
 {
-    void *arena = gs_heap_take_arena(bytes, is_external, GS_HEAP_RESERVE_BYTES);
+    void *arena = gs_heap_take_arena(bytes, is_external, GS_HEAP_RESERVE_BYTES, false);
     if (!arena) {
         char what[96];
         (void)snprintf(what, sizeof what, "there is not enough free RAM for %u bytes in one piece", (unsigned)bytes);

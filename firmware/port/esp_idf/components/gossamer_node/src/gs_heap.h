@@ -39,8 +39,9 @@ static inline void *gs_heap_take(size_t bytes, bool is_external)
 }
 
 /* Allocate the memory of a node or board; NULL: there is not so much. Internal RAM is several times as fast as PSRAM, but
-   it is several blocks, so the largest decides. Any PSRAM, declared or not, is also preferred to using up the reserve. */
-static inline void *gs_heap_take_arena(size_t bytes, bool is_external, size_t reserve_bytes)
+   it is several blocks, so the largest decides. Any PSRAM, declared or not, is also preferred to using up the reserve.
+   A failure is logged unless the caller can divide its memory. */
+static inline void *gs_heap_take_arena(size_t bytes, bool is_external, size_t reserve_bytes, bool can_divide)
 {
     if (is_external) {
         return gs_heap_take(bytes, true);
@@ -53,7 +54,7 @@ static inline void *gs_heap_take_arena(size_t bytes, bool is_external, size_t re
     }
     void *external = gs_heap_take(bytes, true);
     memory = external ? external : gs_heap_take(bytes, false);
-    if (external || !memory) {
+    if (external || (!memory && !can_divide)) {
         ESP_LOGW("gossamer",
                  "%u bytes are needed in one piece; the internal RAM has %u free, at most %u in one block%s",
                  (unsigned)bytes, (unsigned)free_bytes, (unsigned)block_bytes,

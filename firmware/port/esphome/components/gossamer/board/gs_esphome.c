@@ -4,8 +4,13 @@
 
 #include "gs_bytes.h"
 #include "gs_fleet_internal.h"
+#include "gs_parts.h"
 #include "gs_psa.h"
 #include "gs_region.h"
+
+#ifdef ESP_PLATFORM
+#include "esp_heap_caps.h"
+#endif
 
 #define ALIGNMENT 16u
 
@@ -54,9 +59,37 @@ static bool open_journal(void)
            gs_log_mount(&journal, &region, &owner, NULL) == GS_OK;
 }
 
+#ifdef ESP_PLATFORM
+
+#define INTERNAL_RAM (MALLOC_CAP_INTERNAL | MALLOC_CAP_8BIT)
+
+static void *take_internal(size_t bytes)
+{
+    return heap_caps_aligned_alloc(ALIGNMENT, bytes, INTERNAL_RAM);
+}
+
+/* ESPHome starts Wi-Fi after this component. */
+static bool allocate_parts(gs_fleet_parts_t *parts)
+{
+    const gs_parts_heap_t heap = {take_internal, heap_caps_free, heap_caps_get_free_size(INTERNAL_RAM)};
+    return gs_parts_allocate(parts, &heap, GS_PARTS_WIFI_BYTES);
+}
+
+#else
+
+/* A PC's heap has no regions. */
+static bool allocate_parts(gs_fleet_parts_t *parts)
+{
+    (void)parts;
+    return false;
+}
+
+#endif
+
 const char *gs_esphome_open(const gs_esphome_config_t *config)
 {
     uint32_t bad_word;
+    gs_fleet_parts_t parts = {0};
     given = *config;
     gs_fleet_port_t port = {.ctx = given.ctx,
                             .now_ms = given.now_ms,
@@ -66,20 +99,22 @@ const char *gs_esphome_open(const gs_esphome_config_t *config)
                             .show_trigger = on_trigger,
                             .backbone = given.backbone,
                             .aead = gs_psa_aead,
-                            .broadcasts = true};
+                            .broadcasts = true,
+                            .parts = &parts};
     memcpy(port.nonce, given.nonce, sizeof port.nonce);
     if (!gs_region_open(given.files, GS_REGION_SAMPLES, &port.samples) || (given.has_journal && !open_journal())) {
         return GS_REGION_MISSING;
     }
-    const size_t bytes = gs_fleet_bytes(given.image, given.image_len, &bad_word);
+    const size_t bytes = gs_fleet_list_parts(GS_COORDINATOR, given.image, given.image_len, &bad_word, &parts);
     if (!bytes) {
         return gs_err_text(GS_ERR_CONFIG);
     }
     uint8_t *memory = given.allocate(given.ctx, bytes + ALIGNMENT - 1);
-    if (!memory) {
+    if (memory) {
+        memory += -(uintptr_t)memory % ALIGNMENT;
+    } else if (!allocate_parts(&parts)) {
         return "there is not enough free RAM; lower `keep`, or add `psram:`";
     }
-    memory += -(uintptr_t)memory % ALIGNMENT;
     const gs_err_t err = gs_fleet_init(&fleet, given.id, given.key, &port, given.image, given.image_len, memory, bytes);
     return err ? gs_err_text(err) : NULL;
 }

@@ -1,0 +1,120 @@
+"""Tell which chips have the RAM for a sketch's fleet, and how many stored samples fit all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from gossamer.codegen import CLASSIC_BLOCK_BYTES
+from gossamer.errors import GossamerError
+from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, Fleet, load_fleet
+from gossamer.fleet._building.fit import board_parts, check_backbone
+from gossamer.fleet._building.given import image_of
+from gossamer.fleet.image import scaling_of
+from gossamer.native import BuildError
+
+# The free blocks that a board can count on once Wi-Fi runs; smaller ones remain for Wi-Fi's packets. The classic chip's
+# regions have 113,840 and 15,072 bytes, and the heap turns to them last. The C3 has one of 116,496 bytes, and a third
+# of another is estimated to be left. Source: ESP-IDF's components/heap/port/*/memory_layout.c.
+_CLASSIC: Final = (CLASSIC_BLOCK_BYTES, 14_000)
+_BLOCKS: Final = {
+    "an ESP32-S3": (BLOCK_BYTES_WITH_WIFI,),
+    "a C3": (114_000, 20_000),
+    "a classic ESP32": _CLASSIC,
+}
+_KEEP_STEP: Final = 10
+_ADVISED_PER_CLASS: Final = 5  # A class needs about so many lessons.
+_CHOSEN_PER_CLASS: Final = 10
+_CHOSEN_MIN: Final = 50
+
+
+@dataclass(frozen=True)
+class ChipMemory:
+    """A fleet with its image. `image_with` returns the image for another `fleet.keep`, or raises GossamerError."""
+
+    fleet: Fleet
+    image: bytes
+    image_with: Callable[[int], bytes]
+
+    @classmethod
+    def of(cls, fleet: Fleet, image: bytes | None = None) -> ChipMemory:
+        """Describe a fleet whose file can be read again. Raises GossamerError."""
+        built = image or image_of(fleet, {}, None, lambda _: None)
+
+        def image_with(keep: int) -> bytes:
+            smaller = load_fleet(fleet.path, [*fleet.overrides, f"fleet.keep={keep}"])
+            return image_of(smaller, {}, scaling_of(built), lambda _: None)
+
+        return cls(fleet, built, image_with)
+
+    def choose_keep(self, least: int = 0) -> int:
+        """Return a `keep` of at least `least` that fits all chips, or the present one if that would cost too much.
+
+        One block is preferred, which leaves the others to the sketch and to later releases.
+        """
+        least = max(least, _CHOSEN_MIN, _CHOSEN_PER_CLASS * self.fleet.rules.network.classes)
+        try:
+            return self._most_samples((_CLASSIC[0], 0), least) or self._most_samples(_CLASSIC, least) or self._keep
+        except BuildError:
+            return self._keep
+
+    def notes(self) -> Iterator[str]:
+        """Yield a note with the chips that fit and the cheapest remedy, unless all of them fit."""
+        try:
+            needed_bytes = sum(board_parts(self.image)) + check_backbone(self.fleet)[0]
+        except BuildError:
+            yield "note: without a C compiler, it is unknown whether the fleet fits the RAM of a classic ESP32"
+            return
+        fitting = [chip for chip, blocks in _BLOCKS.items() if self._fits(self.image, blocks)]
+        if others := [chip for chip in _BLOCKS if chip not in fitting]:
+            fits = f"fits {' and '.join(fitting)}, but not" if fitting else "may not fit"
+            yield (
+                f"note: a board needs {needed_bytes:,} bytes of RAM, which {fits} {' or '.join(others)}; "
+                f"use a board with PSRAM, or {self._remedy()}"
+            )
+
+    @property
+    def _keep(self) -> int:
+        return self.fleet.own.keep
+
+    def _fits(self, image: bytes, blocks: Sequence[int]) -> bool:
+        """Place the parts as gs_parts.h does. A backbone's static arena shortens the last block."""
+        free = [*blocks[:-1], blocks[-1] - check_backbone(self.fleet)[0]]
+        parts = sorted(board_parts(image), reverse=True)
+        for part in parts:
+            place = next((place for place, size in enumerate(free) if part <= size), None)
+            if place is None:
+                return False
+            free[place] -= part
+        return bool(parts)
+
+    def _most_samples(self, blocks: Sequence[int], least: int) -> int | None:
+        """Return the present `keep` if it fits, or else the greatest round one from `least` on that does."""
+
+        def fits(keep: int) -> bool:
+            try:
+                return self._fits(self.image_with(keep), blocks)
+            except GossamerError:  # The fleet's other options may need more samples.
+                return False
+
+        if self._fits(self.image, blocks):
+            return self._keep
+        keeps = range(least + -least % _KEEP_STEP, self._keep, _KEEP_STEP)
+        if not keeps or not fits(keeps[0]):
+            return None
+        while len(keeps) > 1:
+            middle = len(keeps) // 2
+            keeps = keeps[middle:] if fits(keeps[middle]) else keeps[:middle]
+        return keeps[0]
+
+    def _remedy(self) -> str:
+        """Prefer storing fewer samples, which keeps the network and its starting weights."""
+        keep = self._most_samples(_CLASSIC, _ADVISED_PER_CLASS * self.fleet.rules.network.classes)
+        if keep and keep < self._keep:
+            return f"set keep = {keep} under [fleet]"
+        if self.fleet.rules.model.weights is None:
+            return "choose a smaller model and a lower fleet.keep"
+        if self.fleet.own.features is None:
+            return "run `gossamer new` again with --network narrow, or with fewer channels (--column -NAME)"
+        return "run `gossamer new` again with fewer features (--column -NAME), or from a run with a smaller model"
