@@ -111,7 +111,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        version: [3.1.3, 3.3.11]
+        version: [3.1.3, 3.3.11, 4.0.0]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

@@ -5,7 +5,7 @@
 #include "gs_fleet.h"
 
 /* The parts leave at least so much of the heap, for the stacks of the board's later tasks and for Wi-Fi's packets. */
-#define GS_PARTS_SPARE_BYTES (12u * 1024)
+#define GS_PARTS_SPARE_BYTES (8u * 1024)
 #define GS_PARTS_WIFI_BYTES (60u * 1024) /* Its driver takes about this much when it starts. */
 
 typedef struct {

@@ -1,7 +1,7 @@
 """State how much of an ESP32-S3's RAM and flash a program leaves for a node or a fleet (docs/hardware/profiles.md).
 
-The internal RAM is several blocks, and a board takes its memory in one piece. So the largest free block decides whether
-it starts, and Gossamer warns above that. It refuses only what exceeds the sum of all blocks, because an application
+The internal RAM is several blocks, and a board takes its memory in one piece if it can. Only the largest free block
+is certain, so Gossamer warns above that. It refuses only what exceeds the sum of all blocks, because an application
 that is leaner than the starters has more room.
 """
 

@@ -50,6 +50,9 @@ S3: Final = {
 }
 # A C3 has no unit for floats. Its step has 900 weights (benchmarks/chips.py), and its window 7.8 million instructions.
 C3: Final = {"cores": 1, "step_us": 25_000, "window_us": 49_000}
+# The free blocks of a classic ESP32, in the order in which its heap uses them: what is left of DRAM, and the regions at
+# 0x3FFE0440 and 0x3FFE4350 (ESP-IDF's heap/port/esp32/memory_layout.c). The last stands for the DRAM that Wi-Fi takes.
+CLASSIC_RAM: Final = {"STUB_RAM": "27000,15000,110580,50000"}
 _POWER_ON: Final = 1  # of esp_reset_reason_t
 _FIELDS: Final = re.findall(r"int64_t (\w+);", (Path(__file__).parent / "core/chip.h").read_text("utf-8"))
 

@@ -61,15 +61,22 @@ def test_the_microphones_pins_are_refused_on_another_chip(tmp_path: Path) -> Non
     assert "Write those of your board" in error
 
 
-@pytest.mark.parametrize(("keep", "advised"), [(720, 540), (1000, 500)])
-def test_the_advised_number_of_samples_fits_a_classic_chip(
-    keep: int, advised: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize(
+    ("keep", "verdict"),
+    [
+        (800, "fits an ESP32-S3 and a C3, but is too much for a classic ESP32 beside"),
+        (1600, "fits an ESP32-S3, but is too much for a C3 or a classic ESP32 beside"),
+        (2400, "which is too much for an ESP32-S3 or a C3 or a classic ESP32 beside"),
+    ],
+)
+def test_the_advised_number_of_samples_is_the_greatest_that_fits_a_classic_chip(
+    keep: int, verdict: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     write_library(tmp_path, WIDE, "--set", f"fleet.keep={keep}")
-    assert f"with PSRAM, or set keep = {advised} under [fleet]" in capsys.readouterr().out
+    (advised,) = re.findall(rf"{verdict} .* with PSRAM, or set keep = (\d+) under \[fleet\]", capsys.readouterr().out)
     write_library(tmp_path, WIDE + f"keep = {advised}\n", "--replace")
     assert "classic" not in capsys.readouterr().out
-    assert board_sizes((tmp_path / "out/experiment.bin").read_bytes())[0] <= 110_580
+    assert 115_000 < board_sizes((tmp_path / "out/experiment.bin").read_bytes())[0] <= 116_000
 
 
 def test_fewer_samples_are_not_advised_in_vain(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,7 +12,7 @@ import pytest
 from numpy.typing import NDArray
 
 from gossamer.cli import main
-from tests.arduino.boards import DEFAULT_SCHEME, FILE_SYSTEMS, FILES, Board
+from tests.arduino.boards import CLASSIC_RAM, DEFAULT_SCHEME, FILE_SYSTEMS, FILES, Board
 from tests.arduino.building import HERE, build, build_with_arduino, example, needs_core
 from tests.arduino.fleets import LESSONS, PLANTS, write_library, write_light_library
 from tests.arduino.room import Room
@@ -128,12 +128,12 @@ def test_gestures_start_in_a_classic_chips_memory_with_psram_or_narrow_or_blank(
         assert main(["fleet", "build", str(project / "fleet.toml"), "--package=arduino", "-o", str(library)]) == 0
         return build(library, example(library), "ESP32")
 
-    board, classic = room.plug(level=1, wifi_bytes=0), {"STUB_RAM": "60000,110580,100000"}
+    board, classic = room.plug(level=1), CLASSIC_RAM
     program = example_of("--network=wide")
-    (noted,) = re.findall(r"needs ([\d,]+) bytes of RAM in one block.*PSRAM.*--network narrow", capsys.readouterr().out)
+    (noted,) = re.findall(r"needs ([\d,]+) bytes of RAM.*classic.*PSRAM.*--network narrow", capsys.readouterr().out)
     board.upload(program, classic)
     board.wait_for("not enough free RAM")
-    assert f"{noted.replace(',', '')} bytes are needed in one piece" in board.said and "PSRAM" in board.said
+    assert f"{noted.replace(',', '')} bytes are needed in pieces" in board.said and "PSRAM" in board.said
     board.upload(program, classic | {"STUB_PSRAM": "4000000"})
     board.wait_for("stored samples")
 

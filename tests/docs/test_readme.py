@@ -50,7 +50,7 @@ def test_the_demo_ends_with_the_shown_summary(clone):
     assert len(done.stdout.splitlines()) <= 40  # This leaves ten lines for the set-up.
     log = (clone / "runs/demo.log").read_text("utf-8")
     assert "over ESP-NOW" in log and "equal to the portable C and tflite-micro on the emulated chip" in log
-    assert not re.findall("warning:|are idealized|wear the flash", log)
+    assert not re.findall("warning:|too much for|are idealized|wear the flash", log)
     for file in "demo.html", "demo-model/digits.c", "demo-library/examples/Learn/Learn.ino":
         assert (clone / "runs" / file).is_file()
 

@@ -12,7 +12,7 @@
 #include "gs_config.h"
 
 #define GS_GREETING_BYTES 152u /* With so many from the learner, a greeting still fits one packet of ESP-NOW. */
-#define GS_LEARNER_PARTS 8u    /* the most parts of a learner's memory */
+#define GS_LEARNER_PARTS 13u   /* the most parts of a learner's memory */
 
 typedef struct gs_fleet gs_fleet_t;
 

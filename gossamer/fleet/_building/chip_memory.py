@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
@@ -14,13 +14,22 @@ from gossamer.fleet._building.given import image_of
 from gossamer.fleet.image import scaling_of
 from gossamer.native import BuildError
 
-# The free blocks that a board can count on once Wi-Fi runs; smaller ones remain for Wi-Fi's packets. The classic chip's
-# regions have 113,840 and 15,072 bytes, and the heap turns to them last. The C3 has one of 116,496 bytes, and a third
-# of another is estimated to be left. Source: ESP-IDF's components/heap/port/*/memory_layout.c.
-_CLASSIC: Final = (CLASSIC_BLOCK_BYTES, 14_000)
-_BLOCKS: Final = {
-    "an ESP32-S3": (BLOCK_BYTES_WITH_WIFI,),
-    "a C3": (114_000, 20_000),
+
+@dataclass(frozen=True)
+class _Heap:
+    """The free blocks of a chip whose Wi-Fi runs, and how much of them a board can take without starving Wi-Fi."""
+
+    blocks_bytes: tuple[int, ...]
+    total_bytes: int
+
+
+# The classic chip has regions of 113,840 and 15,072 bytes that the heap uses last, and the C3 one of 116,496.
+# Source: ESP-IDF's components/heap/port/*/memory_layout.c. The totals and the C3's second block are estimates.
+_CLASSIC: Final = _Heap((CLASSIC_BLOCK_BYTES, 14_000), 116_000)
+_CLASSIC_BLOCK: Final = _Heap((CLASSIC_BLOCK_BYTES,), CLASSIC_BLOCK_BYTES)
+_HEAPS: Final = {
+    "an ESP32-S3": _Heap((BLOCK_BYTES_WITH_WIFI,), BLOCK_BYTES_WITH_WIFI),
+    "a C3": _Heap((114_000, 20_000), 134_000),
     "a classic ESP32": _CLASSIC,
 }
 _KEEP_STEP: Final = 10
@@ -55,7 +64,7 @@ class ChipMemory:
         """
         least = max(least, _CHOSEN_MIN, _CHOSEN_PER_CLASS * self.fleet.rules.network.classes)
         try:
-            return self._most_samples((_CLASSIC[0], 0), least) or self._most_samples(_CLASSIC, least) or self._keep
+            return self._most_samples(_CLASSIC_BLOCK, least) or self._most_samples(_CLASSIC, least) or self._keep
         except BuildError:
             return self._keep
 
@@ -66,39 +75,39 @@ class ChipMemory:
         except BuildError:
             yield "note: without a C compiler, it is unknown whether the fleet fits the RAM of a classic ESP32"
             return
-        fitting = [chip for chip, blocks in _BLOCKS.items() if self._fits(self.image, blocks)]
-        if others := [chip for chip in _BLOCKS if chip not in fitting]:
-            fits = f"fits {' and '.join(fitting)}, but not" if fitting else "may not fit"
+        fitting = [chip for chip, heap in _HEAPS.items() if self._fits(self.image, heap)]
+        if others := [chip for chip in _HEAPS if chip not in fitting]:
+            fits = f"fits {' and '.join(fitting)}, but " if fitting else ""
             yield (
-                f"note: a board needs {needed_bytes:,} bytes of RAM, which {fits} {' or '.join(others)}; "
-                f"use a board with PSRAM, or {self._remedy()}"
+                f"note: a board needs {needed_bytes:,} bytes of RAM, which {fits}is too much for {' or '.join(others)} "
+                f"beside Wi-Fi; use a board with PSRAM, or {self._remedy()}"
             )
 
     @property
     def _keep(self) -> int:
         return self.fleet.own.keep
 
-    def _fits(self, image: bytes, blocks: Sequence[int]) -> bool:
-        """Place the parts as gs_parts.h does. A backbone's static arena shortens the last block."""
-        free = [*blocks[:-1], blocks[-1] - check_backbone(self.fleet)[0]]
+    def _fits(self, image: bytes, heap: _Heap) -> bool:
+        """Place the parts as gs_parts.h does, beside a backbone's static arena."""
+        free = list(heap.blocks_bytes)
         parts = sorted(board_parts(image), reverse=True)
         for part in parts:
             place = next((place for place, size in enumerate(free) if part <= size), None)
             if place is None:
                 return False
             free[place] -= part
-        return bool(parts)
+        return 0 < sum(parts) <= heap.total_bytes - check_backbone(self.fleet)[0]
 
-    def _most_samples(self, blocks: Sequence[int], least: int) -> int | None:
+    def _most_samples(self, heap: _Heap, least: int) -> int | None:
         """Return the present `keep` if it fits, or else the greatest round one from `least` on that does."""
 
         def fits(keep: int) -> bool:
             try:
-                return self._fits(self.image_with(keep), blocks)
+                return self._fits(self.image_with(keep), heap)
             except GossamerError:  # The fleet's other options may need more samples.
                 return False
 
-        if self._fits(self.image, blocks):
+        if self._fits(self.image, heap):
             return self._keep
         keeps = range(least + -least % _KEEP_STEP, self._keep, _KEEP_STEP)
         if not keeps or not fits(keeps[0]):

@@ -112,7 +112,7 @@ def test_a_fleet_that_fits_no_block_uses_undeclared_psram_or_says_why_it_cannot_
     radio_board: Path, tmp_path: Path
 ) -> None:
     board = fleet_board(tmp_path, radio_board, "fleet.keep=1024")
-    divided = {"TEACHES": "1", "STUB_AIR": str(tmp_path / "air"), "STUB_RAM": ",".join(["30000"] * 7)}
+    divided = {"TEACHES": "1", "STUB_AIR": str(tmp_path / "air"), "STUB_RAM": ",".join(["25000"] * 7)}
     with_psram = divided | {"STUB_PSRAM": R2["STUB_PSRAM"]}
     sizes = r"(\d+) bytes are needed .* (\d+) free, at most (\d+) in one block"
     with ExitStack() as stack:
@@ -120,7 +120,7 @@ def test_a_fleet_that_fits_no_block_uses_undeclared_psram_or_says_why_it_cannot_
         board.start(divided)
         until(lambda: "not enough free RAM" in board.said)
         needed, free, block = map(int, re.findall(sizes, board.said)[0])
-        assert block == 30_000 < needed < free - 32_768
+        assert block == 25_000 < needed < free - 32_768
         board.cut()
         board.start(with_psram)
         until(lambda: KNOWS in board.said, 90)
@@ -131,8 +131,15 @@ def test_a_fleet_that_fits_no_block_uses_undeclared_psram_or_says_why_it_cannot_
         assert int(re.findall(sizes, board.said)[-1][2]) > needed
 
 
-def test_a_release_with_a_layer_above_the_largest_block_is_accepted(radio_board: Path, tmp_path: Path) -> None:
-    board, out = fleet_board(tmp_path, radio_board, "train.lr=0.04"), tmp_path / "out"
+@pytest.mark.parametrize(
+    ("option", "ram"),
+    [("train.lr=0.04", {}), ("fleet.keep=1024", {"STUB_RAM": ",".join(["30000"] * 7)})],  # 38 kB need two blocks.
+    ids=["whole", "divided"],
+)
+def test_a_release_with_a_layer_above_the_largest_block_is_accepted(
+    option: str, ram: dict[str, str], radio_board: Path, tmp_path: Path
+) -> None:
+    board, out = fleet_board(tmp_path, radio_board, option), tmp_path / "out"
     parcel = Parcel(2, (out / "experiment.bin").read_bytes(), random.Random(0).randbytes(362_752))
     ticket = OwnerKey.read(out / "owner.key").ticket(parcel, is_open=True, judge=0)
     with (board.folder / "flash.bin").open("r+b") as flash:
@@ -140,10 +147,10 @@ def test_a_release_with_a_layer_above_the_largest_block_is_accepted(radio_board:
         flash.write((out / "identity-0.bin").read_bytes())
         flash.seek(EXPERIMENT_AT + 0x80000)
         flash.write(ticket.ljust(4096, b"\xff") + parcel.content)
-    environment = {"STUB_AIR": str(tmp_path / "air")}
+    environment = {"STUB_AIR": str(tmp_path / "air")} | ram
     with ExitStack() as stack:
         stack.callback(board.cut)
         assert board.start(environment).wait(30) == RESTARTED, board.said
         board.start(environment)
-        until(lambda: "running release 2" in board.said)
+        until(lambda: "board 0 runs" in board.said.partition("running release 2")[2])
     assert "accepted" in board.said and "numbers without noise" not in board.said

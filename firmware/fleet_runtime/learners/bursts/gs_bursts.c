@@ -265,7 +265,7 @@ static void bursts_end_round(gs_fleet_t *fleet)
     }
 }
 
-const gs_pacer_t gs_pacer_bursts = {.bytes = gs_bursts_bytes,
+const gs_pacer_t gs_pacer_bursts = {.list_parts = gs_bursts_list_parts,
                                     .place = gs_bursts_place,
                                     .on_record = gs_bursts_on_record,
                                     .needs_record = gs_bursts_needs_record,

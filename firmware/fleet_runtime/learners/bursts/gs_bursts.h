@@ -442,8 +442,8 @@ void gs_rounds_include_late_tallies(gs_fleet_t *fleet);
 /* --- gs_bursts_records.c ---------------------------------------------------------------------------------------- */
 
 /* These are as in gs_pacer_t. */
-size_t gs_bursts_bytes(const gs_config_t *config, const gs_learning_t *learning);
-void gs_bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log);
+bool gs_bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t *parts);
+void gs_bursts_place(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log);
 void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
 bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
 

@@ -12,6 +12,7 @@ enum {
     BURSTS_LOG,
     BURSTS_PARTS
 };
+_Static_assert(BURSTS_PARTS <= GS_PACER_PARTS, "a network has room for all parts");
 
 /* Of the longest record, or 0 if that fits the store's buffer. */
 static size_t bursts_record_bytes(const gs_config_t *config, const gs_learning_t *learning)
@@ -22,8 +23,15 @@ static size_t bursts_record_bytes(const gs_config_t *config, const gs_learning_t
     return bytes > GS_KEEP_NOTE_BYTES ? bytes : 0;
 }
 
-static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
+bool gs_bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t *parts)
 {
+    size_t names_bytes;
+    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
+    const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
+                          gs_bursts_message_bytes(config, learning) <= gs_bursts_room(config);
+    if (!is_taken) {
+        return false;
+    }
     parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
     parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
     parts[BURSTS_SOURCES] = config->bursts.has_means ? 0 : sizeof(gs_sources_t) * config->model.classes;
@@ -31,27 +39,13 @@ static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *
     parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
     parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;
     parts[BURSTS_LOG] = bursts_record_bytes(config, learning);
-    return gs_parts_align(parts, BURSTS_PARTS);
+    return true;
 }
 
-size_t gs_bursts_bytes(const gs_config_t *config, const gs_learning_t *learning)
-{
-    size_t parts[BURSTS_PARTS];
-    size_t names_bytes;
-    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
-    const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
-                          gs_bursts_message_bytes(config, learning) <= gs_bursts_room(config);
-    return is_taken ? bursts_list_parts(config, learning, parts) : 0;
-}
-
-void gs_bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
+void gs_bursts_place(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_bursts_radio_t *radio = &bursts->radio;
-    size_t parts[BURSTS_PARTS];
-    void *at[BURSTS_PARTS];
-    (void)bursts_list_parts(fleet->config, &fleet->learning, parts);
-    gs_parts_place(parts, BURSTS_PARTS, bursts, at);
     gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
     gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
     gs_seal_derive_key(fleet, radio->key);

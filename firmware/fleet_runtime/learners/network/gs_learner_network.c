@@ -216,7 +216,7 @@ gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, 
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { NETWORK, NODE, COPY, KEEP, PEERS, RANGES, PACER, NETWORK_PARTS };
+enum { NETWORK, NODE, COPY, KEEP, PEERS, RANGES, PACER, NETWORK_PARTS = PACER + GS_PACER_PARTS };
 _Static_assert(NETWORK_PARTS <= GS_LEARNER_PARTS, "a board has room for all parts");
 
 static size_t list_network_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[NETWORK_PARTS])
@@ -227,8 +227,8 @@ static size_t list_network_parts(const gs_config_t *config, const gs_learning_t 
     parts[KEEP] = gs_keep_bytes(config);
     parts[PEERS] = 2 + 2 * (size_t)config->peers_max;
     parts[RANGES] = 2 * sizeof(float) * config->model.layers;
-    parts[PACER] = pacer_of(config)->bytes(config, learning);
-    return parts[PACER] ? gs_parts_align(parts, NETWORK_PARTS) : 0;
+    memset(parts + PACER, 0, GS_PACER_PARTS * sizeof *parts);
+    return pacer_of(config)->list_parts(config, learning, parts + PACER) ? gs_parts_align(parts, NETWORK_PARTS) : 0;
 }
 
 static size_t network_bytes(const gs_config_t *config, const gs_learning_t *learning)
@@ -283,7 +283,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     gs_network_of(fleet)->first_crc = gs_answers_crc(fleet);
     gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record};
     gs_network_of(fleet)->pacer = at[PACER];
-    pacer_of(config)->place(fleet, &guest.owner);
+    pacer_of(config)->place(fleet, at + PACER, &guest.owner);
     err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP], guest);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
     read_numbers(fleet);

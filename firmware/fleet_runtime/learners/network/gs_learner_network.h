@@ -16,12 +16,14 @@ enum {
     GS_RECORD_CORRECTIONS
 };
 
+#define GS_PACER_PARTS 7u
+
 /* All of these are called in the learning task, and only `carry` and `meet` may be NULL. */
 typedef struct {
-    /* Return the bytes of memory that the pacer needs, or 0 if it refuses the image. */
-    size_t (*bytes)(const gs_config_t *config, const gs_learning_t *learning);
-    /* Lay out that memory before the flash is read, and give the log room for long records. */
-    void (*place)(gs_fleet_t *fleet, gs_log_owner_t *log);
+    /* Write the bytes of up to GS_PACER_PARTS parts of memory, its state first. Returns false if it refuses the image. */
+    bool (*list_parts)(const gs_config_t *config, const gs_learning_t *learning, size_t *parts);
+    /* Take those parts before the flash is read, and give the log room for long records. */
+    void (*place)(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log);
     void (*on_record)(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
     bool (*needs_record)(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
     /* Take over what an image with another model has left, before the flash gets the stamp of this one. */

@@ -5,17 +5,19 @@
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-static size_t periodic_bytes(const gs_config_t *config, const gs_learning_t *learning)
+static bool periodic_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t *parts)
 {
     const size_t classes = config->model.classes;
     (void)learning;
-    return sizeof(gs_periodic_t) + config->peers_max * (sizeof(gs_periodic_neighbour_t) + classes) + classes;
+    parts[0] = sizeof(gs_periodic_t) + config->peers_max * (sizeof(gs_periodic_neighbour_t) + classes) + classes;
+    return true;
 }
 
-static void periodic_place(gs_fleet_t *fleet, gs_log_owner_t *log)
+static void periodic_place(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log)
 {
     gs_periodic_t *pacer = gs_periodic_of(fleet);
     const gs_config_t *config = fleet->config;
+    (void)at;
     (void)log;
     pacer->hops = memset(pacer->neighbours + config->peers_max, GS_PERIODIC_NEVER, config->model.classes);
     for (uint32_t i = 0; i < config->peers_max; ++i) {
@@ -298,7 +300,7 @@ static void periodic_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
     fleet->port.send(fleet->port.ctx, frame, len);
 }
 
-const gs_pacer_t gs_pacer_periodic = {.bytes = periodic_bytes,
+const gs_pacer_t gs_pacer_periodic = {.list_parts = periodic_list_parts,
                                       .place = periodic_place,
                                       .on_record = periodic_on_record,
                                       .needs_record = periodic_needs_record,

@@ -1,0 +1,72 @@
+"""`gossamer new` stores fewer samples where that fits a project into a classic ESP32, and else names the chips."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from gossamer._new.chips import fit_chips
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet import board_sizes, image_of
+
+pytestmark = pytest.mark.long
+
+CLASSIC_BLOCK_BYTES = 110_580
+NOTE = r"boards store (\d+) samples.*classic ESP32.*keep = (\d+)"
+
+
+def size_of(file: Path) -> tuple[int, int]:
+    fleet = load_fleet(file)
+    return fleet.own.keep, board_sizes(image_of(fleet, {}))[0]
+
+
+def write_fleet(folder: Path, classes: int, hidden: int, keep: int) -> Path:
+    names = [f"c{label}" for label in range(classes)]
+    fleet = f"[fleet]\nclasses = {names}\nfeatures = 64\nranges = [[0, 1]]\nkeep = {keep}\n"
+    (folder / "k.toml").write_text(f'name = "k"\n{fleet}[model]\nlayers = [64, {hidden}, {classes}]\n')
+    return folder / "k.toml"
+
+
+def test_keep_is_lowered_to_the_most_that_fits_one_block(tmp_path: Path) -> None:
+    file = write_fleet(tmp_path, 4, 32, 600)
+    (note,) = fit_chips(file)
+    keep, needed = size_of(file)
+    assert re.findall(NOTE, note) == [(str(keep), "600")] and CLASSIC_BLOCK_BYTES - 1500 < needed <= CLASSIC_BLOCK_BYTES
+    assert fit_chips(file) == [] and size_of(file)[0] == keep
+
+
+def test_lessons_that_must_stay_are_kept_in_two_blocks_or_the_remedy_is_named(tmp_path: Path) -> None:
+    file = write_fleet(tmp_path, 4, 32, 600)
+    (note,) = fit_chips(file, 500)
+    assert size_of(file)[0] == 600 and "fits an ESP32-S3 and a C3" in note
+    fit_chips(file, 401)
+    keep, needed = size_of(file)
+    assert f"set keep = {keep} " in note and keep > 401 and needed > CLASSIC_BLOCK_BYTES
+
+
+@pytest.mark.parametrize(("classes", "hidden", "advised"), [(10, 40, range(50, 100)), (2, 54, range(10, 50))])
+def test_too_few_samples_are_only_advised(classes: int, hidden: int, advised: range, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path, classes, hidden, 200)
+    (note,) = fit_chips(file)
+    assert size_of(file)[0] == 200 and int(re.findall(r"set keep = (\d+)", note)[0]) in advised
+
+
+def test_a_project_of_the_demos_run_fits_and_a_blank_one_keeps_its_lessons(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    demo = str(Path(__file__).parents[2] / "examples/demo.toml")
+    assert main(["run", demo, "--set=experiment.rounds=1", "--engine=numpy", f"--out={tmp_path / 'run'}"]) == 0
+
+    def last_lines(name: str, *options: str) -> str:
+        assert main(["new", str(tmp_path / name), "--from=arduino", str(tmp_path / "run"), *options]) == 0
+        return "\n".join(capsys.readouterr().out.partition("\nnext:")[0].splitlines()[-2:])
+
+    ((kept, wanted),) = re.findall(NOTE, last_lines("given"))
+    keep, needed = size_of(tmp_path / "given/fleet.toml")
+    assert 100 <= keep == int(kept) < int(wanted) and needed <= CLASSIC_BLOCK_BYTES
+    assert len((tmp_path / "given/data/board_0.csv").read_text().splitlines()) < keep
+    assert "too much for a" in last_lines("blank", "--blank")
+    assert size_of(tmp_path / "blank/fleet.toml")[0] == int(wanted)
