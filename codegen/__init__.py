@@ -35,7 +35,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._labels import Classes, detected_classes, find_classes, last_operator
     from gossamer.codegen._literals import c_string, real
     from gossamer.codegen._output import WEIGHTS_SUFFIX, refuse_foreign, write_all
-    from gossamer.codegen._package._room import CLASSIC_BLOCK_BYTES, classic_notes, room_warnings
+    from gossamer.codegen._package._room import classic_notes, room_warnings
     from gossamer.codegen._package.folder import namesakes, write_package, written_before
     from gossamer.codegen._package.kinds import (
         LIBRARY_HEADERS,

@@ -4,6 +4,7 @@
 
 #include "gs_bytes.h"
 #include "gs_fleet.h"
+#include "gs_parts.h"
 
 #define GS_HERE_MS GS_GOSSIP_REST_MS /* from one HERE to the next */
 #define GS_GONE_MS (5u * GS_HERE_MS) /* after which a silent board has left */

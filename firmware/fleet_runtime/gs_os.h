@@ -3,6 +3,7 @@
 #define GS_OS_H
 
 #include "gs_fleet.h"
+#include "gs_parts.h"
 #include "updates/gs_release.h"
 
 /* What a port plays in place of a microphone or a camera: readings or a picture; with neither, a gap. */

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from gossamer.codegen import CLASSIC_BLOCK_BYTES
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, Fleet, load_fleet
 from gossamer.fleet._building.fit import board_parts, check_backbone
@@ -25,8 +24,8 @@ class _Heap:
 
 # The classic chip has regions of 113,840 and 15,072 bytes that the heap uses last, and the C3 one of 116,496.
 # Source: ESP-IDF's components/heap/port/*/memory_layout.c. The totals and the C3's second block are estimates.
-_CLASSIC: Final = _Heap((CLASSIC_BLOCK_BYTES, 14_000), 116_000)
-_CLASSIC_BLOCK: Final = _Heap((CLASSIC_BLOCK_BYTES,), CLASSIC_BLOCK_BYTES)
+_CLASSIC: Final = _Heap((110_000, 14_000), 116_000)
+_CLASSIC_BLOCK: Final = _Heap((110_000,), 110_000)
 _HEAPS: Final = {
     "an ESP32-S3": _Heap((BLOCK_BYTES_WITH_WIFI,), BLOCK_BYTES_WITH_WIFI),
     "a C3": _Heap((114_000, 20_000), 134_000),

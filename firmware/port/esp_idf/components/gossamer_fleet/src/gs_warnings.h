@@ -6,7 +6,6 @@
 
 #include "gs_heap.h"
 #include "gs_os.h"
-#include "gs_parts.h"
 
 #define GS_WARN_HEAP_BYTES (20u * 1024) /* Wi-Fi takes a buffer from the heap for every packet. */
 #define GS_WARN_LOST_PERCENT 25u

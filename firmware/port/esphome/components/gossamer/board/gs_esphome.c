@@ -4,7 +4,6 @@
 
 #include "gs_bytes.h"
 #include "gs_fleet_internal.h"
-#include "gs_parts.h"
 #include "gs_psa.h"
 #include "gs_region.h"
 
