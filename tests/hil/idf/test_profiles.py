@@ -133,7 +133,7 @@ def test_a_fleet_that_fits_no_block_uses_undeclared_psram_or_says_why_it_cannot_
 
 @pytest.mark.parametrize(
     ("option", "ram"),
-    [("train.lr=0.04", {}), ("fleet.keep=1024", {"STUB_RAM": ",".join(["30000"] * 7)})],  # 38 kB need two blocks.
+    [("train.lr=0.04", {}), ("fleet.keep=1024", {"STUB_RAM": ",".join(["37000"] * 7)})],  # The fleet needs two.
     ids=["whole", "divided"],
 )
 def test_a_release_with_a_layer_above_the_largest_block_is_accepted(
