@@ -5,12 +5,15 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from gossamer._new.chips import fit_chips
+from gossamer._new.table_preview import Preview
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet import board_sizes, image_of
+from gossamer.spec.nn import F32
 
 pytestmark = pytest.mark.long
 
@@ -70,3 +73,28 @@ def test_a_project_of_the_demos_run_fits_and_a_blank_one_keeps_its_lessons(
     assert len((tmp_path / "given/data/board_0.csv").read_text().splitlines()) < keep
     assert "too much for a" in last_lines("blank", "--blank")
     assert size_of(tmp_path / "blank/fleet.toml")[0] == int(wanted)
+
+
+@pytest.mark.parametrize("is_blank", [False, True])
+def test_a_tables_weights_are_learned_before_keep_is_lowered_and_blank_boards_hold_their_rows(
+    is_blank: bool, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    keeps = []
+
+    def simulate(self: Preview, *overrides: str) -> tuple[list[float], F32]:
+        fleet = load_fleet(tmp_path / "p/fleet.toml")
+        keeps.append(fleet.own.keep)
+        return [1.0], np.zeros(fleet.rules.network.parameters, np.float32)
+
+    monkeypatch.setattr(Preview, "_try", simulate)
+    labels = np.arange(1500) % 10
+    table = np.c_[np.random.default_rng(0).normal(size=(1500, 64)) + 9 * np.eye(64)[labels], labels]
+    header = ",".join([*(f"f{column}" for column in range(64)), "label"])
+    np.savetxt(tmp_path / "t.csv", table, "%.4g", ",", header=header, comments="")
+    assert main(["new", str(tmp_path / "p"), "--from=arduino", str(tmp_path / "t.csv"), *["--blank"] * is_blank]) == 0
+    said = capsys.readouterr().out
+    keep, needed = size_of(tmp_path / "p/fleet.toml")
+    if is_blank:  # Each of three boards has 400 rows, and room for a fifth more.
+        assert keeps == [480, 480] and keep == 480 and "too much for a classic" in said
+    else:
+        assert keeps == [480, 480, keep] and needed <= CLASSIC_BLOCK_BYTES and re.search(NOTE, said)
