@@ -95,6 +95,6 @@ def test_a_tables_weights_are_learned_before_keep_is_lowered_and_blank_boards_ho
     said = capsys.readouterr().out
     keep, needed = size_of(tmp_path / "p/fleet.toml")
     if is_blank:  # Each of three boards has 400 rows, and room for a fifth more.
-        assert keeps == [480, 480] and keep == 480 and "too much for a classic" in said
+        assert keeps == [480, 480] and keep == 480 and "too much for a C3 or a classic" in said
     else:
         assert keeps == [480, 480, keep] and needed <= CLASSIC_BLOCK_BYTES and re.search(NOTE, said)
