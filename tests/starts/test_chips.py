@@ -69,7 +69,8 @@ def test_a_project_of_the_demos_run_fits_and_a_blank_one_keeps_its_lessons(
 
     ((kept, wanted),) = re.findall(NOTE, last_lines("given"))
     keep, needed = size_of(tmp_path / "given/fleet.toml")
-    assert 100 <= keep == int(kept) < int(wanted) and needed <= CLASSIC_BLOCK_BYTES
+    assert int(wanted) == 394 * 6 // 5  # The largest shard fills five sixths of the places.
+    assert 100 <= keep == int(kept) < 200 and needed <= CLASSIC_BLOCK_BYTES
     assert len((tmp_path / "given/data/board_0.csv").read_text().splitlines()) < keep
     assert "too much for a" in last_lines("blank", "--blank")
     assert size_of(tmp_path / "blank/fleet.toml")[0] == int(wanted)
