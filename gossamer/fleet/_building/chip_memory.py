@@ -9,9 +9,10 @@ from typing import Final
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, Fleet, load_fleet
 from gossamer.fleet._building.fit import board_parts, check_backbone
-from gossamer.fleet._building.given import image_of
-from gossamer.fleet.image import scaling_of
+from gossamer.fleet._building.given import image_of, read_given
+from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.native import BuildError
+from gossamer.spec.nn import F32
 
 
 @dataclass(frozen=True)
@@ -48,11 +49,20 @@ class ChipMemory:
     @classmethod
     def of(cls, fleet: Fleet, image: bytes | None = None) -> ChipMemory:
         """Describe a fleet whose file can be read again. Raises GossamerError."""
-        built = image or image_of(fleet, {}, None, lambda _: None)
+        given = read_given(fleet)
+
+        def build(variant: Fleet, scaling: F32 | None) -> bytes:
+            if given is None:
+                return image_of(variant, {}, scaling, lambda _: None)
+            # `image_of` would read all traces each time, only to check the weights' scaling.
+            return build_fleet_image(
+                variant, {}, given.scaling, given.weights, added=given.added, outlines=given.outlines
+            )
+
+        built = image or build(fleet, None)
 
         def image_with(keep: int) -> bytes:
-            smaller = load_fleet(fleet.path, [*fleet.overrides, f"fleet.keep={keep}"])
-            return image_of(smaller, {}, scaling_of(built), lambda _: None)
+            return build(load_fleet(fleet.path, [*fleet.overrides, f"fleet.keep={keep}"]), scaling_of(built))
 
         return cls(fleet, built, image_with)
 
