@@ -3,6 +3,7 @@
 #define GS_OS_H
 
 #include "gs_fleet.h"
+#include "gs_parts.h"
 #include "updates/gs_release.h"
 
 /* What a port plays in place of a microphone or a camera: readings or a picture; with neither, a gap. */
@@ -39,6 +40,8 @@ typedef struct {
     void (*stop_radio)(void);
     void (*watch)(uint32_t hosts); /* It gets gs_around_count_hosts once a second; may be NULL. */
     const char *lacks_ram;         /* The port may replace this message by one with better advice. */
+    /* If gs_os_memory has failed: gs_parts_allocate in the port's heap. May be NULL. */
+    bool (*allocate_parts)(gs_fleet_parts_t *parts, size_t later_bytes);
 } gs_os_board_t;
 
 /* For a port whose application cannot feed sound while it waits: gossamer_flush, by gs_fleet_check_queue. */
