@@ -98,7 +98,7 @@ jobs:
           apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev python3-venv
           /usr/bin/python3 -m venv /tmp/uv && /tmp/uv/bin/pip install uv
           /tmp/uv/bin/uv venv --python 3.12 /tmp/venv
-          /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist hypothesis
+          /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - name: Find ESP-IDF and its emulator, without which the tests would skip
         run: /tmp/venv/bin/python -c 'from gossamer.fleet import find_chip_tools; find_chip_tools()'
       - name: Link every starter, a test build, a fleet at a broker and an experiment's node
@@ -123,7 +123,7 @@ jobs:
           python-version: "3.12"
       - uses: arduino/setup-arduino-cli@v2
       - run: arduino-cli core update-index && arduino-cli core install esp32:esp32@${{ matrix.version }}
-      - run: pip install --editable '.[hil]' pytest pytest-xdist hypothesis
+      - run: pip install --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - run: python -m pytest -n 2 tests/arduino/test_real_core.py
 
   nightly:

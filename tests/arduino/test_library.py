@@ -170,6 +170,7 @@ def test_a_namesake_replaces_a_library_only_with_a_new_key(project: Path) -> Non
     assert main([*build, "--new-key"]) == 0 and array_in(key) != before
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("old", "new", "word", "option"),
     [('"a", "b"', '"b", "a"', "another place", "--new-key"), ('"3"]', '"3", "none"]', "other numbers", "--replace")],

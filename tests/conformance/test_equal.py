@@ -84,6 +84,7 @@ def combination(policy: str, bits: int, schedule: str) -> dict[str, Any]:
     }
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("policy", POLICIES)
 def test_every_policy_small(policy: str, tmp_path: Path) -> None:
     number = POLICIES.index(policy)

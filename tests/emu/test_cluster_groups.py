@@ -28,7 +28,7 @@ def test_groups_cover_every_node_once():
         parse_nodes("2", 6, 3)
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["kubernetes", "swarm", "compose"])
 def test_700_nodes_reserve_about_what_they_use(tmp_path, kind):
     """An emulator takes up to 26 MiB, and a container's Python about 60."""

@@ -96,6 +96,7 @@ def test_nodes_sample_at_the_rate_that_is_accounted_for(engine: str) -> None:
     assert taken / 50 == pytest.approx([0.2 * 40, 0.2 * 260], rel=0.12)
 
 
+@pytest.mark.long
 def test_the_modelled_work_grows_with_the_shard() -> None:
     """At the rate 0.32, shards of 100 and 200 samples work as equal shards do with batches of 32 and 64."""
 

@@ -16,7 +16,7 @@ import numpy as np
 
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet.image import build_fleet_image
-from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable, fleet_sources
+from gossamer.native import CHECKED, FAST, FIRMWARE, NATIVE, core_sources, executable, fleet_sources, shared_path
 from gossamer.spec import GivenRows
 from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Trouble
@@ -52,8 +52,15 @@ def _program(sanitize: bool) -> Path:
     """Build the boards. Without sanitizers, the firmware's objects are those of `fleet try`."""
     parts = fleet_sources(with_api=False)
     folders = [f"-I{HERE.parent}", *(f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare"))]
-    sources = [*core_sources(), *parts, FIRMWARE / "port/bare/gs_flash.c", HERE / "sharing.c"]
-    return executable("sharing", sources, (*(CHECKED if sanitize else FAST), *folders))
+    # The portable CRC and SHA-256 would take half of the boards' time.
+    digests = FIRMWARE / "port/pc/digests/gs_digests.c"
+    core = [source for source in core_sources() if source.name not in ("gs_crc.c", "gs_sha256.c")]
+    sources = [*core, *parts, FIRMWARE / "port/bare/gs_flash.c", HERE / "sharing.c"]
+    if not sanitize:
+        return executable("sharing", [*sources, digests], (*FAST, *folders))
+    library = shared_path("digests", [digests], (*CHECKED, NATIVE, "-O2"))
+    linking = f"-Wl,-L,{library.parent},-rpath,{library.parent}", f"-l:{library.name}"
+    return executable("sharing", sources, (*CHECKED, *folders, *linking))
 
 
 def random_reach(draw: random.Random, boards: int) -> list[set[int]]:

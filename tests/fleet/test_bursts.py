@@ -311,6 +311,7 @@ def test_an_idle_fleet_hardly_sends_and_never_writes(house):
     assert 24 * (after.sent_bytes - before.sent_bytes) < 1_000_000
 
 
+@pytest.mark.long
 @both_modes
 def test_a_background_class_is_learned_and_lets_the_fleet_rest(house):
     def live(seconds):

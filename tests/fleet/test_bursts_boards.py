@@ -49,6 +49,7 @@ def rates_by_burst(board):
     return [rates for rates in bursts if len(rates) == 8]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("options", [MEANS, HIDDEN], ids=["means", "hidden"])
 def test_journals_replay_and_no_weight_is_readable_in_the_air(options, tmp_path):
     run, draw, frames = tmp_path / "run", np.random.default_rng(1), []
@@ -68,7 +69,7 @@ def test_journals_replay_and_no_weight_is_readable_in_the_air(options, tmp_path)
     assert notes_of(run / "2", Note.ADOPT) and not any(secret in heard for secret in secrets)
 
 
-@pytest.mark.long(after=2)
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("options", "expected"),
     [

@@ -338,6 +338,7 @@ def test_a_rescued_lesson_can_be_undone(house: House) -> None:
     check_all_have(house, [0], taught[:-1])
 
 
+@pytest.mark.long
 def test_intact_records_are_found_behind_a_destroyed_sector(house: House) -> None:
     start(house, 0)
     taught = teach(house, 0, 40)
@@ -522,6 +523,7 @@ def test_copies_push_nothing_out_of_a_full_store_that_has_missed_a_withdrawal(ho
     check_all_have(house, [0, 1, 3], kept)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("lost", [slice(5, 6), slice(None)], ids=["one copy", "the whole source"])
 def test_lost_copies_do_not_take_the_originals_from_a_board_that_has_missed_the_merge(
     house: House, lost: slice

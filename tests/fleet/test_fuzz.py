@@ -127,6 +127,7 @@ def mangled_tally(tally: bytes, draw: random.Random) -> bytes:
     return struct.pack("<IIBB", key, zlib.crc32(body, key), is_local, mark) + body
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("home", ["means", "bursts"], indirect=True)
 def test_a_fleet_can_be_taught_anew_after_tallies_with_any_marks(home: Home, seed: int) -> None:

@@ -145,6 +145,7 @@ def test_nor_does_one_whose_only_neighbour_has_missed_the_same_samples(house: Ho
     house.agree([0, 1, 2], taught + missed)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("neighbour", ["present", "absent", "away at every second start"])
 def test_restarts_do_not_use_up_the_sources(house: House, neighbour: str) -> None:
     house.say("tick", 100)
@@ -216,6 +217,7 @@ def test_the_first_message_of_a_network_board_with_an_old_flash_is_accepted(
 # --- large fleets ---
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [66, pytest.param(200, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("learner", LEARNERS)
 def test_traffic_at_rest_is_linear_in_the_number_of_boards(

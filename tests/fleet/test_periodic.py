@@ -134,6 +134,7 @@ def test_an_heir_of_two_classes_does_not_make_the_fleet_forget_the_others(
     assert after[-16:-8] != before[-16:-8] and after[-8:] == before[-8:]  # The last four floats are the biases.
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(("schedule", "teacher"), [("constant", 2), ("plateau", 0)])
 def test_a_late_class_is_learned_within_a_minute(
     house: House, network: tuple[str, ...], schedule: str, teacher: int

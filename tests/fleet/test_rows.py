@@ -213,7 +213,7 @@ def test_commands_for_other_fleets_name_the_way_on(command, fix, tmp_path, capfd
     assert fix in capfd.readouterr().err
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(("low", "high", "warns"), [(2, 5, False), (21, 23, True), (-18, 22, True)])
 def test_tables_that_outgrow_the_kept_scaling_are_reported(low, high, warns, tmp_path, capfd):
     options, table = 'features = ["a", "b"]', "a,b,label\n" + "1,{0},low\n3,{1},high\n" * 10

@@ -140,6 +140,7 @@ def test_a_board_can_be_forgotten_more_often_than_there_are_sources(house: House
     house.agree([0, 1], [*kept, house.teach(1, 2)])
 
 
+@pytest.mark.long
 def test_a_power_cut_in_any_write_costs_at_most_the_label_under_way(house: House) -> None:
     """The log wraps, so cuts also fall while records move and sectors are erased."""
     house.build(*WIDE, "fleet.keep=6")
@@ -196,6 +197,7 @@ def test_a_full_store_is_reported_once_until_it_has_had_room_for_a_minute(house:
         assert sum(words in line for line in house.logs[0]) == 1, words
 
 
+@pytest.mark.long
 def test_boards_beyond_the_sources_lose_their_samples_but_answer(house: House) -> None:
     boards = range(SOURCES_MAX + 2)
     house.build(f"fleet.links={[[board // 4, board + 1] for board in boards[:-1]]}")

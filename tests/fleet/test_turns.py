@@ -309,6 +309,7 @@ def test_a_rule_broadcasts_each_message_once_unless_it_tells_its_peers_apart(nam
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 6
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("teachers", "rounds"), [(12, 20), (13, 60)])
 def test_a_burst_with_long_rounds_grows_if_a_teacher_would_get_fewer_than_four_turns(house, teachers, rounds):
     assert 925 < 3 * air_ms(house.build("model.layers=[12, 270, 4]")) <= 3700 / 3

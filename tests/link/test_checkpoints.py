@@ -100,6 +100,7 @@ def test_nodes_save_in_the_stated_rounds(tmp_path: Path, pace: str, every: int |
     assert saved(tmp_path) == [expected] * 4
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("every", "at", "number", "checkpoint"),
     [
@@ -235,6 +236,7 @@ def test_a_failed_run_resumes_from_the_last_common_checkpoint(
     assert_resumes(HostPlace(job, tmp_path), job, tmp_path, rows[:recorded], first)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("every", "leave", "come_back", "first"),
     [(4, "pause", "resume", 7), (4, "kill", "restart", 4), (0, "pause", "resume", 0)],

@@ -32,6 +32,7 @@ def wipe(folder, node):
         path.unlink()
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("policy", "every"), [("segmented_gossip", 4), ("fedavg", 1), ("gist", 0)])
 def test_empty_disks_and_a_new_coordinator_cost_no_round(tmp_path, policy, every):
     job = job_of(tmp_path, every, away=[(1, 2, 5), (3, 6, 10)], policy=POLICIES[policy], link={"loss": 0.2})
@@ -43,6 +44,7 @@ def test_empty_disks_and_a_new_coordinator_cost_no_round(tmp_path, policy, every
     assert not place.notes and not list(tmp_path.glob("state/messages-*"))
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("damaged", "key", "first"), [(7, KEY, 10), (8, KEY, 8), (9, KEY, 9), (0, bytes(32), 8)])
 def test_a_damaged_log_or_another_key_costs_only_rounds(tmp_path, damaged, key, first):
     job = job_of(tmp_path, 4)
@@ -52,6 +54,7 @@ def test_a_damaged_log_or_another_key_costs_only_rounds(tmp_path, damaged, key, 
     assert_resumes(Logged(job, tmp_path, key=key), job, tmp_path, rows, first)
 
 
+@pytest.mark.long
 def test_a_full_log_keeps_its_newest_rounds_and_names_its_option(tmp_path):
     """A round has 12 messages of 4,810 floats, or 0.23 MiB with their headers."""
     job = job_of(tmp_path, 4, model={"layers": [64, 64, 10]}, policy={"bits": 32})

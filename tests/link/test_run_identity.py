@@ -29,6 +29,7 @@ def copy_slots(source, target, node, *rounds):
         shutil.copy(slots(source, node)[number], target / "state")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("replaced", "first"), [((4, 8), 0), ((8,), 0), ((4,), 8)])
 def test_a_resumed_run_leaves_out_the_checkpoints_of_another(tmp_path, replaced, first):
     job = job_of(tmp_path, 4)

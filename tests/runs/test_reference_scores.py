@@ -111,6 +111,7 @@ def test_the_settings_are_chosen_without_the_test_samples(monkeypatch: pytest.Mo
     assert len({job.experiment.train.lr for job in jobs}) > 3
 
 
+@pytest.mark.long
 def test_a_pooled_reference_behind_the_nodes_gets_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     def is_warned(warnings: list[str]) -> bool:
         return any(mentions(text, "pooled training", "no limit") for text in warnings)

@@ -152,7 +152,7 @@ def test_processes_leave_their_weights(pace: str) -> None:
     assert gs.load(found.folder).weights() is not None
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("scaling", "options"),
     [

@@ -237,6 +237,7 @@ def test_the_project_has_the_values_and_the_names():
     assert "*.key" in Path("mine/.gitignore").read_text().splitlines()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("features", "classes"), [(300, 3), (600, 2)])
 def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
     rows = np.arange(160_000 // features)

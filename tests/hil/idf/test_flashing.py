@@ -50,6 +50,7 @@ def in_a_fleet(chip: NodeChip) -> NodeChip:
     return chip
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("options", [(), WIRELESS], ids=["serial", "mqtt"])
 def test_an_experiment_on_boards_has_the_bits_of_the_simulation(
     options: Sequence[str], desk: Desk, capfd: Capture, monkeypatch: pytest.MonkeyPatch
