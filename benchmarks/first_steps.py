@@ -1,10 +1,10 @@
 """Measure the CPU time of a new user's first commands, compilers included, beside another version of Gossamer.
 
-Run: python benchmarks/first_steps.py DATA [--beside OTHER_CHECKOUT] [--turns 2]
+Run: python benchmarks/first_steps.py DATA [--beside OTHER_CHECKOUT] [--turns 3]
 
-DATA has the folder `makers/gestures` of tests/outside.toml. Each version starts with an empty cache of builds. The
-first command runs once. Of the others, the versions take turns and the least time counts, which is that with a warm
-cache; the last two show whether cheaper compiler flags slow the firmware down. docs/results/speed.md has the results.
+DATA has the folder `makers/gestures` of tests/outside.toml. Each version has its own cache of builds. The
+versions take turns and the least time counts. The cache is emptied before each run of the first command, and warm for
+the others; the last two show whether cheaper compiler flags slow the firmware down. docs/results/speed.md has the results.
 """
 
 from __future__ import annotations
@@ -45,6 +45,8 @@ class Version:
     def cpu_s(self, arguments: tuple[str, ...]) -> float:
         """Run a command in place of its earlier result, and return the CPU time of all its processes."""
         shutil.rmtree(self.folder / (arguments[1] if arguments[0] == "new" else "cnn"), ignore_errors=True)
+        if arguments in COLD.values():
+            shutil.rmtree(self.folder / "cache", ignore_errors=True)
         environment = os.environ | {"PYTHONPATH": str(self.checkout), "XDG_CACHE_HOME": str(self.folder / "cache")}
         command = [sys.executable, "-m", "gossamer.cli", *arguments]
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -65,7 +67,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("data", type=Path, nargs="?")
     parser.add_argument("--beside", type=Path, help="a checkout of another version")
-    parser.add_argument("--turns", type=int, default=2)
+    parser.add_argument("--turns", type=int, default=3)
     options = parser.parse_args()
     if options.data is None:
         print("skipped: name the folder DATA; see --help")
@@ -75,7 +77,7 @@ def main() -> None:
         versions = [Version(path, Path(scratch, str(at)), options.data) for at, path in enumerate(checkouts)]
         print("CPU seconds of", " and ".join(str(version.checkout) for version in versions))
         for name, arguments in (COLD | WARM).items():
-            turns = range(1 if name in COLD else options.turns)
+            turns = range(options.turns)
             least_s = np.min([[version.cpu_s(arguments) for version in versions] for _ in turns], axis=0)
             ratio = f"  ratio {least_s[0] / least_s[1]:.2f}" if options.beside else ""
             print(f"{name:28}{''.join(f'{seconds:8.1f}' for seconds in least_s)}{ratio}", flush=True)

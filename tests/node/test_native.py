@@ -12,9 +12,11 @@ from gossamer.native import (
     DIGESTS,
     FAST,
     FIRMWARE,
+    LINE_TABLES,
     NATIVE,
     SIZES_ONLY,
     BuildError,
+    Inputs,
     available,
     core_sources,
     executable,
@@ -148,6 +150,8 @@ def test_programs_and_libraries_share_the_objects_of_the_core_and_the_kernels(
     (tmp_path / "main.c").write_text("int main(void) { return 0; }\n")
     executable("program", [*shared, tmp_path / "main.c"], (*flags, "-D_DEFAULT_SOURCE", "-pthread", "-Wl,-O1"))
     assert len(list((cache / "objects").glob("*.o"))) == 3
+    shared_path("library", shared, (*flags, *LINE_TABLES))
+    assert len(list((cache / "objects").glob("*.o"))) == 3
     shared_path("library", shared, (*flags, "-DNDEBUG"))
     assert len(list((cache / "objects").glob("*.o"))) == 5
 
@@ -180,6 +184,7 @@ def test_a_library_of_sizes_borrows_only_the_objects_that_it_would_compile_alike
     ("file", "more", "level"),
     [
         ("node/nn/gs_nn.c", (), "-O2"),
+        ("node/nn/gs_pool.c", (), "-O3"),
         ("node/nn/gs_nn.c", ("-flto=auto",), "-O3"),
         ("fleet_runtime/store/gs_keep.c", (), "-O1"),
         ("fleet_runtime/store/gs_log.c", (), "-O2"),
@@ -191,6 +196,14 @@ def test_a_library_of_sizes_borrows_only_the_objects_that_it_would_compile_alike
 def test_only_arithmetic_is_optimized_at_a_high_level(file: str, more: tuple[str, ...], level: str) -> None:
     assert [flag for flag in _flags_of(FIRMWARE / file, (*FAST, *more)) if flag.startswith("-O")] == [level]
     assert all(path.exists() for path in _LEVELS)
+
+
+def test_a_width_of_vectors_rebuilds_only_the_files_that_use_it(cache: Path) -> None:
+    sources = [FIRMWARE / "node/base/gs_rng.c", FIRMWARE / "node/methods/gs_lr.c"]
+    assert Inputs((), ()).mentions(sources[1], "GS_LANES")  # It includes the header with the default.
+    for lanes in 1, 2:
+        shared_path("library", sources, ("-O0", f"-DGS_LANES={lanes}"))
+    assert len(list((cache / "objects").glob("*.o"))) == 3
 
 
 def test_a_program_is_built(tmp_path: Path) -> None:

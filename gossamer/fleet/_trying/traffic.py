@@ -20,7 +20,7 @@ from gossamer.experiment import RadioSection
 from gossamer.fleet._building.journal_sizes import PIECE_HEAD_BYTES
 from gossamer.fleet._building.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES
 from gossamer.fleet._trying.medium import Medium, Turn
-from gossamer.native import FIRMWARE, declarations, shared_library
+from gossamer.native import FAST, FIRMWARE, declarations, shared_library
 from gossamer.spec.constants import DATA_TYPE_MIN, EVERYBODY, MessageType
 from gossamer.spec.wire import Frame, Header, Reassembler
 
@@ -60,7 +60,7 @@ def receiver_library() -> tuple[Any, Any]:
     shared = [FIRMWARE / name for name in ("fleet_runtime/store/gs_log.c", "port/bare/gs_flash.c")]
     folders = [portable, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/bare"))]
     sources = [model / "gs_receiver.c", portable / "gs_radio.c", *shared]
-    flags = ("-O2", *(f"-I{folder}" for folder in folders))
+    flags = (*FAST, *(f"-I{folder}" for folder in folders))
     return shared_library("receiver", sources, declarations(model / "gs_receiver.h"), flags)
 
 
