@@ -2,9 +2,9 @@
 
 Run: python benchmarks/first_steps.py DATA [--beside OTHER_CHECKOUT] [--turns 3]
 
-DATA has the folder `makers/gestures` of tests/outside.toml. Each version has its own cache of builds. The
-versions take turns and the least time counts. The cache is emptied before each run of the first command, and warm for
-the others; the last two show whether cheaper compiler flags slow the firmware down. docs/results/speed.md has the results.
+DATA has the folder `makers/gestures` of tests/outside.toml. The versions take turns, and the least time counts. Each
+has its own cache of builds, which is emptied before every run of the first command. The last two commands show whether
+cheaper compiler flags slow the firmware down. docs/results/speed.md has the results.
 """
 
 from __future__ import annotations
