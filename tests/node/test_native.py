@@ -21,6 +21,7 @@ from gossamer.native import (
     core_sources,
     executable,
     find_compiler,
+    followed_by,
     shared_library,
     shared_path,
 )
@@ -204,6 +205,15 @@ def test_a_width_of_vectors_rebuilds_only_the_files_that_use_it(cache: Path) -> 
     for lanes in 1, 2:
         shared_path("library", sources, ("-O0", f"-DGS_LANES={lanes}"))
     assert len(list((cache / "objects").glob("*.o"))) == 3
+
+
+def test_a_follower_learns_how_many_files_are_compiled(tmp_path: Path) -> None:
+    sources = [source(tmp_path / "c", 42), FIRMWARE / "node/base/gs_err.c", FIRMWARE / "node/wire/gs_cobs.c"]
+    shared_path("first", sources[:1], ("-O0",))
+    counts = []
+    with followed_by(lambda *count: counts.append(count)):
+        shared_path("all", sources, ("-O0",))
+    assert counts == [(2, 3), (3, 3)]
 
 
 def test_a_program_is_built(tmp_path: Path) -> None:

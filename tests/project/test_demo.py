@@ -20,6 +20,14 @@ if words[0] == "compare":
 if words[0] == "codegen":
     print("detail\\nwarning: too coarse\\naccuracy on 9 test samples: float 2%, int8 1%")
 """
+SLOW_COMMAND = """
+import os, sys, time
+print("first\\ncompiled 7 of 9 files, which is too long")
+for _ in range(3000):
+    if not os.path.exists("seen"):
+        time.sleep(0.01)
+sys.exit(3)
+"""
 
 
 @pytest.fixture
@@ -61,9 +69,15 @@ def test_a_terminal_shows_the_newest_line_of_a_slow_command_and_then_erases_it(d
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     demo.REDRAW_S = 0.01
     demo.remove_earlier_results()
-    slow = "import time; print('first\\ncompiled 7 of 9 files, which is too long'); time.sleep(0.3); exit(3)"
+
+    def show(text, **options):
+        print(text, **options)
+        if "compiled" in text:
+            Path("seen").touch()
+
+    demo.print = show
     with pytest.raises(demo.CommandError, match="first"):
-        demo.logged(sys.executable, "-S", "-c", slow)
+        demo.logged(sys.executable, "-S", "-c", SLOW_COMMAND)
     *_, shown, erased, rest = capsys.readouterr().out.split("\r")
     assert len(shown) == 30 and " s  compiled 7 of 9" in shown and (erased, rest) == (" " * 30, "")
 
