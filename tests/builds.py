@@ -1,7 +1,25 @@
-"""Run a test of C code twice: without sanitizers among the quick tests, and with them among the long ones."""
+"""Choose how tests compile C: with and without sanitizers, or quickly where no other test can share the objects."""
+
+from pathlib import Path
 
 import pytest
+
+from gossamer._util.cache import make_cache_folder
+from gossamer._util.files import whole_file
+from gossamer.native import BuildError, find_compiler
 
 BUILDS = [pytest.param(False, id="plain"), pytest.param(True, id="sanitized", marks=pytest.mark.long)]
 # It gives the test and its fixtures the argument `sanitize`. Sanitizers take long to compile, and zig has none.
 both_builds = pytest.mark.parametrize("sanitize", BUILDS)
+
+
+def unoptimizing_compiler() -> Path:
+    """Return a value for CC that overrides a build's optimization, which changes no result.
+
+    Its path is part of the names of cached objects, so it is the same for all tests.
+    """
+    path = make_cache_folder(BuildError) / "unoptimizing-cc"
+    with whole_file(path) as partial:
+        partial.write_text(f'#!/bin/sh\nexec {find_compiler()} "$@" -O0 -fno-lto -DGS_NO_UNROLLING\n')
+        partial.chmod(0o755)
+    return path

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import io
+import os
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
 import pytest
+
+from tests.archives import unpack
+from tests.builds import unoptimizing_compiler
 
 RELEASED = (
     "24c00dd",
@@ -72,3 +77,11 @@ def files_of(commit: str, suffix: str, *folders: str) -> dict[str, bytes]:
     for digest in new:
         _CONTENTS[digest] = stream.read(int(stream.readline()) + 1)[:-1]  # A line break follows each file.
     return {path: _CONTENTS[digest] for path, digest in hashes.items()}
+
+
+def run_released(commit: str, program: str) -> None:
+    """Run Python code with a release, which is unpacked into `released` in the present folder."""
+    with archive_of(commit, ".", ":!tests", ":!docs", ":!examples") as archive:
+        unpack(archive, "released")
+    environment = os.environ | {"PYTHONPATH": "released", "CC": str(unoptimizing_compiler())}
+    subprocess.run([sys.executable, "-c", program], env=environment, check=True)

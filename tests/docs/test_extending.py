@@ -22,6 +22,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.runs.trying import TryRequest, try_boards
+from tests.builds import unoptimizing_compiler
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.sensors import write_fleet
 
@@ -182,9 +183,7 @@ def test_the_examples_of_the_page_work(tmp_path: Path) -> None:
     assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 2 + 1
     assert len(apply_page(FRONT_END, tmp_path)) == 2 + 1
     assert len(apply_page(LEARNER, tmp_path)) == 2 + 1
-    compiler = tmp_path / "quick-cc"  # the whole core is compiled again, and optimization changes no result
-    compiler.write_text(f'#!/bin/sh\nexec {native.find_compiler()} "$@" -O0 -fno-lto -DGS_NO_UNROLLING\n')
-    compiler.chmod(0o755)
+    compiler = unoptimizing_compiler()  # The whole core is compiled again.
     environment = os.environ | {"PYTHONPATH": os.pathsep.join([str(tmp_path), str(ROOT)]), "CC": str(compiler)}
     tools = (f"gossamer.codegen._tools.{name}" for name in ("spec_headers", "source_lists"))
     for module in (*tools, "tests.docs.test_extending"):

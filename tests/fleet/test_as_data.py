@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
-import sys
 import tomllib
 from pathlib import Path
 
@@ -22,7 +19,7 @@ from gossamer.experiment import Experiment, dump, load_experiment, load_fleet
 from gossamer.fleet._building.recorded_lessons import IDLE_APP
 from gossamer.record import read_run
 from tests.archives import unpack
-from tests.compatibility.releases import archive_of
+from tests.compatibility.releases import run_released
 from tests.messages import mentions
 
 FLEET = """name = "levels"
@@ -330,10 +327,8 @@ layers = [{ kind = "conv", filters = 2, kernel = [1, 2] }, { kind = "dense", wid
 def test_a_run_that_0_16_interrupted_resumes_without_the_plan_of_the_burst(layers: str) -> None:
     Path("levels.toml").write_text(FLEET.replace("burst_rounds = 8\nlayers = [12, 2]", layers))
     assert experiment().experiment.rounds == 20
-    with archive_of("3d78460e", ".", ":!tests", ":!docs", ":!examples") as archive:
-        unpack(archive, "old")
     program = "import gossamer as gs; gs.run('sim.toml', out='whole'); gs.run('sim.toml', out='part', stop_at=0.01)"
-    subprocess.run([sys.executable, "-c", program], env=os.environ | {"PYTHONPATH": "old"}, check=True)
+    run_released("3d78460e", program)
     assert read_run(Path("part")).rounds < 16
     with pytest.raises(RunError, match="train.lr"):
         gs.run("sim.toml", set={"train.lr": 0.3}, out="part", resume=True, show=False)

@@ -1,9 +1,6 @@
 """The plan that an experiment takes from a fleet's file is the one that the boards' firmware follows."""
 
-import os
 import struct
-import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -24,8 +21,7 @@ from gossamer.report import read_bursts
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image
 from gossamer.spec.messages import Metrics
-from tests.archives import unpack
-from tests.compatibility.releases import archive_of
+from tests.compatibility.releases import run_released
 from tests.messages import mentions
 
 ONLY_SHARES, REFINES, BROADCASTS, SILENT = 4, 4096, 8192, 16384
@@ -250,11 +246,9 @@ def test_rehearsal_and_short_rounds_are_named_where_they_matter():
 @pytest.mark.long
 def test_a_folder_of_0_16_gets_long_bursts_for_its_rule_and_its_boards_keep_their_weights(capfd):
     write_project([9] * 2, RULE)
-    with archive_of("3d78460e", ".", ":!tests", ":!docs", ":!examples") as archive:
-        unpack(archive, "released")
     build = ["fleet", "build", "fleet.toml", "-o", "out"]
     program = f"import gossamer.cli as cli; raise SystemExit(cli.main({build}))"
-    subprocess.run([sys.executable, "-c", program], env=os.environ | {"PYTHONPATH": "released"}, check=True)
+    run_released("3d78460e", program)
     assert Block.SPLITS not in parse_image(Path("out/experiment.bin").read_bytes()).blocks
     capfd.readouterr()
     assert main(build) == 0 and mentions(capfd.readouterr().out, "keep their weights", "keep their samples")

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -28,8 +25,7 @@ from gossamer.runs.watching import Terminal
 from gossamer.spec.constants import BURST_ADAPTIVE, Block
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Network, forward
-from tests.archives import unpack
-from tests.compatibility.releases import archive_of
+from tests.compatibility.releases import run_released
 from tests.fleet.sensors import APP, write_fleet
 from tests.messages import mentions
 
@@ -207,11 +203,9 @@ def test_a_folder_of_the_previous_release_keeps_its_image_and_its_boards_their_w
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     train()
-    with archive_of(BEFORE_PROTECTION, ".", ":!tests", ":!docs", ":!examples") as archive:
-        unpack(archive, "released")
     build = ["fleet", "build", "f.toml", "-o", "out"]
     program = f"import gossamer.cli as cli; assert 'released' in cli.__file__; raise SystemExit(cli.main({build}))"
-    subprocess.run([sys.executable, "-c", program], env=os.environ | {"PYTHONPATH": "released"}, check=True)
+    run_released(BEFORE_PROTECTION, program)
     old = Path("out/experiment.bin").read_bytes()
     assert parse_image(old).config["layer1_rate24"] == 2**22 and not means_in(old)
     capfd.readouterr()
