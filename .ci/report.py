@@ -58,6 +58,7 @@ class Permit:
 
 def read_cases(path: Path) -> Iterator[Case]:
     """Yield the cases of a JUnit file, under the names that pytest takes as arguments."""
+    report = path.stem.removesuffix("-tflite")  # The step `long` writes two files.
     for case in ElementTree.parse(path).iter("testcase"):
         module, name = case.get("classname", ""), case.get("name", "")
         name = f"{module.replace('.', '/')}.py::{name}" if module else f"{name.replace('.', '/')}.py"
@@ -68,7 +69,7 @@ def read_cases(path: Path) -> Iterator[Case]:
         measured = case.find("properties/property[@name='cpu_s']")
         cpu_s = 0.0 if measured is None else float(measured.get("value", 0))
         is_rotated_out = case.find("properties/property[@name='rotated_out']") is not None
-        yield Case(path.stem, name, float(case.get("time", 0)), cpu_s, message, is_rotated_out)
+        yield Case(report, name, float(case.get("time", 0)), cpu_s, message, is_rotated_out)
 
 
 def print_durations(cases: Sequence[Case], table: Path) -> None:

@@ -23,8 +23,8 @@ def measured(folder: Path) -> dict[tuple[str, ...], list[str]]:
     """Return the times by file and step. `bare` counts as `quick`, and a case that ran in both counts once."""
     groups: defaultdict[tuple[str, ...], dict[str, Case]] = defaultdict(dict)
     for path in sorted(folder.glob("*.xml")):
-        step = "quick" if path.stem.startswith("bare") else path.stem
         for case in read_cases(path):
+            step = "quick" if case.report.startswith("bare") else case.report
             if case.skip is None and not case.is_rotated_out:
                 groups[case.name.partition("::")[0], step][case.name] = case
     return {

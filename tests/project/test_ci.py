@@ -396,7 +396,14 @@ def test_the_releases_of_debian_take_turns(arguments, released, releases, stand_
 @pytest.mark.parametrize(("released", "share"), [(19, "10/10"), (20, "1/10")])
 def test_each_release_takes_the_next_share(released: int, share: str, stand_ins: Path, tmp_path: Path) -> None:
     calls = calls_of("long realtime", stand_ins, tmp_path / "clone", released)
-    assert re.findall(r"--share=(\S+)", " ".join(calls)) == [share, share]
+    assert re.findall(r"--share=(\S+)", " ".join(calls)) == [share] * 3
+
+
+@needs_linux
+@pytest.mark.long
+def test_the_folder_that_waits_for_idle_time_runs_exactly_once(stand_ins, tmp_path) -> None:
+    calls = [call for call in calls_of("long", stand_ins, tmp_path / "clone") if "and not realtime" in call]
+    assert [call.split()[-1] for call in calls] == ["--ignore=tests/tflite", "tests/tflite"]
 
 
 @needs_linux
@@ -459,8 +466,8 @@ def test_what_is_rotated_out_is_neither_installed_nor_run(arguments, has_tf, is_
     (rotating / ".ci/rotation.py").write_text("print('tests/test_a.py')\nprint('tf')")
     calls = calls_of(arguments, rotating, tmp_path / "clone")
     assert ("setup tf" in calls) == any("tf.xml" in call for call in calls) == has_tf
-    first, second = re.findall(r"--rotated-out=(\S+)", " ".join(calls))
-    assert first == second and ("tests/test_a.py" in (tmp_path / "clone" / first).read_text()) == is_rotated
+    first, second, third = re.findall(r"--rotated-out=(\S+)", " ".join(calls))
+    assert first == second == third and ("tests/test_a.py" in (tmp_path / "clone" / first).read_text()) == is_rotated
 
 
 @needs_linux
@@ -538,5 +545,6 @@ def test_the_hosted_jobs_together_do_what_one_run_does(job: str, options: str, s
     assert work_in(together) == work_in(whole)
     for selection in "--quick", "-m (long or slow) and not realtime", "-m (long or slow) and realtime":
         assert any(selection in call for call in whole)
-    parts = re.findall(r"--part=(\S+)", " ".join(together))
-    assert parts == [f"{k + 1}/{len(parts)}" for k in range(len(parts))]
+    parts = re.findall(r"--part=(\S+) tests/tflite", " ".join(together))
+    assert parts == re.findall(r"--part=(\S+) --ignore=tests/tflite", " ".join(together))
+    assert parts and parts == [f"{k + 1}/{len(parts)}" for k in range(len(parts))]
