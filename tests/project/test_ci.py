@@ -431,7 +431,10 @@ def test_tests_in_real_time_start_after_the_steps_that_would_compete(stand_ins, 
     slow = shutil.copytree(stand_ins, tmp_path / "slow")
     script = '#!/bin/sh\ncase $1 in *check_systems.py) sleep 3 ;; esac\necho "$*" >>"$CALLS"\n'
     (slow / ".venv/bin/python").write_text(script)
-    assert "realtime.xml" in calls_of("systems long realtime", slow, tmp_path / "clone")[-1]
+    calls = calls_of("systems long realtime", slow, tmp_path / "clone")
+    (start,) = (at for at, call in enumerate(calls) if "realtime.xml" in call)
+    assert all(call.endswith(" tests/tflite") for call in calls[start + 1 :] if "pytest" in call or "systems" in call)
+    assert any("check_systems" in call for call in calls[:start])
 
 
 @needs_linux

@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import Plan, Preview, Request, Stretch, Trial, make_plan, validation, write_trace
+from gossamer._new.signals import Plan, Preview, Request, Stretch, Trial, make_plan, validation, windows, write_trace
 from gossamer._new.signals.logs import held_out_passages, training_passages
 from gossamer._new.signals.movement import _periodic, _turned, movements
 from gossamer._new.signals.recordings import Signals
@@ -158,6 +158,13 @@ def test_the_wide_network_is_trained_only_if_it_could_win(
     found = validation.compare_networks(plan_of(write_blocks(tmp_path)), None, seed=0)
     assert found == (narrow, narrow if trials == 2 else None)
     assert len(set(hidden)) == trials and hidden == sorted(hidden)
+
+
+def test_few_recordings_are_varied_until_there_are_enough(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    plan = plan_of(write_blocks(tmp_path))
+    monkeypatch.setattr(windows, "_SCENES", 120)
+    assert len(plan.split.training) < 120
+    assert sum(1 for _ in windows.recorded_windows(plan, np.random.default_rng(0))) == 120 * 12
 
 
 def test_the_tremor_at_rest_runs_straight_between_random_knots() -> None:
