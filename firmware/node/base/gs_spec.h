@@ -504,6 +504,8 @@
 #define GS_BLOCK_PLAN 1313624135u
 #define GS_BLOCK_SPLITS 1280332615u
 #define GS_BLOCK_SPACING 1129337671u
+#define GS_BLOCK_TRAINED 1314018375u
+#define GS_BLOCK_SAMPLES 1347244871u
 /* clang-format off */
 #define GS_EACH_BLOCK(X) \
     X(FLEET, fleet) \
@@ -537,7 +539,9 @@
     X(NO_OUTLINES, no_outlines) \
     X(PLAN, plan) \
     X(SPLITS, splits) \
-    X(SPACING, spacing)
+    X(SPACING, spacing) \
+    X(TRAINED, trained) \
+    X(SAMPLES, samples)
 /* clang-format on */
 
 /* What a model is trained for: its targets, loss and score (SPEC.md 3.5). */
