@@ -15,7 +15,17 @@ from gossamer._new.signals import flat_weights, inputs_of
 from gossamer._util.progress import report_progress
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet import BYTES_PER_UNIT, IDLE_APP, Given, row_checksum, row_scaling
+from gossamer.fleet import (
+    BYTES_PER_UNIT,
+    IDLE_APP,
+    Given,
+    TrainedOn,
+    by_class,
+    choose_samples,
+    row_checksum,
+    row_scaling,
+    samples_that_fit,
+)
 from gossamer.fleet.boards import Event, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import read_journal
@@ -118,7 +128,14 @@ class Preview:
         given = Given.of_fleet(self._fleet, self._scaling, weights).with_outlines(self._stored(self._taught), names)
         model = given.model | {"layers": [*self._layers[:-1], len(classes)]}
         rows = frozenset(map(row_checksum, self._taught.x, names))
-        return replace(given, model=model, classes=classes, rows=rows, is_from_tables=True)
+        return replace(
+            given, model=model, classes=classes, rows=rows, is_from_tables=True, trained_on=TrainedOn.counting(names)
+        )
+
+    def rehearsed_rows(self) -> dict[str, NDArray[np.uint8]]:
+        """Return as many of the training rows as an image holds, by class and as boards store them."""
+        rows = by_class(self._stored(self._taught), self._classes[self._taught.y])
+        return choose_samples(rows, samples_that_fit(self._fleet.own.front.features))
 
     @property
     def _layers(self) -> list[int]:

@@ -33,6 +33,7 @@ def new(
     rate_hz: float | None = None,
     spares: Sequence[str] = (),
     network: str | None = None,
+    with_samples: bool = False,
 ) -> None:
     """Write the folder and print what to do next."""
     request = Request(taken_as, label, columns, rate_hz, spares)
@@ -66,10 +67,12 @@ def new(
     if is_blank and tables is None and plan is None:
         raise RunError("applies only to the starter arduino", "--blank", "leave it out")
     commands = begin(folder, kind, boards, tables, with_data=plan is None)
-    report = learn_signals(folder / STARTS[kind].file, plan, is_blank, network) if plan else []
+    report = (
+        learn_signals(folder / STARTS[kind].file, plan, is_blank, network, with_samples=with_samples) if plan else []
+    )
     _print_project(folder, kind, [*board_notes(kind, boards), *report])
     if tables is not None:
-        learn_tables(folder / STARTS[kind].file, tables, is_blank)
+        learn_tables(folder / STARTS[kind].file, tables, is_blank, with_samples=with_samples)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
     _print_next(folder, commands)

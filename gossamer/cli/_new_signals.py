@@ -17,6 +17,7 @@ from gossamer._new.signals import (
     event_samples,
     preview,
     quickest_repeat,
+    rehearsed_windows,
     spacing_of,
     train_events,
     train_states,
@@ -25,6 +26,7 @@ from gossamer._new.signals import (
 )
 from gossamer._new.starts import STARTS, begin
 from gossamer._new.tables import listed, write_weights
+from gossamer._new.with_samples import write_samples
 from gossamer._util.text import counted
 from gossamer.experiment import WEIGHTS_FILE, load_fleet
 from gossamer.fleet import read_given
@@ -39,10 +41,19 @@ _RECORD_REST: Final = "record five minutes or more of walking with the board and
 _FITS: Final = "fits a classic ESP32 or a C3 with up to six channels"
 
 
-def learn_signals(fleet_file: Path, plan: Plan, is_blank: bool, network: str | None = None, seed: int = 0) -> list[str]:
+def learn_signals(
+    fleet_file: Path,
+    plan: Plan,
+    is_blank: bool,
+    network: str | None = None,
+    seed: int = 0,
+    *,
+    with_samples: bool = False,
+) -> list[str]:
     """Write the project with its starting weights, unless `is_blank`, and return the lines of the report.
 
     `network` is narrow or wide. Without it, validation decides for events.
+    `with_samples` puts some of the training windows into the image.
     """
     lines = _describe(plan)
     if is_blank:
@@ -52,7 +63,7 @@ def learn_signals(fleet_file: Path, plan: Plan, is_blank: bool, network: str | N
         if plan.has_events:
             lines.append("warning: blank boards take most movement for a gesture; to save RAM, use --network narrow")
         return [*lines, "boards start blank, so expect false alarms; `gossamer fleet try` teaches one, and scores all"]
-    found, choice = _learn(fleet_file, plan, network, seed)
+    found, choice = _learn(fleet_file, plan, network, seed, with_samples)
     write_checks(fleet_file, plan, max(0, found.board - _MARGIN))
     lines += [*choice, *_scores(plan, found)]
     if plan.has_events:
@@ -68,11 +79,13 @@ def fails_on_postures(plan: Plan) -> bool:
     with tempfile.TemporaryDirectory() as scratch:
         fleet_file = Path(scratch, "trial", STARTS["arduino"].file)
         begin(fleet_file.parent, "arduino", with_data=False)
-        found, _ = _learn(fleet_file, plan, "wide", seed=0)
+        found, _ = _learn(fleet_file, plan, "wide", seed=0, with_samples=False)
     return found.forest - found.board > _FAR_BEHIND
 
 
-def _learn(fleet_file: Path, plan: Plan, network: str | None, seed: int) -> tuple[Preview, list[str]]:
+def _learn(
+    fleet_file: Path, plan: Plan, network: str | None, seed: int, with_samples: bool
+) -> tuple[Preview, list[str]]:
     """Write and score the project. Also return the lines about the choice of its network."""
     background = Background.of(plan, seed) if plan.has_events else None
     is_narrow = network == "narrow"
@@ -82,10 +95,13 @@ def _learn(fleet_file: Path, plan: Plan, network: str | None, seed: int) -> tupl
     write_project(fleet_file, plan, is_blank=False, is_narrow=is_narrow)
     fleet = load_fleet(fleet_file)
     if background:
-        trained = train_events(fleet, event_samples(plan, background, seed), seed)
+        samples = event_samples(plan, background, seed)
+        trained = train_events(fleet, samples, seed)
     else:
-        trained = train_states(fleet, plan, seed)
+        trained, samples = train_states(fleet, plan, seed)
     write_weights(fleet_file, trained.dumps())
+    if with_samples:
+        write_samples(fleet_file, trained, rehearsed_windows(trained, samples, plan.rest, seed))
     add_spares(fleet_file, plan.spares)
     fleet = load_fleet(fleet_file)
     given = read_given(fleet)  # These weights also have the outputs of the spare classes.

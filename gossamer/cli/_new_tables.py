@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
+from gossamer._new.with_samples import write_samples
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError
@@ -26,7 +27,7 @@ _FAR_BEHIND_ROWS: Final = 2.5  # One or two test rows are chance.
 _FOREST_FILE: Final = "forest.joblib"
 
 
-def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
+def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool, *, with_samples: bool = False) -> None:
     """Print how the tables were read and their preview. Boards start from its weights unless `is_blank`."""
     samples = tables.samples
     for note in samples.notes:
@@ -36,7 +37,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
     print(f"{len(samples.classes)} classes: {listed(samples.classes)}")
     print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
     try:
-        scores, forest, chip_notes = _learn(fleet_file, tables, is_blank)
+        scores, forest, chip_notes = _learn(fleet_file, tables, is_blank, with_samples)
     except GossamerError as error:
         print(f"warning: the tables could not be learned: {error}")
         return
@@ -55,7 +56,9 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool) -> None:
         print(note)
 
 
-def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[str, float], Any, list[str]]:
+def _learn(
+    fleet_file: Path, tables: BoardTables, is_blank: bool, with_samples: bool
+) -> tuple[dict[str, float], Any, list[str]]:
     """Complete the project, and return the accuracies, the forest and the notes on chips. Raises GossamerError."""
     from gossamer._new.chips import fit_chips
     from gossamer._new.table_preview import Preview, Rows
@@ -77,6 +80,8 @@ def _learn(fleet_file: Path, tables: BoardTables, is_blank: bool) -> tuple[dict[
         given = preview.starting_weights(weights)
         write_weights(fleet_file, given.dumps())
         write_learned_rows(fleet, given)
+        if with_samples:
+            write_samples(fleet_file, given, preview.rehearsed_rows())
     # The weights were learned with all rows. Blank boards still need room for theirs.
     chip_notes = fit_chips(fleet_file, max(map(len, tables.boards)) if is_blank else 0)
     if not is_blank and "together" in scores:

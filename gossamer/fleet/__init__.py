@@ -37,6 +37,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.fleet._building.row_tables import row_scaling
     from gossamer.fleet._building.rules import rules_sources, rules_text
+    from gossamer.fleet._building.samples_file import SAMPLES_FILE, dump_samples
     from gossamer.fleet._building.sdkconfig import (
         INBOX,
         OPEN_FRAMES,
@@ -45,6 +46,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         read_radio_options,
         sketch_radio_options,
     )
+    from gossamer.fleet._building.trained_on import TrainedOn, by_class, choose_samples, samples_that_fit
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
     from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
     from gossamer.fleet._building.windows import BACKGROUND_TIMES, Labels, Windows

@@ -24,6 +24,7 @@ from gossamer.fleet._building.front import front_block, front_tables, meaning_of
 from gossamer.fleet._building.given_examples import command_rules, given_rows
 from gossamer.fleet._building.outlines import outlines_block
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
+from gossamer.fleet._building.trained_on import TrainedOn, trained_blocks
 from gossamer.fleet._building.voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
 from gossamer.spec import GivenRows, Roles
@@ -53,12 +54,13 @@ def build_fleet_image(
     rows: GivenRows | None = None,
     added: Sequence[str] = (),
     outlines: Mapping[str, NDArray[np.uint8]] = MappingProxyType({}),
+    trained_on: TrainedOn | None = None,
 ) -> bytes:
     """Return the image, with a `scaling` as `scaling_of` gives it, or else that of the fleet's traces.
 
     `given` are the weights [P] of a fleet with `model.weights`; `_given.image_of` reads and checks them.
     `rows` replace the examples and wordings that the fleet file makes boards start with.
-    `added` are the classes that the given weights were not trained on, and `outlines` describe the others.
+    `added` are the classes that the given weights were not trained on; `outlines` and `trained_on` are of the others.
     Raises RunError where the traces cannot be read.
     """
     own, front = fleet.own, fleet.own.front
@@ -120,6 +122,8 @@ def build_fleet_image(
     if given is not None:
         behind += added_block(fleet, added, given, model_word)
     behind += outlines_block(fleet, outlines)
+    if trained_on is not None:
+        behind += trained_blocks(fleet, trained_on)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
     if rules := command_rules(fleet).pack():

@@ -4,6 +4,7 @@ from gossamer._new.signals.planning import Plan, make_plan
 from gossamer._new.signals.preview import Preview, preview
 from gossamer._new.signals.reading import read_signals
 from gossamer._new.signals.recordings import Request
+from gossamer._new.signals.rehearsed import rehearsed_windows
 from gossamer._new.signals.spacing import quickest_repeat, spacing_of
 from gossamer._new.signals.spares import add_spares
 from gossamer._new.signals.traces import UNTAUGHT, Stretch, write_trace
@@ -30,6 +31,7 @@ __all__ = [
     "make_plan",
     "preview",
     "read_signals",
+    "rehearsed_windows",
     "train_events",
     "train_states",
     "Background",

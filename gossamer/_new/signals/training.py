@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, islice
 from typing import Final, Self
 
@@ -17,7 +17,7 @@ from gossamer._new.signals.sizing import front_of
 from gossamer._new.signals.windows import recorded_windows, resting_windows
 from gossamer._util.progress import with_progress
 from gossamer.experiment import Fleet
-from gossamer.fleet import BYTES_PER_UNIT, Given, scaling_for_spread
+from gossamer.fleet import BYTES_PER_UNIT, Given, TrainedOn, scaling_for_spread
 from gossamer.models.files import F64
 from gossamer.spec.constants import FRONT_BANDS
 from gossamer.spec.front import to_bytes
@@ -36,7 +36,7 @@ _REST_IN_SCALING: Final = 0.1  # With all windows of rest, the differences betwe
 _MOVEMENT_BATCHES: Final = 32
 _MOVEMENTS_PER_EPOCH: Final = 9000
 _MEMORY: Final = 0.7  # So much of a movement's difficulty remains from one epoch to the next.
-_DIFFICULTY_MIN: Final = 0.002
+DIFFICULTY_MIN: Final = 0.002
 
 
 @dataclass(frozen=True, eq=False)
@@ -74,8 +74,8 @@ def event_samples(plan: Plan, background: Background, seed: int) -> Samples:
     return _scaled(plan, np.concatenate([features, background.resting]), names, background.moving, rng)
 
 
-def train_states(fleet: Fleet, plan: Plan, seed: int) -> Given:
-    """Train the fleet's network, and outline its classes so that later lessons do not displace them."""
+def train_states(fleet: Fleet, plan: Plan, seed: int) -> tuple[Given, Samples]:
+    """Train the fleet's network and outline its classes. Also return the windows that it was trained on."""
     rng = np.random.default_rng(seed)
     features, names = _labelled(plan, chain(recorded_windows(plan, rng), resting_windows(plan, rng)))
     samples = _scaled(plan, features, names, features[:0], rng)
@@ -83,7 +83,7 @@ def train_states(fleet: Fleet, plan: Plan, seed: int) -> Given:
     network = _Network(fleet, names, _STATE_RATE, _STATE_DECAY, seed)
     for _ in network.epochs():
         network.learn(inputs + _STATE_NOISE * rng.standard_normal(inputs.shape, np.float32))
-    return network.given(samples)
+    return network.given(samples), samples
 
 
 def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
@@ -99,7 +99,7 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
     noise = _event_noise(fleet, len(names) + _EPOCHS, rng)
     difficulty = np.zeros(len(moving))
     for epoch in network.epochs():
-        odds = difficulty + _DIFFICULTY_MIN
+        odds = difficulty + DIFFICULTY_MIN
         drawn = rng.choice(moving, _MOVEMENTS_PER_EPOCH, p=odds / odds.sum())
         network.learn(np.concatenate([inputs, drawn]) + noise[epoch : epoch + len(names)])
         difficulty = _MEMORY * difficulty + (1 - _MEMORY) * (1 - network.probability(moving, rest))
@@ -124,6 +124,7 @@ class _Network:
         self._layers = fleet.rules.values()["model"]["layers"]
         state = np.random.RandomState(seed)
         self._fleet = fleet
+        self._trained_on = TrainedOn.counting(names)
         self._labels = np.array([fleet.own.classes.index(name) for name in names])
         self._model = MLPClassifier(self._layers[1:-1], alpha=decay, learning_rate_init=rate, random_state=state)
         self._history: list[F32] = []
@@ -144,7 +145,7 @@ class _Network:
     def given(self, samples: Samples) -> Given:
         # The mean of the last epochs has less noise than any one of them.
         weights = np.asarray(np.mean(self._history[2 * _EPOCHS // 3 :], axis=0), np.float32)
-        given = Given.of_fleet(self._fleet, samples.scaling, weights)
+        given = replace(Given.of_fleet(self._fleet, samples.scaling, weights), trained_on=self._trained_on)
         return given.with_outlines(samples.stored, np.array(samples.names))
 
 

@@ -127,6 +127,14 @@ def new(
             show_default=False,
         ),
     ] = None,
+    with_samples: Annotated[
+        bool,
+        typer.Option(
+            "--with-samples",
+            help="For arduino: put up to 64 kB of the training samples into the firmware, so that lessons cost the"
+            " other classes less. Whoever has the firmware or a board can read them.",
+        ),
+    ] = False,
 ) -> None:
     """Create a project folder from a template.
 
@@ -134,7 +142,20 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind, board or [], tables or [], label, column or [], blank, taken_as, rate, spare or [], network)
+    begin(
+        name,
+        kind,
+        board or [],
+        tables or [],
+        label,
+        column or [],
+        blank,
+        taken_as,
+        rate,
+        spare or [],
+        network,
+        with_samples,
+    )
 
 
 def run(

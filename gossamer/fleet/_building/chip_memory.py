@@ -56,7 +56,13 @@ class ChipMemory:
                 return image_of(variant, {}, scaling, lambda _: None)
             # `image_of` would read all traces each time, only to check the weights' scaling.
             return build_fleet_image(
-                variant, {}, given.scaling, given.weights, added=given.added, outlines=given.outlines
+                variant,
+                {},
+                given.scaling,
+                given.weights,
+                added=given.added,
+                outlines=given.outlines,
+                trained_on=given.trained_on,
             )
 
         built = image or build(fleet, None)

@@ -18,7 +18,9 @@ from gossamer.fleet._building.given_classes import for_classes
 from gossamer.fleet._building.outlines import outlines_in
 from gossamer.fleet._building.recorded_lessons import with_lessons
 from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
+from gossamer.fleet._building.samples_file import read_samples
 from gossamer.fleet._building.tables import TABLES, places_of
+from gossamer.fleet._building.trained_on import TrainedOn
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of
 from gossamer.fleet._traces.sample_files import wanted_columns
 from gossamer.fleet.fetch import given_of
@@ -54,7 +56,9 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
         measured = measure_scaling(fleet, read)
         _check_columns(fleet, given)
         scaling = _checked_scaling(fleet, given, measured)
-    image = build_fleet_image(fleet, read, scaling, given.weights, added=given.added, outlines=given.outlines)
+    image = build_fleet_image(
+        fleet, read, scaling, given.weights, added=given.added, outlines=given.outlines, trained_on=given.trained_on
+    )
     if given.outlines and len(image) > min(places_of(table)["experiment"][1] for table in TABLES.values()):
         say("model.weights: the image has no room for their outlines")
         return build_fleet_image(fleet, read, scaling, given.weights, added=given.added)
@@ -73,7 +77,8 @@ def read_given(fleet: Fleet) -> Given | None:
         what = f"model.weights: {error.where or path} {error.what}"
         raise RunError(what, str(fleet.path), error.mend or SOURCES) from error
     check_given(fleet, given)
-    return given
+    samples = {} if fleet.samples_file is None else read_samples(fleet.path.parent / fleet.samples_file, given)
+    return replace(given, trained_on=TrainedOn(given.trained_on.counts, samples))
 
 
 def describe_start(fleet: Fleet) -> Iterator[str]:
@@ -97,7 +102,8 @@ def given_in(folder: FleetFolder) -> Given | None:
     if not weights.size:
         return None
     given = Given.of_fleet(folder.fleet, scaling_of(folder.image), weights)
-    return replace(given, outlines=outlines_in(folder.image, given.classes))
+    trained_on = TrainedOn.in_image(folder.image, given.classes)
+    return replace(given, outlines=outlines_in(folder.image, given.classes), trained_on=trained_on)
 
 
 def given_for(folder: FleetFolder, fleet: Fleet) -> F32 | None:

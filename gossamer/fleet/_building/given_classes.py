@@ -35,6 +35,7 @@ def _named(given: Given, classes: tuple[str, ...]) -> Given:
         given,
         classes=tuple(names.values()),
         outlines={names[number]: outline for number, outline in given.outlines.items() if number in names},
+        trained_on=given.trained_on.renamed(names),
         notes=(*given.notes, f"their labels are named in the order of fleet.classes: {pairs}"),
     )
 

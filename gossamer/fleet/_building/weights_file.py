@@ -18,6 +18,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
 from gossamer.experiment import Experiment, Fleet, MisfitError, layer_options, network_of
 from gossamer.fleet._building.outlines import OUTLINE_ROWS, U8, outlines_by_class
+from gossamer.fleet._building.trained_on import COUNT_MAX, TrainedOn
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum
 
@@ -45,6 +46,7 @@ class Given:
     outlines: dict[str, U8] = field(default_factory=dict)  # Where the training samples of a class lie, [4, features].
     is_from_tables: bool = False  # `gossamer new` trained them, and left those checksums beside the tables.
     labels: NDArray[np.integer] | None = None  # The outputs that `samples` belong to, unless those are private.
+    trained_on: TrainedOn = field(default_factory=TrainedOn)  # A weights file holds only its counts.
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:
@@ -91,6 +93,8 @@ class Given:
             about["features"] = self.features
         if self.is_from_tables:
             about["from_tables"] = True
+        if self.trained_on.counts:
+            about["counts"] = dict(self.trained_on.counts)
         content = io.BytesIO()
         arrays: dict[str, Any] = {}
         if self.outlines:
@@ -113,6 +117,7 @@ class Given:
             classes = tuple(map(str, about["classes"]))
             given = cls(weights, scaling, about["model"], classes, front, features=names, rows=rows, outlines=outlines)
             model = given.network
+            counts = dict(about.get("counts", {}))
         except (OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile) as error:
             fix = f"name the {WEIGHTS_FILE} that `gossamer fit` or `gossamer fleet fetch` wrote"
             raise RunError("is not a weights file, or is damaged", str(path), fix) from error
@@ -120,7 +125,11 @@ class Given:
         are_outlines = all((one.shape, one.dtype) == ((OUTLINE_ROWS, features), np.uint8) for one in outlines.values())
         if (weights.shape, scaling.shape) != ((model.parameters,), (2, features)) or not are_outlines:
             raise RunError("is damaged: its arrays do not fit its layers", str(path), "restore it")
-        return replace(given, is_from_tables=bool(about.get("from_tables")))
+        if not all(
+            name in classes and type(count) is int and 0 <= count <= COUNT_MAX for name, count in counts.items()
+        ):
+            raise RunError("is damaged: its counts of samples do not fit its classes", str(path), "restore it")
+        return replace(given, is_from_tables=bool(about.get("from_tables")), trained_on=TrainedOn(counts))
 
 
 def front_of(fleet: Fleet) -> dict[str, Any]:
