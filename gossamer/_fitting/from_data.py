@@ -6,6 +6,7 @@ import math
 import zipfile
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,7 +19,7 @@ from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
-from gossamer.fleet import Given
+from gossamer.fleet import Given, TrainedOn
 from gossamer.models import Dataset, files, interface_of, partition
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
@@ -114,6 +115,7 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
     if given is not None and not is_private:
         outlined = samples[train[:_ROWS_OUTLINED]]
         given = given.with_outlines_of_inputs(outlined.real(), outlined.y)
+        given = replace(given, trained_on=TrainedOn.counting(np.array(given.classes)[dataset.y[train]]))
     if dataset.scaling is not None:
         beside["model_scaling.h"] = header_of("model", interface)
     return Problem(

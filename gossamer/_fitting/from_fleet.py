@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,6 +21,7 @@ from gossamer.fleet import (
     Labels,
     Recordings,
     TraceReader,
+    TrainedOn,
     Windows,
     is_held_out,
     measure_scaling,
@@ -108,7 +109,8 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     taught = _samples(train, windows, scaling)
     given = Given.of_fleet(fleet, scaling, np.zeros(0, np.float32))
     if not loader.declines_outlines:
-        given = given.with_outlines(taught.x, np.array(given.classes)[taught.y])
+        classes = np.array(given.classes)[taught.y]
+        given = replace(given.with_outlines(taught.x, classes), trained_on=TrainedOn.counting(classes))
     return Problem(
         name=fleet.name,
         linear=Architecture(shape, len(fleet.own.classes)),

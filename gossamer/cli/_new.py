@@ -12,6 +12,7 @@ from gossamer._new.ci import NO_ADDRESS, REQUIREMENTS
 from gossamer._new.signals import Plan, Request, make_plan, read_signals
 from gossamer._new.starts import STARTS, begin
 from gossamer._new.tables import BoardTables, deal, example_tables, read_tables
+from gossamer._new.with_samples import describe_samples
 from gossamer._util.files import bundled
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
@@ -19,6 +20,8 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.fleet import link_project
 
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
+_SPARE_LESSONS = "teaching a spare class brings fewer false alarms"
+_TABLE_LESSONS = "later lessons and added classes cost the other classes less"
 
 
 def new(
@@ -40,6 +43,11 @@ def new(
     signal_option = "--spare" if spares else "--network" if network else None
     if network and is_blank:
         raise RunError("does not apply to blank boards", "--network", "leave out that or --blank")
+    if with_samples and is_blank:
+        raise RunError("does not apply to blank boards", "--with-samples", "leave out that or --blank")
+    if with_samples and kind != "arduino":
+        what = "applies only to the starter arduino, whose boards rehearse what their weights were trained on"
+        raise RunError(what, "--with-samples", "add --from arduino, or leave it out")
     if request.kind == "rows" and request.rate_hz:
         raise RunError("does not apply to rows", "--rate", "leave it out")
     if files:
@@ -48,8 +56,8 @@ def new(
 
         if signal_option and find_run(files):
             raise RunError("does not apply to a run", signal_option, "leave it out")
-        if (made := new_from_run(folder, kind, boards, files, request, is_blank)) is not None:
-            _print_project(folder, kind, made[0])
+        if (made := new_from_run(folder, kind, boards, files, request, is_blank, with_samples)) is not None:
+            _print_project(folder, kind, [*made[0], *describe_samples(folder, None)])
             _print_next(folder, made[1])
             return
     plan = _plan_for(kind, files, request)
@@ -73,6 +81,9 @@ def new(
     _print_project(folder, kind, [*board_notes(kind, boards), *report])
     if tables is not None:
         learn_tables(folder / STARTS[kind].file, tables, is_blank, with_samples=with_samples)
+    helped = _SPARE_LESSONS if spares else _TABLE_LESSONS if files and tables else None
+    for line in describe_samples(folder, None if is_blank else helped):
+        print(line)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
     _print_next(folder, commands)

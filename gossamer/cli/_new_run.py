@@ -14,7 +14,13 @@ from gossamer.errors import RunError
 
 
 def new_from_run(
-    folder: Path, kind: str, boards: Sequence[str], files: Sequence[Path], request: Request, is_blank: bool
+    folder: Path,
+    kind: str,
+    boards: Sequence[str],
+    files: Sequence[Path],
+    request: Request,
+    is_blank: bool,
+    with_samples: bool,
 ) -> tuple[Sequence[str], Sequence[str]] | None:
     """Write the project if `files` name a run, and return its report and the next commands. Raises GossamerError."""
     refuse_model_files(files)
@@ -28,7 +34,7 @@ def new_from_run(
     commands = begin(folder, kind, boards, with_data=False)
     fleet_file = folder / STARTS[kind].file
     try:
-        made = write_run_project(fleet_file, run, request, is_blank=is_blank)
+        made = write_run_project(fleet_file, run, request, is_blank=is_blank, with_samples=with_samples)
     except BaseException:
         for path in folder.iterdir():  # `begin` has made sure that the folder was empty.
             shutil.rmtree(path) if path.is_dir() else path.unlink()

@@ -24,7 +24,14 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of, fingerprints_by_folder
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit
     from gossamer.fleet._building.front import front_sources, runnable_front
-    from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of, read_given
+    from gossamer.fleet._building.given import (
+        check_output,
+        describe_start,
+        given_for,
+        image_of,
+        image_with_given,
+        read_given,
+    )
     from gossamer.fleet._building.learned_rows import row_checksum, write_learned_rows
     from gossamer.fleet._building.project import OUT, link_project, linked_folder
     from gossamer.fleet._building.recorded_lessons import IDLE_APP, lesson_warnings
@@ -37,6 +44,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.fleet._building.row_tables import row_scaling
     from gossamer.fleet._building.rules import rules_sources, rules_text
+    from gossamer.fleet._building.sample_privacy import ignore_samples, samples_block_of, tracking_warning
     from gossamer.fleet._building.samples_file import SAMPLES_FILE, dump_samples
     from gossamer.fleet._building.sdkconfig import (
         INBOX,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import struct
 import zlib
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,6 +15,7 @@ import numpy as np
 from gossamer._util.files import write_together
 from gossamer.errors import RunError
 from gossamer.fleet._building.outlines import outlines_in
+from gossamer.fleet._building.trained_on import TrainedOn
 from gossamer.fleet._building.weights_file import WEIGHTS_FILE, Given, mean_of
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32, FEATURE_OFFSET, FEATURE_SCALE, scaling_of
@@ -22,6 +24,7 @@ from gossamer.fleet.rows import open_record, row_of
 from gossamer.fleet.twin import tensor_crcs
 from gossamer.record import Run
 from gossamer.spec.constants import Ask, Note
+from gossamer.spec.image import parse_image
 
 _SUMMARY: Final = struct.Struct("<III")
 _ASK_AGAIN_MS: Final = 5000
@@ -87,7 +90,21 @@ def given_of(built: FleetFolder, answers: Sequence[Learned]) -> Given:
     labels = np.frombuffer(b"".join(answer.labels for answer in answers if answer.features), np.uint8)
     samples = np.frombuffer(b"".join(answer.features for answer in answers), np.uint8)
     given = given.with_outlines(samples.reshape(-1, fleet.own.front.features), np.array(given.classes)[labels])
-    return replace(given, outlines=given.outlines | outlines_in(built.image, given.classes))
+    outlines = given.outlines | outlines_in(built.image, given.classes)
+    return replace(given, outlines=outlines, trained_on=_count_samples(built, answers))
+
+
+def _count_samples(built: FleetFolder, answers: Collection[Learned]) -> TrainedOn:
+    """Count the boards' samples and those behind their starting weights, unless some of them are unknown."""
+    fleet = built.fleet
+    counts = Counter(TrainedOn.in_image(built.image, fleet.own.classes).counts)
+    is_start_known = bool(counts) or not parse_image(built.image).given.size
+    is_declined = fleet.bursts is not None and fleet.bursts.declines_outlines
+    if len(answers) < built.boards or not is_start_known or is_declined or not fleet.learner.trains:
+        return TrainedOn()
+    for label, name in enumerate(fleet.own.classes):
+        counts[name] += sum(answer.labels.count(label) for answer in answers)
+    return TrainedOn(dict(+counts))
 
 
 def write_fetched(built: FleetFolder, answers: Mapping[int, Learned], path: Path) -> None:
@@ -108,7 +125,8 @@ def write_fetched(built: FleetFolder, answers: Mapping[int, Learned], path: Path
         recorder.append(rows)
         recorder.facts({"boards": facts, "learner": built.fleet.kind.name.lower()})
         if learned := [answers[board] for board in sorted(answers) if answers[board].rounds]:
-            write_together(path, {WEIGHTS_FILE: given_of(built, learned).dumps()})
+            given = replace(given_of(built, learned), trained_on=_count_samples(built, answers.values()))
+            write_together(path, {WEIGHTS_FILE: given.dumps()})
         recorder.finish(weights.T)
 
 

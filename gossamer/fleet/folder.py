@@ -24,6 +24,7 @@ from gossamer._util.keys import read_key
 from gossamer.errors import RunError
 from gossamer.experiment import STORED_BACKBONE, Fleet, load_stored_fleet
 from gossamer.fleet._building.project import OUT
+from gossamer.fleet._building.sample_privacy import ignore_samples
 from gossamer.fleet.image import data_key, fleet_words
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import parse_image
@@ -66,6 +67,7 @@ class FleetFolder:
     def write(cls, path: Path, fleet: Fleet, image: bytes, boards: int, ids: Sequence[int] = ()) -> Self:
         """Write into a folder that is there. Raises OSError."""
         folder = cls(path, fleet, image, boards, tuple(ids))
+        ignore_samples(path, [image])
         write_together(path, folder.files())
         return folder
 

@@ -28,6 +28,7 @@ from gossamer.fleet._building.protection import only_gains_protection
 from gossamer.fleet._building.register import EMPTY_REGISTER, REGISTER
 from gossamer.fleet._building.row_tables import outdated_scaling
 from gossamer.fleet._building.rules import rules_text
+from gossamer.fleet._building.sample_privacy import check_ignorable, ignore_samples, tracking_warning
 from gossamer.fleet._building.tables import TABLES
 from gossamer.fleet._building.tables import places_of as places_of
 from gossamer.fleet._building.voters import describe_asking
@@ -180,6 +181,7 @@ def _write(
         what = f"the image has {len(image):,} bytes; boards have room for {places['experiment'][1]:,}"
         raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
+    check_ignorable(fleet, image, out)
     estimates = check_fit(fleet, image, boards).report()
     lines = [] if quiet and not dry_run else [estimates]
     lines += cautions(fleet, image, boards)
@@ -216,6 +218,8 @@ def _write(
     if new_key or not (out / KEY).exists() or not recorded_in(out):
         public = {FINGERPRINT: fingerprint_file(key)} | public
     out.mkdir(parents=True, exist_ok=True)
+    if ignore_samples(out, [image]) and before is not None:
+        lines.append(tracking_warning(out))
     with guarding(out, _SECRETS) as exposed:
         lines += _tidy(out, public, exposed)
         for folder in out.glob(f"{EARLIER}/*/"):

@@ -16,6 +16,8 @@
 #define BOARDS 200u
 #define SAMPLES_BYTES (64u * GS_FLASH_SECTOR_BYTES)
 #define FLASH_BYTES (SAMPLES_BYTES + 32u * GS_FLASH_SECTOR_BYTES) /* checkpoints follow */
+#define IMAGE_BYTES_MAX 0x40000u
+#define ALL_TYPES 256u
 #define FRAME_BYTES 2200u
 #define FLYING 200000u
 #define CAUGHT 64u
@@ -61,7 +63,7 @@ static frame_t *greeting; /* the last one */
 static uint32_t now_ms, loss, duplication, delay_ms, data_frames, heres, state = 1;
 static uint32_t tick_ms = 10, samples_bytes = SAMPLES_BYTES, boards_count;
 static uint32_t checkpoints_bytes = 8u * GS_FLASH_SECTOR_BYTES;
-static uint32_t tapped_type;  /* Frames of this type are logged. */
+static uint32_t tapped_type;  /* Frames of this type, or of ALL_TYPES, are logged. */
 static uint32_t dropped_type; /* Those of this type are lost. */
 static jmp_buf power_cut;
 
@@ -182,7 +184,7 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
         *copy = copy_frame(*copy, bytes, len);
         ++data_frames;
     }
-    if (bytes[1] == tapped_type) {
+    if (bytes[1] == tapped_type || tapped_type == ALL_TYPES) {
         printf("log %u frame ", gs_load_u16(bytes + 6));
         print_hex(bytes, len);
         puts("");
@@ -214,8 +216,9 @@ static void start(board_t *board, const char *path)
     CHECK(file);
     free(board->image);
     free(board->memory);
-    board->image = malloc(0x10000);
-    const size_t len = fread(board->image, 1, 0x10000, file);
+    board->image = malloc(IMAGE_BYTES_MAX);
+    const size_t len = fread(board->image, 1, IMAGE_BYTES_MAX, file);
+    CHECK(feof(file));
     fclose(file);
     const size_t bytes = gs_fleet_bytes(board->image, len, &bad_word);
     CHECK(bytes);

@@ -86,6 +86,7 @@ def test_a_run_brings_outlines_unless_the_fleet_declines_them() -> None:
     train()
     np.testing.assert_allclose(list(means_in(image()).values()), MEANS, rtol=0.04)
     assert not means_in(image("model.outlines=false"))
+    assert Block.TRAINED not in parse_image(image()).blocks  # A run's folder keeps only a part of its samples.
     assert not warns_of_outlines() and not warns_of_outlines("model.outlines=false")
 
 
@@ -182,16 +183,20 @@ def test_fetched_weights_keep_the_outlines_of_the_image_and_gain_those_of_journa
 @pytest.mark.parametrize("training", ["", "[train]\ndp_epsilon = 3.0\n"])
 def test_a_search_outlines_its_table_unless_the_experiment_is_private(training: str) -> None:
     Path("e.toml").write_text(f'[data]\nfile = "data/rows.csv"\n{training}')
-    given = data_problem(Path("e.toml"), (), 1, Terminal()).given
+    problem = data_problem(Path("e.toml"), (), 1, Terminal())
+    given = problem.given
     means = [(rows[0] - 128.0) / given.scaling[1] + given.scaling[0] for rows in given.outlines.values()]
     np.testing.assert_allclose(means, [] if training else MEANS, rtol=0.04)
+    assert given.trained_on.counts == ({} if training else dict(zip("012", np.bincount(problem.train.y), strict=True)))
 
 
 @pytest.mark.long
 def test_traces_bring_outlines_through_a_search_and_through_journals() -> None:
     file = write_fleet(Path("taught"), 120, (0, 1))
     classes = set(load_fleet(file).own.classes)
-    assert set(fleet_problem(file, (), 1, Terminal()).given.outlines) == classes
+    problem = fleet_problem(file, (), 1, Terminal())
+    assert set(problem.given.outlines) == set(problem.given.trained_on.counts) == classes
+    assert sum(problem.given.trained_on.counts.values()) == len(problem.train.y)
     assert not fleet_problem(file, ["model.bursts=true", "model.outlines=false"], 1, Terminal()).given.outlines
     assert main(["fleet", "try", str(file), "--app", str(APP), "-o", "first"]) == 0
     given = read_given(fleet := load_fleet(file, ["model.weights=../first"]))

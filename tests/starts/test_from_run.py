@@ -13,7 +13,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given
+from gossamer.fleet import Given, read_given
 from tests.messages import mentions
 from tests.starts.signals import CONVOLUTION, shakes
 
@@ -100,6 +100,19 @@ def test_a_table_comes_back_in_its_units_with_each_node_as_a_board(capsys):
     assert mentions(said, "train.lr", "0.05", "0.2", "left behind", "[topology], link.loss\n", "100.0%  a board")
     assert "warning" not in said and "MIN_ACCURACY = 0.90" in Path("p/tests/test_untaught.py").read_text()
     assert set(Given.read(Path("p/weights.npz")).outlines) == {"low", "mid", "top"}
+    assert Given.read(Path("p/weights.npz")).trained_on.counts == {"low": 40, "mid": 40, "top": 40}
+    assert not Path("p/samples.npz").exists()
+
+
+@pytest.mark.long
+def test_a_run_brings_its_samples_when_asked_and_counts_those_that_it_trained_on(capsys):
+    run_on_table(data={"validation": 0.1})
+    assert mentions(new(capsys, "--with-samples"), "samples.npz", "can read")
+    given = read_given(load_fleet("p/fleet.toml"))
+    assert given.trained_on.counts == {"low": 36, "mid": 36, "top": 36} and given.trained_on.sample_count == 120
+    mean, gain = given.scaling[:, 0]
+    pressures = [(given.trained_on.samples[name][:, 0].mean() - 128) / gain + mean for name in given.classes]
+    np.testing.assert_allclose(pressures, [1000, 1010, 1020], atol=0.5)
 
 
 @pytest.mark.long

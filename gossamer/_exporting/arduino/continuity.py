@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer._exporting.arduino.sources import KEY_HEADER
+from gossamer._exporting.arduino.sources import DEFINITION, KEY_HEADER
 from gossamer._util.files import write_whole
 from gossamer._util.keys import guarding
 from gossamer.errors import RunError
@@ -18,7 +18,6 @@ from gossamer.fleet.image import fleet_words, scaling_of
 from gossamer.fleet.partitions import write_partitions
 from gossamer.spec.errors import MalformedError
 
-_DEFINITION: Final = "gs_sketch_fleet.c"
 _BOARDS: Final = 2  # These two are what a first build writes for ESP-IDF, and mean nothing to a sketch.
 _FLASH_MB: Final = 4
 _ANEW: Final = "to start a new fleet, add --new-key and upload to every board again"
@@ -36,7 +35,7 @@ def check_key(fleet: Fleet, built: Path, sources: Path, *, replace: bool) -> Ite
     if is_fleet_folder(built) or (built / KEY).exists():
         fix = f"give this fleet another name in {fleet.path.name}, or restore the library's own {built}; {_ANEW}"
         raise RunError(f"has another key than {built}, so its boards would not hear the new ones", library, fix)
-    image = _array_in(sources / _DEFINITION)
+    image = _array_in(sources / DEFINITION)
     what = f"holds the key of a fleet, but {built} is missing, so a new library would cut its boards off"
     if not _is_image_of(fleet, image):
         fix = f"restore {built}, or the {fleet.path.name} that the library was built from; {_ANEW}"

@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer._exporting.arduino.continuity import check_class_numbers, check_key
 from gossamer._exporting.arduino.sketchbook import sketchbooks
-from gossamer._exporting.arduino.sources import KEY_HEADER, PORT, key_header, source_files
+from gossamer._exporting.arduino.sources import DEFINITION, KEY_HEADER, PORT, key_header, source_files
 from gossamer._exporting.arduino.texts import EXAMPLE, PLATFORM, library_texts
 from gossamer._system import quoted
 from gossamer._util.files import write_whole
@@ -17,7 +17,16 @@ from gossamer._util.keys import guarding
 from gossamer.codegen import Package, check_package_names, title_of, write_package, written_before
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet import ChipMemory, check_backbone, check_fit, linked_folder, needs_numbers
+from gossamer.fleet import (
+    ChipMemory,
+    check_backbone,
+    check_fit,
+    ignore_samples,
+    linked_folder,
+    needs_numbers,
+    samples_block_of,
+    tracking_warning,
+)
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
 
@@ -25,6 +34,7 @@ _SOURCES: Final = "src/gossamer"
 _PLATFORMIO: Final = "platformio.ini"
 _NAME_LENGTH_MAX: Final = 56
 _SPARE_PROGRAM_BYTES: Final = 100_000  # The default scheme leaves about this much for a backbone and given weights.
+_SPARE_SAMPLES_BYTES: Final = 10_000  # By estimate, a sketch for a C6 nearly fills the default scheme without any.
 
 
 def write_fleet_library(
@@ -59,6 +69,10 @@ def write_fleet_library(
     files |= {f"{_SOURCES}/{file}": text for file, text in source_files(fleet, image).items()}
     files["extras/partitions.csv"] = (PORT / "partitions.csv").read_bytes()
     notes: list[str] = []
+    definition = folder / _SOURCES / DEFINITION
+    pattern = f"/{_SOURCES}/*{DEFINITION}"  # This also covers the unfinished copy that a killed build leaves.
+    if ignore_samples(folder, [image], pattern) and definition.exists():
+        notes.append(tracking_warning(definition))
     write_package(folder, title, files, notes.append)
     with guarding(folder / _SOURCES, [KEY_HEADER]):
         write_whole(folder / _SOURCES / KEY_HEADER, key_header(read_fleet_key(built)), private=True)
@@ -82,7 +96,14 @@ def _warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
     yield from ChipMemory.of(fleet, image).notes()
     if needs_numbers(fleet):
         yield "warning: the fleet file names boards by number, so each board's sketch must call Gossamer.setNumber()"
-    if (constant_bytes := len(image) + check_backbone(fleet)[1]) > _SPARE_PROGRAM_BYTES:
+    constant_bytes = len(image) + check_backbone(fleet)[1]
+    if (samples_bytes := len(samples_block_of(image))) > _SPARE_SAMPLES_BYTES:
+        yield (
+            f"warning: the models take {constant_bytes:,} bytes of flash, of which {samples_bytes:,} are samples, so "
+            "the sketch may outgrow its partition, above all on a C6; if it does, choose Tools > Partition Scheme > "
+            "Huge APP, or remove model.samples"
+        )
+    elif constant_bytes > _SPARE_PROGRAM_BYTES:
         yield (
             f"warning: the models take {constant_bytes:,} bytes of flash; if the sketch is too big, choose "
             "Tools > Partition Scheme > Huge APP"

@@ -19,6 +19,7 @@ from gossamer.spec import Backbone
 
 PORT: Final = FIRMWARE / "port/arduino/fleet"
 KEY_HEADER: Final = "gs_sketch_key.h"
+DEFINITION: Final = "gs_sketch_fleet.c"  # This source holds the image.
 _COMPONENTS: Final = FIRMWARE / "port/esp_idf/components"
 _NODE: Final = _COMPONENTS / "gossamer_node"
 _IDF_FOLDERS: Final = (_NODE / "src", _NODE / "portable", _COMPONENTS / "gossamer_fleet/src")
@@ -50,7 +51,7 @@ def source_files(fleet: Fleet, image: bytes) -> dict[str, bytes]:
     fronts = [path for path in fleet_sources() if path.parent.name == "sensing"]
     others = [*fleet_sources(), FIRMWARE / "port/bare/gs_flash.c", *sorted(PORT.glob("*.c"))]
     files = _read(others, _SMALL) | _read([*core_sources(), *fronts], _FAST) | _read(_IDF_SOURCES, _LOGGING)
-    files |= _read(PORT.glob("*.cpp"), b"") | {"gs_sketch_fleet.c": _SMALL + _definition(fleet, image).encode()}
+    files |= _read(PORT.glob("*.cpp"), b"") | {DEFINITION: _SMALL + _definition(fleet, image).encode()}
     parts = [f"#define GS_LAYERS_ROOM {fleet.rules.network.layers_room}u"]
     if (rules := rules_text(fleet, image)) is not None:
         files["rules.c"] = _FAST + rules.encode()

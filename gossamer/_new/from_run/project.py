@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer._new.chips import fewer_samples_note
 from gossamer._new.from_run.files import write_checks, write_fleet_file, write_readme
@@ -20,11 +21,22 @@ from gossamer._new.from_run.of_fleet import copy_fleet
 from gossamer._new.from_run.reading import OWN_FLEET, Places, kept_of, read_samples
 from gossamer._new.signals import Request, inputs_of
 from gossamer._new.tables import DATA, listed, thinned
+from gossamer._new.with_samples import write_samples
 from gossamer._results.recorded import MODEL, Recorded
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import WEIGHTS_FILE, Fleet, load_foreign_fleet
-from gossamer.fleet import ChipMemory, Given, check_fit, read_given
+from gossamer.fleet import (
+    ChipMemory,
+    Given,
+    TrainedOn,
+    by_class,
+    check_fit,
+    choose_samples,
+    image_with_given,
+    read_given,
+    samples_that_fit,
+)
 from gossamer.fleet.image import build_fleet_image
 from gossamer.models import dump_kept
 from gossamer.spec.front import to_bytes
@@ -47,13 +59,20 @@ class Made:
     has_application: bool
 
 
-def write_run_project(fleet_file: Path, run: Recorded, request: Request, *, is_blank: bool) -> Made:
+def write_run_project(
+    fleet_file: Path, run: Recorded, request: Request, *, is_blank: bool, with_samples: bool = False
+) -> Made:
     """Complete an empty project of the starter `arduino`. No rule file is run. Raises GossamerError, OSError."""
     project = fleet_file.parent
     write_readme(project, run.experiment.experiment.name, is_blank=is_blank)
-    write = _of_fleet if run.experiment.data.kind == "fleet" else _of_samples
     try:
-        lines = write(fleet_file, run, request, is_blank)
+        if run.experiment.data.kind != "fleet":
+            lines = _of_samples(fleet_file, run, request, is_blank, with_samples)
+        elif with_samples:
+            fix = "leave it out, or name the tables or recordings themselves"
+            raise RunError("does not apply to a run on a fleet's file", "--with-samples", fix)
+        else:
+            lines = _of_fleet(fleet_file, run, request, is_blank)
     except ExperimentError as error:
         reasons = "; ".join(f"{problem.key} {problem.what}".strip() for problem in error.problems)
         raise RunError(f"cannot become a fleet: {reasons}", str(run.folder), _fix_for(error)) from error
@@ -91,7 +110,7 @@ def _of_fleet(fleet_file: Path, run: Recorded, request: Request, is_blank: bool)
     return [origin, *(f"note: {note}" for note in (*given.notes, *notes, *learning.notes)), fit, *chip_notes]
 
 
-def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: bool) -> list[str]:
+def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: bool, with_samples: bool) -> list[str]:
     """Write the project of a run on tables or arrays, and return the lines of the report."""
     samples = read_samples(run)
     form = choose_form(run.experiment, samples, request)
@@ -102,6 +121,7 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     draft = _Draft(fleet_file, run, learning, options)
     given = draft.read_weights(form.order)
     given = replace(given, scaling=(given.scaling * [form.counts_per_unit, 1 / form.counts_per_unit]).astype("f4"))
+    given = replace(given, trained_on=TrainedOn(dict(zip(given.classes, samples.counts, strict=False))))
 
     longest = max(map(len, samples.boards))
     needed = min(longest, form.lessons_max) * _SPARE_SHARE // (_SPARE_SHARE - 1)
@@ -117,6 +137,8 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     (fleet_file.parent / DATA).mkdir()
     options["traces"] |= form.write(fleet_file.parent, classes, boards, tests)
     fit = draft.finish(given, is_blank)
+    if with_samples:
+        write_samples(fleet_file, given, _rehearsed(given, form))
 
     notes = [*given.notes, *samples.notes, *learning.notes]
     if longest > most:
@@ -139,6 +161,14 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
 def _mixed(places: Places) -> Places:
     """Shuffle a board's lessons, which may be sorted by class."""
     return np.random.RandomState(0).permutation(places)
+
+
+def _rehearsed(given: Given, form: Rows | Windows) -> dict[str, NDArray[np.uint8]]:
+    """Return as many of the boards' samples as an image holds, by class and as boards store them."""
+    places = np.unique(np.concatenate(form.samples.boards))
+    stored = to_bytes(form.features(places), *given.scaling)
+    samples = by_class(stored, np.array(given.classes)[form.samples.y[places]])
+    return choose_samples(samples, samples_that_fit(stored.shape[1]))
 
 
 def _board_accuracy(given: Given, form: Rows | Windows, tests: Places) -> float:
@@ -224,7 +254,7 @@ class _Draft:
             return fleet, build_fleet_image(fleet, scaling=given.scaling)
         self._path.with_name(WEIGHTS_FILE).write_bytes(given.dumps())
         fleet = self._load({"weights": WEIGHTS_FILE})
-        return fleet, build_fleet_image(fleet, scaling=given.scaling, given=given.weights, outlines=given.outlines)
+        return fleet, image_with_given(fleet, given)
 
     def _load(self, model: dict[str, Any]) -> Fleet:
         """Write and read the file. It states the run's rounds only if a shorter burst would not do."""

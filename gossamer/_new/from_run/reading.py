@@ -14,7 +14,7 @@ from gossamer._results.recorded import MODEL, Recorded, is_run, recorded_reading
 from gossamer._util.interface import F64, Interface
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import MODEL_FILE_WAYS, is_model_file
+from gossamer.experiment import MODEL_FILE_WAYS, Experiment, is_model_file
 from gossamer.job import Job
 from gossamer.models import deal, kept_job
 from gossamer.record import read_run
@@ -38,6 +38,7 @@ class RunSamples:
     boards: list[Places]
     tests: Places
     notes: tuple[str, ...]
+    counts: tuple[int, ...] = ()  # The training samples by label, if all that formed the weights are known.
 
     def values(self, places: Places) -> F64:
         """Return some samples in the units of the original data."""
@@ -89,9 +90,11 @@ def kept_of(run: Recorded) -> Job:
 def read_samples(run: Recorded) -> RunSamples:
     """Deal a run's data again or, if they are gone, take the samples that its folder keeps. Raises GossamerError."""
     kept, notes = kept_of(run), []
+    counts: tuple[int, ...] = ()
     try:
         dealt = deal(run.experiment, reading=recorded_reading(run.folder))
         x, y, shards, tests = dealt.dataset.x, dealt.dataset.y, dealt.shards, dealt.test
+        counts = _count_trained(run.experiment, y[np.unique(np.concatenate(shards))])
     except ExperimentError as error:
         [(own_x, own_y)] = kept.shards
         x, y = np.concatenate([own_x, kept.test_x]), np.concatenate([own_y, kept.test_y])
@@ -104,4 +107,11 @@ def read_samples(run: Recorded) -> RunSamples:
         notes.append(f"the training samples are dealt evenly to {counted(len(shards), 'board')}")
     elif len(shards) > TALLY_TEACHERS_MAX:
         notes.append(f"only {TALLY_TEACHERS_MAX} boards of a fleet can teach, so further nodes' shards are left out")
-    return RunSamples(kept.interface(), x, y, shards[:TALLY_TEACHERS_MAX], tests, tuple(notes))
+    return RunSamples(kept.interface(), x, y, shards[:TALLY_TEACHERS_MAX], tests, tuple(notes), counts)
+
+
+def _count_trained(experiment: Experiment, labels: NDArray[np.uint8]) -> tuple[int, ...]:
+    """Count the shards' samples by label, less the share that nodes hold out; nothing if the run began trained."""
+    if experiment.model.weights is not None or experiment.model.node_weights is not None:
+        return ()
+    return tuple(round(count * (1 - experiment.data.validation)) for count in np.bincount(labels).tolist())

@@ -143,6 +143,9 @@ def check_bursts(config: FleetConfig) -> Iterator[Finding]:
         yield ("model", "teachers"), "has no effect without means", "remove it, or set means = true"
     if "outlines" in model.model_fields_set and (model.means or not model.bursts):
         yield ("model", "outlines"), "has an effect only with bursts and without means", "remove it"
+    if model.samples and (model.weights is None or not model.bursts or not model.outlines):
+        what = "cannot be rehearsed without weights, without bursts, or with outlines = false"
+        yield ("model", "samples"), what, 'remove it, or set model.samples=""'
     if (bursts := Bursts.of(config)) is None:
         if model.means:
             yield ("model", "means"), "needs bursts", "remove bursts = false"

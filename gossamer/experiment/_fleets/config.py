@@ -287,9 +287,10 @@ class FleetModel(Section):
     weights: Annotated[str, Field(min_length=1)] | None = None
     """Trained weights that all boards start from: the folder of a run, a search or another fleet, or a `weights.npz`,
     relative to the fleet file. They bring their layers and feature scaling along."""
-    samples: Annotated[str, Field(min_length=1)] | None = None
+    samples: str = ""
     """The file of training samples that `gossamer new --with-samples` wrote, relative to the fleet file. The image then
-    holds them, and boards rehearse them in bursts. Whoever has the firmware or a board can read them."""
+    holds them, and boards rehearse them in bursts. Whoever has the firmware or a board can read them. If the file is
+    missing, commands warn and go on without it."""
     order: Literal["by_channel", "by_reading"] | None = None
     """How a window was laid out in the samples that `weights` were trained on, if their shape does not show it:
     `by_channel` is x0 x1 ... y0 y1 ..., and `by_reading` is x0 y0 x1 y1 .... Only for the front end `raw`. With

@@ -91,7 +91,7 @@ class Fleet:
     has_default_momentum: bool = False  # The image leaves `policy.merge_momentum` out where it does not fit.
     adapts_training: bool = False  # Boards may train harder than `rules` says, with a third stair.
     has_converted_layers: bool = False  # The listed layers were rewritten for the order of the front end `raw`.
-    samples_file: str | None = None  # The option `model.samples`.
+    samples_file: str = ""  # The option `model.samples`.
 
     @property
     def can_forget_others(self) -> bool:

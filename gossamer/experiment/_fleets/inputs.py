@@ -19,6 +19,7 @@ def input_files(fleet: Fleet) -> list[Path]:
     names = [options.scaling, *options.lessons, "main", "sdkconfig.defaults", "sdkconfig.defaults.esp32s3"]
     optional = (
         fleet.rules.model.weights,
+        fleet.samples_file,
         fleet.rule_file,
         fleet.schedule_file,
         options.ask.models if options.ask else None,

@@ -13,6 +13,7 @@ import numpy as np
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, as_toml
 from gossamer.fleet._building.added_classes import earlier_models
+from gossamer.fleet._building.trained_on import sample_entries
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, given_rows_of, has_same_front, scaling_of
 from gossamer.spec import GivenRows
@@ -137,7 +138,7 @@ def _only_gains_classes(before: FleetFolder, fleet: Fleet, old: Image, new: Imag
     layers, earlier = fleet.rules.model.layers or (), before.fleet.rules.model.layers or ()
     return (
         set(before.fleet.own.classes) < set(fleet.own.classes)
-        and set(options) <= {"fleet.classes", "model.layers"}
+        and set(options) <= {"fleet.classes", "model.layers", "model.samples"}
         and old.config["merge_momentum"] == new.config["merge_momentum"]
         and layers[:-1] == earlier[:-1]
         and fleet.rules.network.layers[-1].kind is LayerKind.DENSE
@@ -226,6 +227,10 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool
         yield f"firmware from before version 0.12.0, which brought outlines, {refuses}"
     elif only_grows:
         yield _GROWTH_NOTE
+    if added & {Block.TRAINED, Block.SAMPLES}:
+        yield f"firmware up to version 0.20.0, which knows neither counts nor samples of given weights, {refuses}"
+    if Block.SAMPLES in old.blocks and Block.SAMPLES not in new.blocks:
+        yield "boards no longer rehearse training samples; the folder's earlier releases still hold them"
     if Block.ASKING in added:
         yield f"firmware from before fleet.ask {refuses}"
     if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:
@@ -272,6 +277,7 @@ def _file_contents(image: Image) -> dict[str, Any]:
     examples = GivenRows.parse(image.blocks.get(Block.GIVEN, b""), image.test_x.shape[1]).examples
     return {
         "model.weights": image.given.tobytes(),
+        "model.samples": sorted(row.tobytes() for row in sample_entries(image)[:, 1:]),
         "fleet.ask.models": image.blocks.get(Block.VOTERS),
         "fleet.lessons": sorted(features for _, features in examples),
     }

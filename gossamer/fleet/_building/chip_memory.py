@@ -9,8 +9,8 @@ from typing import Final
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, Fleet, load_fleet
 from gossamer.fleet._building.fit import board_parts, check_backbone
-from gossamer.fleet._building.given import image_of, read_given
-from gossamer.fleet.image import build_fleet_image, scaling_of
+from gossamer.fleet._building.given import image_of, image_with_given, read_given
+from gossamer.fleet.image import scaling_of
 from gossamer.native import BuildError
 from gossamer.spec.nn import F32
 
@@ -55,15 +55,7 @@ class ChipMemory:
             if given is None:
                 return image_of(variant, {}, scaling, lambda _: None)
             # `image_of` would read all traces each time, only to check the weights' scaling.
-            return build_fleet_image(
-                variant,
-                {},
-                given.scaling,
-                given.weights,
-                added=given.added,
-                outlines=given.outlines,
-                trained_on=given.trained_on,
-            )
+            return image_with_given(variant, given)
 
         built = image or build(fleet, None)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -18,9 +19,10 @@ from gossamer.fleet._building.given_classes import for_classes
 from gossamer.fleet._building.outlines import outlines_in
 from gossamer.fleet._building.recorded_lessons import with_lessons
 from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
+from gossamer.fleet._building.sample_privacy import samples_block_of
 from gossamer.fleet._building.samples_file import read_samples
 from gossamer.fleet._building.tables import TABLES, places_of
-from gossamer.fleet._building.trained_on import TrainedOn
+from gossamer.fleet._building.trained_on import U8, TrainedOn, choose_samples, samples_that_fit
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of
 from gossamer.fleet._traces.sample_files import wanted_columns
 from gossamer.fleet.fetch import given_of
@@ -56,29 +58,63 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
         measured = measure_scaling(fleet, read)
         _check_columns(fleet, given)
         scaling = _checked_scaling(fleet, given, measured)
-    image = build_fleet_image(
-        fleet, read, scaling, given.weights, added=given.added, outlines=given.outlines, trained_on=given.trained_on
-    )
-    if given.outlines and len(image) > min(places_of(table)["experiment"][1] for table in TABLES.values()):
+    return image_with_given(fleet, replace(given, scaling=scaling), say)
+
+
+def image_with_given(fleet: Fleet, given: Given, say: Say = lambda note: None) -> bytes:
+    """Return the image for checked weights, with as much for rehearsal as a board has room for. Raises RunError."""
+
+    def build(kept: Given) -> bytes:
+        return build_fleet_image(
+            fleet, {}, kept.scaling, kept.weights, added=kept.added, outlines=kept.outlines, trained_on=kept.trained_on
+        )
+
+    room_bytes = min(places_of(table)["experiment"][1] for table in TABLES.values())
+    image = build(given)
+    fitting = samples_that_fit(fleet.own.front.features, room_bytes - len(image) + len(samples_block_of(image)))
+    if fitting < (wanted := given.trained_on.sample_count):
+        say(f"warning: model.samples: the image has room for only {fitting:,} of the {wanted:,} samples")
+        given = given.with_samples(choose_samples(given.trained_on.samples, fitting))
+        image = build(given)
+    if len(image) > room_bytes and given.outlines:
         say("model.weights: the image has no room for their outlines")
-        return build_fleet_image(fleet, read, scaling, given.weights, added=given.added)
+        image = build(replace(given, outlines={}))
     return image
 
 
 def read_given(fleet: Fleet) -> Given | None:
-    """Return the weights that a fleet file names, if any. Raises RunError unless they fit the fleet."""
+    """Return the weights that a fleet file names, if any, with their samples. Raises RunError unless they fit it."""
     if (path := source_of(fleet)) is None:
         return None
-    try:
+    with _reading(fleet, "model.weights", path):
         given = _read(path)
-        if np.isfinite(given.weights).all() and np.isfinite(given.scaling).all():
-            given = for_classes(adapted(fleet, given), fleet.own.classes)
-    except RunError as error:
-        what = f"model.weights: {error.where or path} {error.what}"
-        raise RunError(what, str(fleet.path), error.mend or SOURCES) from error
+    if np.isfinite(given.weights).all() and np.isfinite(given.scaling).all():
+        with _reading(fleet, "model.weights", path):
+            given = adapted(fleet, given)
+        given = given.with_samples(_samples_of(fleet, given))
+        with _reading(fleet, "model.weights", path):
+            given = for_classes(given, fleet.own.classes)
     check_given(fleet, given)
-    samples = {} if fleet.samples_file is None else read_samples(fleet.path.parent / fleet.samples_file, given)
-    return replace(given, trained_on=TrainedOn(given.trained_on.counts, samples))
+    return given
+
+
+def _samples_of(fleet: Fleet, given: Given) -> dict[str, U8]:
+    """Return the samples that `model.samples` names. A clone lacks their file, of which `sample_cautions` warns."""
+    path = fleet.path.parent / fleet.samples_file
+    if not fleet.samples_file or not path.exists():
+        return {}
+    with _reading(fleet, "model.samples", path):
+        return read_samples(path, given)
+
+
+@contextmanager
+def _reading(fleet: Fleet, option: str, path: Path) -> Iterator[None]:
+    """Make errors name the fleet file, and the option that leads to `path`."""
+    try:
+        yield
+    except RunError as error:
+        what = f"{option}: {error.where or path} {error.what}"
+        raise RunError(what, str(fleet.path), error.mend or SOURCES) from error
 
 
 def describe_start(fleet: Fleet) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.changes import compare
@@ -13,20 +13,20 @@ from gossamer.spec.image import parse_image
 
 
 def only_gains_protection(before: FleetFolder, fleet: Fleet, image: bytes) -> bool:
-    """Tell whether an unchanged fleet's image differs from the folder's only by what releases up to 0.16 left out."""
+    """Tell whether an unchanged fleet's image differs from the folder's only by what earlier releases left out."""
     if image == before.image or not fleet.bursts or fleet.rules.model.weights is None:
         return False
-    has_outlines = Block.OUTLINES in parse_image(before.image).blocks
-    old, new = (_without_protection(fleet, one, has_outlines) for one in (before.image, image))
+    lacking = {Block.OUTLINES, Block.TRAINED} - parse_image(before.image).blocks.keys()
+    old, new = (_without_protection(fleet, one, lacking) for one in (before.image, image))
     return old == new and not compare(before, fleet, image).options
 
 
-def _without_protection(fleet: Fleet, image: bytes, keeps_outlines: bool) -> object:
+def _without_protection(fleet: Fleet, image: bytes, lacking: Container[Block]) -> object:
     parsed, dropout = parse_image(image), dropout_words(fleet)
     config = {
         name: word for name, word in parsed.config.items() if name not in dropout and not name.startswith("stair_")
     }
-    blocks = {tag: block for tag, block in parsed.blocks.items() if keeps_outlines or tag is not Block.OUTLINES}
+    blocks = {tag: block for tag, block in parsed.blocks.items() if tag not in lacking}
     blocks[Block.FLEET] = blocks[Block.FLEET][4 * len(FLEET_WORDS) :]
     return config, blocks, fleet_words(image) | {"round_new": 0}
 

@@ -36,6 +36,8 @@ def dump_samples(given: Given, samples: Mapping[str, U8]) -> bytes:
 
 def read_samples(path: Path, given: Given) -> dict[str, U8]:
     """Return the samples of a file by class. Raises RunError unless they mean to `given` what they meant then."""
+    if given.samples is not None and given.labels is None:
+        raise RunError("would undo the privacy of the run that model.weights names", str(path), "remove model.samples")
     try:
         with path.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as file:
             about = json.loads(str(file["about"]))
@@ -52,6 +54,6 @@ def read_samples(path: Path, given: Given) -> dict[str, U8]:
     is_renamed = bool(features and given.features) and features != given.features
     if is_renamed or front != given.front or not np.array_equal(scaling, given.scaling):
         raise RunError("has other features or another scaling than model.weights", str(path), _FIX)
-    if unknown := [name for name in classes if name not in given.classes or name in given.added]:
+    if unknown := [name for name in classes if name not in given.classes]:
         raise RunError(f"has the class {unknown[0]!r}, on which model.weights was not trained", str(path), _FIX)
     return by_class(samples, np.array(classes)[labels])

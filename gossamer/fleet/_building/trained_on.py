@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
 from gossamer.spec.constants import Block
-from gossamer.spec.image import pack_block, parse_image
+from gossamer.spec.image import Image, pack_block, parse_image
 
 U8 = NDArray[np.uint8]
 SAMPLES_MAX: Final = 1500
@@ -41,11 +41,7 @@ class TrainedOn:
         parsed = parse_image(image)
         words = np.frombuffer(parsed.blocks.get(Block.TRAINED, b"")[_TRAINED_HEAD_BYTES:], "<u4")
         counts = {classes[label]: int(count) for label, count in enumerate(words) if count}
-        if Block.SAMPLES not in parsed.blocks:
-            return cls(counts)
-        block, width = parsed.blocks[Block.SAMPLES], 1 + parsed.test_x.shape[1]
-        (count,) = struct.unpack_from("<I", block)
-        entries = np.frombuffer(block, np.uint8, count * width, _WORD_BYTES).reshape(count, width)
+        entries = sample_entries(parsed)
         return cls(counts, by_class(entries[:, 1:], np.array(classes)[entries[:, 0]]))
 
     @property
@@ -58,6 +54,14 @@ class TrainedOn:
         counts = {names[name]: count for name, count in self.counts.items() if name in names}
         samples = {names[name]: rows for name, rows in self.samples.items() if name in names}
         return replace(self, counts=counts, samples=samples)
+
+
+def sample_entries(image: Image) -> U8:
+    """Return the entries of the block SAMPLES, [n, 1 + F], each of which begins with its label."""
+    block = image.blocks.get(Block.SAMPLES, b"")
+    count = int.from_bytes(block[:_WORD_BYTES], "little")
+    width = 1 + image.test_x.shape[1]
+    return np.frombuffer(block[_WORD_BYTES:], np.uint8, count * width).reshape(count, width)
 
 
 def by_class(samples: U8, names: NDArray[np.str_]) -> dict[str, U8]:

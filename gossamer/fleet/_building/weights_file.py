@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import zipfile
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, Self
@@ -85,6 +86,10 @@ class Given:
         """Add outlines of the training samples, from the model's inputs [n, features] and the outputs' numbers."""
         stored = np.clip(np.rint(inputs * BYTES_PER_UNIT) + _ZERO_BYTE, 0, 255).astype(np.uint8)
         return self.with_outlines(stored, np.array(self.classes)[labels])
+
+    def with_samples(self, samples: Mapping[str, U8]) -> Self:
+        """Choose the training samples that an image with these weights holds, by class."""
+        return replace(self, trained_on=replace(self.trained_on, samples=samples))
 
     def dumps(self) -> bytes:
         """Return the contents of a weights file. Equal values give equal bytes."""

@@ -9,6 +9,7 @@ from typing import Final
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._building.fingerprints import doubt_about_key
+from gossamer.fleet._building.sample_privacy import release_warnings
 from gossamer.fleet._releases.courier import Courier, Status
 from gossamer.fleet._releases.review import Review, loses, review
 from gossamer.fleet._releases.signing import HEAD_BYTES, OWNER_KEY, OwnerKey, Parcel
@@ -71,6 +72,7 @@ class Rollout:
             with self._store.checked_out(planned) as stored:
                 fleet = stored.fleet
         self.warnings = list(check_wiring(fleet, built.path, f"release {newest.number}"))
+        self.warnings += release_warnings(self._parcel.image, newest.number)
         if doubt := doubt_about_key(built.path):
             self.warnings.append(f"warning: {doubt}")
         self._key = OwnerKey.read(built.path / OWNER_KEY)

@@ -19,6 +19,7 @@ from gossamer._util.files import write_together
 from gossamer._util.formats import check_format
 from gossamer._util.git import LINE_ENDS, add_lines
 from gossamer.errors import RunError
+from gossamer.fleet._building.sample_privacy import ignore_samples
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import image_crc
 
@@ -91,6 +92,7 @@ class Store:
         """Give another fleet folder these releases. Raises OSError."""
         if self.releases and self.path.resolve() != (folder / RELEASES).resolve():
             _keep_line_ends(folder)
+            ignore_samples(folder, (file.read_bytes() for file in self.path.glob("blobs/*/*") if file.is_file()))
             for place in *self.path.glob("blobs/*/"), self.path:  # the index comes last
                 copy = folder / RELEASES / place.relative_to(self.path)
                 copy.mkdir(parents=True, exist_ok=True)
