@@ -109,8 +109,8 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     taught = _samples(train, windows, scaling)
     given = Given.of_fleet(fleet, scaling, np.zeros(0, np.float32))
     if not loader.declines_outlines:
-        classes = np.array(given.classes)[taught.y]
-        given = replace(given.with_outlines(taught.x, classes), trained_on=TrainedOn.counting(classes))
+        taught_as = np.array(given.classes)[taught.y]
+        given = replace(given.with_outlines(taught.x, taught_as), trained_on=TrainedOn.counting(taught_as))
     return Problem(
         name=fleet.name,
         linear=Architecture(shape, len(fleet.own.classes)),

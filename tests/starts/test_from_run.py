@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import shutil
 import tomllib
+from collections import Counter
 from pathlib import Path
 
 import numpy as np
@@ -100,7 +101,7 @@ def test_a_table_comes_back_in_its_units_with_each_node_as_a_board(capsys):
     assert mentions(said, "train.lr", "0.05", "0.2", "left behind", "[topology], link.loss\n", "100.0%  a board")
     assert "warning" not in said and "MIN_ACCURACY = 0.90" in Path("p/tests/test_untaught.py").read_text()
     assert set(Given.read(Path("p/weights.npz")).outlines) == {"low", "mid", "top"}
-    assert Given.read(Path("p/weights.npz")).trained_on.counts == {"low": 40, "mid": 40, "top": 40}
+    assert sum(Given.read(Path("p/weights.npz")).trained_on.counts.values()) == 96  # Nodes hold out a fifth of 120.
     assert not Path("p/samples.npz").exists()
 
 
@@ -109,7 +110,9 @@ def test_a_run_brings_its_samples_when_asked_and_counts_those_that_it_trained_on
     run_on_table(data={"validation": 0.1})
     assert mentions(new(capsys, "--with-samples"), "samples.npz", "can read")
     given = read_given(load_fleet("p/fleet.toml"))
-    assert given.trained_on.counts == {"low": 36, "mid": 36, "top": 36} and given.trained_on.sample_count == 120
+    taught = Counter(row[-1] for board in (0, 1) for row in rows_of(f"p/data/board_{board}.csv"))
+    assert {name: len(rows) for name, rows in given.trained_on.samples.items()} == taught
+    assert given.trained_on.counts == pytest.approx({name: 0.9 * count for name, count in taught.items()}, abs=0.5)
     mean, gain = given.scaling[:, 0]
     pressures = [(given.trained_on.samples[name][:, 0].mean() - 128) / gain + mean for name in given.classes]
     np.testing.assert_allclose(pressures, [1000, 1010, 1020], atol=0.5)
@@ -230,7 +233,8 @@ def test_what_boards_cannot_do_is_refused_and_leaves_no_folder(tables, options, 
 def test_a_private_run_is_refused(capsys):
     pytest.importorskip("dp_accounting")
     run(None, None, [64, 10], data={"set": "digits"}, train={"batch": 8, "local_steps": 1, "lr": 0.1, "dp_noise": 1})
-    assert mentions(new(capsys, status=2), "privately", "model.weights")
+    for options in (), ("--with-samples",):
+        assert mentions(new(capsys, *options, status=2), "privately", "model.weights")
 
 
 @pytest.mark.parametrize("name", ["model.hdf5", "model.h"])
@@ -253,3 +257,4 @@ def test_boards_can_learn_after_a_run_that_only_took_weights_over(steps, lr, tak
     assert mentions(new(capsys), "hardly trained") == (taken[0] == 20)
     train = load_fleet("p/fleet.toml").rules.train
     assert (train.local_steps, train.lr) == taken
+    assert not Given.read(Path("p/weights.npz")).trained_on.counts  # Nobody knows the samples behind given.npy.

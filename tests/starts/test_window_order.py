@@ -88,6 +88,7 @@ def test_an_experiment_reads_the_fleets_windows_by_reading_and_returns_to_boards
     write_fleet(weights="run", **CONVOLUTION)
     assert load_fleet("raw.toml").rules.network.input == (3, 16, 1)
     Path("sdkconfig.defaults").write_text("# the owner's")
+    assert main(["new", "p", "--from", "arduino", "run", "--with-samples"]) == 2 and not Path("p").exists()
     assert main(["new", "p", "--from", "arduino", "run"]) == 0
     assert Path("p/sdkconfig.defaults").is_file() and len(list(Path("p/data").glob("*/*.csv"))) == 120
     for folder in "run", "traces":

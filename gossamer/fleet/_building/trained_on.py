@@ -113,7 +113,7 @@ def _trained_block(fleet: Fleet, counts: Mapping[str, int]) -> bytes:
     courses = 0
     if fleet.own.labels == "event" and fleet.own.background is not None:
         background = classes.index(fleet.own.background)
-        courses = front.channels if front.kind == "motion" and front.shape else 0
+        courses = front.channels if front.meaning().get("shape") else 0
     words = [background, courses, *(counts.get(name, 0) for name in classes)]
     return pack_block(Block.TRAINED, np.array(words, "<u4").tobytes())
 
