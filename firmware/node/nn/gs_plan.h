@@ -24,6 +24,7 @@ enum {
     GS_PLAN_REFINES = 4096,      /* No class is new, so earlier weights give most of the outlines' targets. */
     GS_PLAN_BROADCASTS = 8192, /* Each message goes once to everybody, instead of to the peers that the policy names. */
     GS_PLAN_SILENT = 16384,    /* It is not the node's turn, so it shares nothing. */
+    GS_PLAN_TRUSTS_GIVEN = 32768, /* The image's weights alone judge its outlines, and its samples are rehearsed. */
 };
 
 /* If the image has the block SPLITS, the flags' upper half holds a split above 1, and `step` then counts rounds. */
@@ -44,6 +45,8 @@ typedef struct {
     uint16_t corrections;
     uint16_t pressed;                            /* The first so many take turns in the last place of the batches. */
     uint16_t corrected[GS_PLAN_CORRECTIONS_MAX]; /* the places of their samples, which stand in for all equal ones */
+    /* This is missing from the journal if it is 0. */
+    uint32_t lacking; /* Beside REHEARSES, the weight of the lacking classes that have no outline. */
 } gs_plan_t;
 
 /* The plan must have room for another one. */

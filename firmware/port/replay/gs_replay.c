@@ -197,8 +197,8 @@ static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
 {
     gs_node_t *node = &replay->node;
     gs_round_note_t note = {0};
-    if (len != sizeof note && len != GS_ROUND_NOTE_ADAPTIVE_BYTES && len != GS_ROUND_NOTE_PLAIN_BYTES &&
-        len != offsetof(gs_round_note_t, plan)) {
+    if (len != sizeof note && len != GS_ROUND_NOTE_CORRECTED_BYTES && len != GS_ROUND_NOTE_ADAPTIVE_BYTES &&
+        len != GS_ROUND_NOTE_PLAIN_BYTES && len != offsetof(gs_round_note_t, plan)) {
         return false;
     }
     memcpy(&note, data, len);
@@ -206,7 +206,8 @@ static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
         return false;
     }
     if (len >= GS_ROUND_NOTE_PLAIN_BYTES) {
-        if (note.plan.local_steps > UINT16_MAX || (len == sizeof note && !can_correct(replay, &note)) ||
+        if (note.plan.local_steps > UINT16_MAX ||
+            (len >= GS_ROUND_NOTE_CORRECTED_BYTES && !can_correct(replay, &note)) ||
             (gs_rehearsal_is_planned(&note.plan) && !can_rehearse(replay, &note.plan))) {
             return false;
         }

@@ -497,8 +497,9 @@ void gs_speed_end_burst(gs_fleet_t *fleet);
 /* Whether the image leaves the amount of training to the board. */
 bool gs_effort_is_adaptive(const gs_fleet_t *fleet);
 
-/* After gs_classes_count: return whether the round trains harder than the image says, and fill that into its plan. */
-bool gs_effort_is_high(const gs_fleet_t *fleet);
+/* After gs_classes_count: return how much harder than the image says the round trains, from 0 to 1, and fill that into its
+   plan. The plan has what gs_classes_plan adds. */
+float gs_effort_hardness(const gs_fleet_t *fleet);
 void gs_effort_plan(const gs_fleet_t *fleet, gs_plan_t *plan);
 
 /* --- gs_bursts_classes.c ---------------------------------------------------------------------------------------- */

@@ -71,11 +71,22 @@ static bool calls_is_calm(const gs_fleet_t *fleet)
            (is_settled ? CALLS_CALM_MS : gs_gossip_stretch(fleet->gossip, CALLS_CALM_MS));
 }
 
+static uint64_t calls_expected_members(const gs_fleet_t *fleet)
+{
+    uint16_t teachers[GS_AROUND_MAX];
+    uint64_t members = gs_roster_of(fleet->id);
+    for (uint32_t left = gs_routes_list_teachers(fleet, teachers); left-- > 0;) {
+        members |= gs_roster_of(teachers[left]);
+    }
+    return members;
+}
+
 static void calls_call(gs_fleet_t *fleet, bool is_substitute)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_news_disturb(fleet);
     bursts->is_substitute = is_substitute;
+    gs_classes_count(fleet, is_substitute ? 0 : calls_expected_members(fleet));
     bursts->call = (gs_call_t){.number = bursts->call.number + 1,
                                .called_ms = gs_fleet_now(fleet),
                                .period_ms = gs_timing_period_ms(fleet),

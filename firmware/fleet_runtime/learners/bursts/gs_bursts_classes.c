@@ -37,9 +37,10 @@ static void classes_list_shares(const gs_fleet_t *fleet, uint32_t label, uint64_
                                        .is_present = gs_attendance_has_holder(fleet, tally, members),
                                        .has_outline = gs_outlines_of(fleet, label, tally) != NULL};
     }
-    *shares = (gs_teacher_share_t){.samples = gs_growth_is_given_class(fleet, label) ? GS_REHEARSAL_GIVEN_SAMPLES : 0,
-                                   .has_outline = gs_rehearsal_has_given_outline(rehearsal, label),
-                                   .is_given = true};
+    const bool has_outline = gs_rehearsal_has_given_outline(rehearsal, label);
+    const uint16_t given = has_outline ? GS_REHEARSAL_TRUSTED_SAMPLES : GS_REHEARSAL_GIVEN_SAMPLES;
+    *shares = (gs_teacher_share_t){
+        .samples = gs_growth_is_given_class(fleet, label) ? given : 0, .has_outline = has_outline, .is_given = true};
 }
 
 void gs_classes_count(gs_fleet_t *fleet, uint64_t members)
@@ -86,7 +87,7 @@ bool gs_classes_rehearses_beside_new(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bool has_new_class = false;
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        has_new_class |= classes_is_in_burst(fleet, label) && !gs_set_has(bursts->known.classes, label);
+        has_new_class |= classes_has_samples(fleet, label) && !gs_set_has(bursts->known.classes, label);
     }
     return has_new_class && bursts->stored.result.basis != bursts->tallies.census.basis && classes_has_weights(fleet) &&
            bursts->total.outlined + bursts->total.in_weights > 0;
@@ -145,64 +146,6 @@ static uint32_t classes_lack(const gs_fleet_t *fleet, uint32_t label)
     return of_members > of_board ? of_members - of_board : 0;
 }
 
-static void classes_plan_balance(gs_fleet_t *fleet, gs_plan_t *plan)
-{
-    gs_network_t *network = gs_network_of(fleet);
-    gs_absent_t absent = {0};
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        uint16_t samples[GS_REHEARSAL_PLACES_MAX];
-        const uint32_t outlined = classes_count_outlined(fleet, label, 0, samples);
-        const uint32_t lack = classes_lack(fleet, label);
-        for (uint32_t place = 0; outlined > 0 && place < GS_REHEARSAL_PLACES_MAX; ++place) {
-            samples[place] = (uint16_t)(lack * samples[place] / outlined);
-            absent.outlined += samples[place];
-        }
-        absent.others += outlined > 0 ? 0 : lack;
-        classes_weigh_outlines(network, label, samples);
-    }
-    classes_set_absent(network, &absent);
-    if (absent.outlined + absent.others >= CLASSES_LACK_MIN) {
-        plan->flags |= GS_PLAN_BALANCES;
-        plan->attendance =
-            1.0f - CLASSES_BALANCED_SHARE * (float)(absent.outlined + absent.others) / (float)CLASSES_WHOLE;
-    }
-}
-
-/* Returns false if there is nothing to rehearse. */
-static bool classes_plan_rehearsal(gs_fleet_t *fleet, uint64_t members, gs_plan_t *plan)
-{
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_network_t *network = gs_network_of(fleet);
-    const bool recalls_given = classes_recalls_given(fleet);
-    /* Outlines have labels, so they do without the former weights as soon as a single sample was withdrawn. */
-    const bool can_distil = classes_has_result(fleet) && !gs_bursts_has_withdrawals(bursts);
-    gs_absent_t absent = {.outlined = gs_sources_outlined_of_boards(&bursts->total)};
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        const gs_sources_t *source = &bursts->sources[label];
-        if (gs_sources_outlined_of_boards(source) > 0 && can_distil &&
-            (!bursts->known.is_exact || gs_set_has(bursts->known.classes, label))) {
-            gs_set_add(absent.judged, label);
-        }
-        if (source->in_weights > 0 && classes_has_weights(fleet) && (recalls_given || !source->is_tainted)) {
-            gs_set_add(plan->spared, label);
-            absent.others += source->in_weights;
-        }
-    }
-    const uint32_t present = bursts->total.present > bursts->samples ? bursts->total.present : bursts->samples;
-    const uint32_t rehearsed = bursts->total.outlined + absent.others;
-    if (rehearsed > 0) {
-        for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-            uint16_t samples[GS_REHEARSAL_PLACES_MAX];
-            (void)classes_count_outlined(fleet, label, members, samples);
-            classes_weigh_outlines(network, label, samples);
-        }
-        classes_set_absent(network, &absent);
-        plan->flags |= GS_PLAN_REHEARSES | (recalls_given ? GS_PLAN_RECALLS_GIVEN : 0u);
-        plan->attendance = (float)present / (float)(present + rehearsed);
-    }
-    return rehearsed > 0;
-}
-
 /* Without stand-ins, the classes that no member has are left out of the loss. */
 static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
 {
@@ -219,6 +162,94 @@ static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
     /* With means, a few lessons must not train away what many, whose teachers have gone, have left in the rows. */
     plan->attendance =
         has_new_class || total->away == 0 ? 1.0f : (float)total->present / (float)(total->present + total->away);
+}
+
+/* Count the absent samples, and choose the weights that judge their stand-ins. */
+static gs_absent_t classes_count_absent(const gs_fleet_t *fleet, gs_plan_t *plan)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool recalls_given = classes_recalls_given(fleet);
+    /* Outlines have labels, so they do without the former weights as soon as a single sample was withdrawn. */
+    const bool can_distil = classes_has_result(fleet) && !gs_bursts_has_withdrawals(bursts);
+    gs_absent_t absent = {.outlined = gs_sources_outlined_of_boards(&bursts->total)};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const gs_sources_t *source = &bursts->sources[label];
+        if (gs_sources_outlined_of_boards(source) > 0 && can_distil &&
+            (!bursts->known.is_exact || gs_set_has(bursts->known.classes, label))) {
+            gs_set_add(absent.judged, label);
+        }
+        if (source->in_weights > 0 && classes_has_weights(fleet) && (recalls_given || !source->is_tainted)) {
+            gs_set_add(plan->spared, label);
+            absent.others += source->in_weights;
+        }
+    }
+    return absent;
+}
+
+/* What the stand-ins for the classes that a board lacks weigh, with and without an outline. */
+typedef struct {
+    uint32_t outlined;
+    uint32_t others;
+} classes_lacks_t;
+
+/* Find the weight of each outline of a class: the samples of an absent teacher, or a part of the board's lack for a present
+   one. A board that lacks everything has the lack `whole`. Adds the lack to `sums`. */
+static void classes_weigh_class(const gs_fleet_t *fleet, uint32_t label, uint64_t members, uint32_t whole,
+                                uint16_t weights[GS_REHEARSAL_PLACES_MAX], classes_lacks_t *sums)
+{
+    uint16_t all[GS_REHEARSAL_PLACES_MAX];
+    const uint32_t away = classes_count_outlined(fleet, label, members, weights);
+    const uint32_t present = classes_count_outlined(fleet, label, 0, all) - away;
+    const uint32_t lack = whole > 0 ? classes_lack(fleet, label) * whole / CLASSES_WHOLE : 0;
+    for (uint32_t place = 0; place < GS_REHEARSAL_PLACES_MAX; ++place) {
+        const uint32_t share = present > 0 && weights[place] == 0 ? lack * all[place] / present : 0;
+        const uint32_t part = gs_min_u32(share, GS_OUTLINE_LACKED - 1);
+        weights[place] = part > 0 ? (uint16_t)(part | GS_OUTLINE_LACKED) : weights[place];
+        sums->outlined += part;
+    }
+    sums->others += present > 0 ? 0 : lack;
+}
+
+/* Stand-ins fill the absent samples' share of a batch. The harder a round trains, the more of the rest they take for the
+   classes that this board lacks. */
+static void classes_plan_stand_ins(gs_fleet_t *fleet, uint64_t members, gs_plan_t *plan)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_network_t *network = gs_network_of(fleet);
+    gs_absent_t absent = classes_count_absent(fleet, plan);
+    const uint32_t present = bursts->total.present > bursts->samples ? bursts->total.present : bursts->samples;
+    const uint32_t rehearsed = bursts->total.outlined + absent.others;
+    const float share = fleet->keep.count > 0 ? CLASSES_BALANCED_SHARE * gs_effort_hardness(fleet) : 0.0f;
+    /* Beside absent samples, a lack must be counted in samples too. */
+    uint32_t whole = share <= 0.0f ? 0 : rehearsed > 0 ? (uint32_t)(share * (float)present) : CLASSES_WHOLE;
+    uint16_t weights[GS_REHEARSAL_PLACES_MAX];
+    classes_lacks_t lacks = {0};
+    for (uint32_t label = 0; whole > 0 && label < fleet->config->model.classes; ++label) {
+        classes_weigh_class(fleet, label, members, whole, weights, &lacks);
+    }
+    if ((lacks.outlined + lacks.others) * CLASSES_WHOLE < CLASSES_LACK_MIN * whole) {
+        whole = 0;
+    }
+    lacks = (classes_lacks_t){0};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        classes_weigh_class(fleet, label, members, whole, weights, &lacks);
+        classes_weigh_outlines(network, label, weights);
+    }
+    absent.outlined += lacks.outlined;
+    absent.others += rehearsed > 0 ? 0 : lacks.others;
+    plan->lacking = rehearsed > 0 ? lacks.others : 0;
+    classes_set_absent(network, &absent);
+    if (rehearsed > 0) {
+        plan->flags |= GS_PLAN_REHEARSES | (network->coach.rehearsal.given_count > 0 ? GS_PLAN_TRUSTS_GIVEN : 0u);
+        plan->flags |= classes_recalls_given(fleet) ? GS_PLAN_RECALLS_GIVEN : 0u;
+        plan->attendance = (float)present / (float)(present + rehearsed);
+    } else {
+        classes_plan_sparing(fleet, plan);
+    }
+    if (whole > 0) {
+        plan->flags |= GS_PLAN_BALANCES;
+        plan->attendance *= 1.0f - share * (float)(lacks.outlined + lacks.others) / (float)whole;
+    }
 }
 
 /* Return the flag for the weights from which a burst without means starts, or 0 if it continues from the present ones. */
@@ -246,11 +277,10 @@ static uint32_t classes_choose_start(const gs_fleet_t *fleet, const gs_plan_t *p
 
 void gs_classes_plan(gs_fleet_t *fleet, uint64_t members, gs_plan_t *plan)
 {
-    if (!classes_can_rehearse(fleet) || !classes_plan_rehearsal(fleet, members, plan)) {
+    if (classes_can_rehearse(fleet)) {
+        classes_plan_stand_ins(fleet, members, plan);
+    } else {
         classes_plan_sparing(fleet, plan);
-    }
-    if (classes_can_rehearse(fleet) && gs_effort_is_high(fleet) && fleet->keep.count > 0) {
-        classes_plan_balance(fleet, plan);
     }
     if (gs_plan_has(plan, GS_PLAN_NEW_RUN) && !fleet->config->bursts.has_means) {
         plan->flags |= classes_choose_start(fleet, plan);

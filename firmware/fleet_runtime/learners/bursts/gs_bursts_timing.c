@@ -30,8 +30,14 @@ static uint32_t timing_at_least(uint32_t value, uint32_t least)
     return value > least ? value : least;
 }
 
-static uint32_t timing_split_for(const gs_fleet_t *fleet, uint32_t samples)
+/* Return the rounds that a step should have for the fleet's samples, of which at most `limit` count. Beside stand-ins,
+   lessons get only part of each batch, so given weights need more rounds, and a new class needs the most. */
+static uint32_t timing_wanted_split(const gs_fleet_t *fleet, uint32_t limit)
 {
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? GS_BURST_GIVEN_SAMPLES : 0;
+    const bool is_hard = bursts->is_substitute ? gs_bursts_has_lessons(fleet) : gs_classes_rehearses_beside_new(fleet);
+    const uint32_t samples = is_hard ? UINT16_MAX : gs_min_u32(bursts->tallies.census.samples + given, limit);
     uint16_t others[GS_AROUND_MAX];
     const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
     const uint32_t turns = gs_turns_speakers(fleet, teachers) * fleet->config->bursts.rounds;
@@ -81,12 +87,10 @@ static uint32_t timing_longest_ms(const gs_fleet_t *fleet, uint32_t round_ms)
 
 uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint32_t all = bursts->tallies.census.samples;
-    const uint32_t news = bursts->tallies.changed;
+    const uint32_t news = gs_bursts_of(fleet)->tallies.changed;
     const uint32_t air_ms = gs_timing_air_ms(fleet);
     const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
-    const uint32_t split = gs_min_u32(timing_split_for(fleet, gs_min_u32(all, GS_BURST_NEWS_FACTOR * news)),
+    const uint32_t split = gs_min_u32(timing_wanted_split(fleet, GS_BURST_NEWS_FACTOR * news),
                                       timing_longest_ms(fleet, round_ms) / round_ms);
     return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
                                      air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
@@ -97,11 +101,7 @@ uint32_t gs_timing_split(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t round_ms = timing_at_least(gs_timing_air_ms(fleet), timing_training_ms(fleet->config));
     const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
-    /* Beside stand-ins, lessons get only part of each batch. */
-    const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? GS_BURST_GIVEN_SAMPLES : 0;
-    const bool is_hard = bursts->is_substitute ? gs_bursts_has_lessons(fleet) : gs_classes_rehearses_beside_new(fleet);
-    const uint32_t samples = is_hard ? UINT16_MAX : bursts->tallies.census.samples + given;
-    return gs_min_u32(timing_split_for(fleet, samples), fitting);
+    return gs_min_u32(timing_wanted_split(fleet, UINT32_MAX), fitting);
 }
 
 uint32_t gs_timing_rounds(const gs_fleet_t *fleet)

@@ -14,12 +14,16 @@ typedef struct {
 
 #define GS_ROUND_NOTE_PLAIN_BYTES offsetof(gs_round_note_t, plan.local_steps)    /* without adaptive training */
 #define GS_ROUND_NOTE_ADAPTIVE_BYTES offsetof(gs_round_note_t, plan.corrections) /* without corrections */
+#define GS_ROUND_NOTE_CORRECTED_BYTES offsetof(gs_round_note_t, plan.lacking)
 
 /* Return how much of the note the journal needs. */
 static inline size_t gs_round_note_bytes(const gs_plan_t *plan)
 {
-    if (plan->corrections > 0) {
+    if (plan->lacking > 0) {
         return sizeof(gs_round_note_t);
+    }
+    if (plan->corrections > 0) {
+        return GS_ROUND_NOTE_CORRECTED_BYTES;
     }
     return plan->local_steps > 0 ? GS_ROUND_NOTE_ADAPTIVE_BYTES : GS_ROUND_NOTE_PLAIN_BYTES;
 }

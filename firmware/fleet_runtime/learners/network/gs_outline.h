@@ -8,7 +8,8 @@
 #include "../../store/gs_keep.h"
 #include "gs_node.h"
 
-#define GS_OUTLINE_ZERO 128 /* the byte of an axis that is 0 */
+#define GS_OUTLINE_LACKED 0x8000u /* In `absent`: its teacher is present, and it stands for what this board lacks. */
+#define GS_OUTLINE_ZERO 128       /* the byte of an axis that is 0 */
 
 enum { GS_OUTLINE_MEAN, GS_OUTLINE_AXIS, GS_OUTLINE_SPREAD = GS_OUTLINE_AXIS + GS_OUTLINE_AXES, GS_OUTLINE_ROWS };
 

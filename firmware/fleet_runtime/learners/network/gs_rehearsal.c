@@ -10,7 +10,12 @@
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
 #define REHEARSAL_NEARNESS_MAX 100u
 #define REHEARSAL_LEEWAY 0.6f
-#define REHEARSAL_ZERO 128 /* the byte of a feature at its mean */
+#define REHEARSAL_BLEND 179u /* 256ths of the way to another row, at most */
+#define REHEARSAL_BLEND_NOISE \
+    16 /* steps of a byte to either side; more would hold the answers where lessons have drifted to */
+#define REHEARSAL_EVENT_NOISE 39 /* Everyday movement lies far from all events. */
+#define REHEARSAL_SHIFT 2u       /* parts of a course, which is one step between windows */
+#define REHEARSAL_ZERO 128       /* the byte of a feature at its mean */
 
 static size_t rehearsal_target_bytes(const gs_config_t *config)
 {
@@ -88,9 +93,15 @@ bool gs_rehearsal_has_given_outline(const gs_rehearsal_t *rehearsal, uint32_t la
     return index < rehearsal->given_count;
 }
 
-static uint32_t rehearsal_outlined_samples(const gs_rehearsal_t *rehearsal)
+static uint32_t rehearsal_given_weight(const gs_config_t *config)
 {
-    return rehearsal->absent->outlined + rehearsal->given_count * GS_REHEARSAL_GIVEN_SAMPLES;
+    const bool is_trusted = gs_plan_has(config->model.plan, GS_PLAN_TRUSTS_GIVEN);
+    return is_trusted ? GS_REHEARSAL_TRUSTED_SAMPLES : GS_REHEARSAL_GIVEN_SAMPLES;
+}
+
+static uint32_t rehearsal_outlined_samples(const gs_rehearsal_t *rehearsal, const gs_config_t *config)
+{
+    return rehearsal->absent->outlined + rehearsal->given_count * rehearsal_given_weight(config);
 }
 
 /* --- draws ------------------------------------------------------------------------------------------------------ */
@@ -151,6 +162,8 @@ typedef struct {
     const uint8_t *rows;
     uint32_t label;
     const float *distilled; /* the weights that soften its targets; may be NULL */
+    bool is_given;
+    bool is_lacked;
 } rehearsal_choice_t;
 
 /* Find the outline of an absent sample by its number. The teachers' samples come before the image's. */
@@ -159,22 +172,26 @@ static bool rehearsal_choose_outline(const gs_rehearsal_t *rehearsal, const gs_n
 {
     const gs_config_t *config = &node->config;
     if (number >= rehearsal->absent->outlined) {
-        const uint32_t index = (number - rehearsal->absent->outlined) / GS_REHEARSAL_GIVEN_SAMPLES;
+        const uint32_t index = (number - rehearsal->absent->outlined) / rehearsal_given_weight(config);
         if (index < rehearsal->given_count) {
             const uint8_t *entry = rehearsal_entry(rehearsal, index);
-            *choice = (rehearsal_choice_t){entry + sizeof(uint32_t), gs_load_u32(entry), config->model.given};
+            *choice =
+                (rehearsal_choice_t){entry + sizeof(uint32_t), gs_load_u32(entry), config->model.given, true, false};
         }
         return index < rehearsal->given_count;
     }
     for (uint32_t i = 0; i < config->model.classes * rehearsal->places; ++i) {
         const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, 0, i);
-        if (number < outline->absent) {
+        const bool is_lacked = gs_plan_has(config->model.plan, GS_PLAN_BALANCES) && outline->absent & GS_OUTLINE_LACKED;
+        const uint32_t weight = is_lacked ? outline->absent - GS_OUTLINE_LACKED : outline->absent;
+        if (number < weight) {
             const uint32_t label = i / rehearsal->places;
-            const bool is_judged = gs_set_has(rehearsal->absent->judged, label);
-            *choice = (rehearsal_choice_t){outline->rows, label, is_judged ? rehearsal_former(rehearsal, node) : NULL};
+            const float *former =
+                gs_set_has(rehearsal->absent->judged, label) ? rehearsal_former(rehearsal, node) : NULL;
+            *choice = (rehearsal_choice_t){outline->rows, label, former, false, is_lacked};
             return true;
         }
-        number -= outline->absent;
+        number -= weight;
     }
     return false;
 }
@@ -184,7 +201,7 @@ void gs_rehearsal_borrow_sample(gs_rehearsal_t *rehearsal, gs_node_t *node)
     rehearsal_draws_t draws = {.next = UINT32_MAX};
     rehearsal_choice_t choice;
     gs_rng_init(&draws.rng, node->config.seed, GS_STREAM_REHEARSAL, node->state->rounds_done, node->id);
-    const uint32_t number = rehearsal_draw(&draws, rehearsal_outlined_samples(rehearsal));
+    const uint32_t number = rehearsal_draw(&draws, rehearsal_outlined_samples(rehearsal, &node->config));
     if (rehearsal_choose_outline(rehearsal, node, number, &choice)) {
         const uint8_t held_out = 0;
         rehearsal->borrowed_label = (uint8_t)choice.label;
@@ -230,6 +247,72 @@ static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_nod
         targets[label] = share * targets[label];
     }
     targets[choice->label] = targets[choice->label] + (1.0f - share);
+}
+
+/* --- stand-ins for the starting weights' training samples ------------------------------------------------------- */
+
+/* Draw one of the image's samples and return its label. Without any, draw from an outline, and return no label. */
+static uint32_t rehearsal_draw_given(const gs_config_t *config, rehearsal_draws_t *draws, const uint8_t *outline_rows,
+                                     uint8_t *row)
+{
+    const uint8_t *entries = NULL;
+    const uint32_t count = gs_given_samples(config, &entries);
+    if (count == 0) {
+        rehearsal_draw_outlined_row(draws, outline_rows, config->row_bytes, row);
+        return UINT32_MAX;
+    }
+    const uint8_t *entry = entries + (size_t)rehearsal_draw(draws, count) * (1 + config->row_bytes);
+    memcpy(row, entry + 1, config->row_bytes);
+    return entry[0];
+}
+
+/* Move a row `way` 256ths towards another one, and add noise. */
+static void rehearsal_blend(const gs_rehearsal_t *rehearsal, const gs_config_t *config, rehearsal_draws_t *draws,
+                            int32_t way, uint8_t *row)
+{
+    uint8_t *other = rehearsal->features + (size_t)config->batch * config->row_bytes;
+    const uint8_t *entry = rehearsal_entry(rehearsal, rehearsal_draw(draws, rehearsal->given_count));
+    (void)rehearsal_draw_given(config, draws, entry + sizeof(uint32_t), other);
+    const int32_t reach = gs_given_has_events(config) ? REHEARSAL_EVENT_NOISE : REHEARSAL_BLEND_NOISE;
+    for (uint32_t i = 0; i < config->row_bytes; ++i) {
+        const int32_t noise = (2 * rehearsal_draw_noise(draws, i) - 255) * reach;
+        row[i] = gs_outline_byte((256 * row[i] + way * (other[i] - row[i]) + noise + 128) / 256);
+    }
+}
+
+/* The starting weights never drift, so their answer is the target. Only a real sample has a label that can be trusted too.
+   Lessons also move the borders between the classes, where few samples lie, so every second stand-in is a blend. */
+static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
+                                       const rehearsal_choice_t *choice, uint32_t place)
+{
+    const gs_config_t *config = &node->config;
+    const uint32_t classes = config->model.classes;
+    uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
+    float *targets = rehearsal->targets + (size_t)place * classes;
+    uint32_t label = rehearsal_draw_given(config, draws, choice->rows, row);
+    rehearsal->labels[place] = (uint8_t)(label < classes ? label : choice->label);
+    const uint32_t way = rehearsal_draw(draws, 2 * REHEARSAL_BLEND);
+    if (way < REHEARSAL_BLEND) {
+        rehearsal_blend(rehearsal, config, draws, (int32_t)way, row);
+        label = UINT32_MAX;
+    }
+    memcpy(targets, rehearsal_logits(node, config->model.given, row), sizeof(float) * classes);
+    rehearsal_softmax(targets, classes);
+    for (uint32_t i = 0; label < classes && i < classes; ++i) {
+        targets[i] = 0.5f * (targets[i] + (i == label ? 1.0f : 0.0f));
+    }
+}
+
+/* A lesson is one window, but the windows beside it compete for the event's answer. So move its courses a little. */
+static void rehearsal_shift(const gs_config_t *config, rehearsal_draws_t *draws, const uint8_t *sample, uint8_t *row)
+{
+    const uint32_t first = config->row_bytes - gs_given_courses(config) * GS_GIVEN_COURSE_PARTS;
+    const uint32_t shift = first < config->row_bytes ? rehearsal_draw(draws, 2 * REHEARSAL_SHIFT + 1) : 0;
+    for (uint32_t i = first; i < config->row_bytes; ++i) {
+        const uint32_t part = (i - first) % GS_GIVEN_COURSE_PARTS + shift;
+        const bool is_inside = part >= REHEARSAL_SHIFT && part < GS_GIVEN_COURSE_PARTS + REHEARSAL_SHIFT;
+        row[i] = is_inside ? sample[i + shift - REHEARSAL_SHIFT] : REHEARSAL_ZERO;
+    }
 }
 
 /* --- random stand-ins ------------------------------------------------------------------------------------------- */
@@ -372,7 +455,8 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
     gs_rng_init(&draws.rng, config->seed, GS_STREAM_REHEARSAL, node->round, node->id);
     const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
-    const uint32_t absent = rehearsal_outlined_samples(rehearsal) + rehearsal->absent->others;
+    const uint32_t absent = rehearsal_outlined_samples(rehearsal, config) + rehearsal->absent->others;
+    const bool trusts_given = gs_plan_has(plan, GS_PLAN_TRUSTS_GIVEN);
     memset(rehearsal->targets, 0, rehearsal_target_bytes(config));
     for (uint32_t place = 0; place < batch->count; ++place) {
         const size_t row = gs_batch_row(batch, place);
@@ -381,12 +465,18 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
         rehearsal->labels[place] = node->samples.labels[row];
         rehearsal->targets[place * classes + rehearsal->labels[place]] = 1.0f;
         if (place >= stand_ins) {
+            if (trusts_given) {
+                rehearsal_shift(config, &draws, sample, rehearsal->features + (size_t)place * config->row_bytes);
+            }
             continue;
         }
         rehearsal_choice_t choice = {0};
-        const bool is_outlined = rehearsal_choose_outline(rehearsal, node, rehearsal_draw(&draws, absent), &choice);
-        if (gs_plan_has(plan, GS_PLAN_BALANCES)) {
+        const uint32_t number = rehearsal_draw(&draws, absent + plan->lacking);
+        const bool is_outlined = rehearsal_choose_outline(rehearsal, node, number, &choice);
+        if (!gs_plan_has(plan, GS_PLAN_REHEARSES) || choice.is_lacked || number >= absent) {
             rehearsal_replace_to_balance(rehearsal, node, &draws, choice.rows, place);
+        } else if (choice.is_given && trusts_given) {
+            rehearsal_replace_by_given(rehearsal, node, &draws, &choice, place);
         } else if (is_outlined) {
             rehearsal_replace_by_outline(rehearsal, node, &draws, &choice, place);
         } else {

@@ -4,15 +4,20 @@
    are drawn from the absent teachers' outlines. For samples without an outline they are random rows, whose targets are the
    probabilities that earlier weights give them. That is pseudorehearsal (Robins, 1995).
 
+   Starting weights are such a teacher. Their stand-ins come from the image's outlines, or from its samples if it has any.
+
    Within a round, a board likewise forgets the classes that only the other members have. BALANCES adds stand-ins for those. */
 #ifndef GS_REHEARSAL_H
 #define GS_REHEARSAL_H
 
+#include "gs_given.h"
 #include "gs_outline.h"
 
 #define GS_REHEARSAL_PLACES_MAX 4u
-#define GS_REHEARSAL_GIVEN_SAMPLES \
-    16u /* Given weights count as an absent teacher with so many samples of each class. */
+/* Starting weights count as an absent teacher with so many samples of each class. That is far fewer than they were trained on,
+   so that lessons can outweigh them. With TRUSTS_GIVEN, a class that has an outline counts for more. */
+#define GS_REHEARSAL_GIVEN_SAMPLES 16u
+#define GS_REHEARSAL_TRUSTED_SAMPLES 32u
 
 /* What the stand-ins of a round are for. The outlines follow it, and both form the note ABSENT. */
 typedef struct {
@@ -63,7 +68,7 @@ static inline bool gs_rehearsal_has_given(const gs_config_t *config)
     return config->init == GS_INIT_GIVEN && config->model.given_count == config->model.parameters;
 }
 
-/* Whether the image has an outline of a class, which stands for GS_REHEARSAL_GIVEN_SAMPLES in every round. */
+/* Whether the image has an outline of a class. */
 bool gs_rehearsal_has_given_outline(const gs_rehearsal_t *rehearsal, uint32_t label);
 
 /* Before a round without any real sample: make the mean of a random outline the node's only one, to fill its batches. */
