@@ -1,4 +1,5 @@
-/* The application of benchmarks/corrections.py. Once a second, it carries out a file of orders and removes it. */
+/* The application of benchmarks/life.py, which makes the calls of a sketch. Once a second, it carries out a file of orders
+   and removes it. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -6,9 +7,9 @@
 #include "freertos/task.h"
 #include "gossamer.h"
 
-enum { TEACH, UNDO, TEST };
+enum { TEACH, UNDO, ASK };
 
-/* `features` bytes follow each order. */
+/* A row of `features` floats follows each order. */
 typedef struct {
     uint8_t action;
     uint8_t label;
@@ -17,20 +18,15 @@ typedef struct {
 
 static void follow(FILE *orders, FILE *answers)
 {
-    static uint8_t features[UINT16_MAX];
+    static float row[UINT16_MAX];
     order_t order;
     while (fread(&order, sizeof order, 1, orders) == 1 &&
-           fread(features, 1, order.features, orders) == order.features) {
-        gossamer_guess_t guess;
-        gossamer_err_t err;
-        if (order.action == TEST) {
-            fputc(gossamer_predict(features, &guess) == GOSSAMER_OK && guess.round ? guess.label : UINT8_MAX, answers);
-            continue;
-        }
-        while ((err = order.action == UNDO ? gossamer_undo() : gossamer_add(features, order.label)) == GOSSAMER_BUSY) {
-            vTaskDelay(pdMS_TO_TICKS(100));
-        }
-        if (err != GOSSAMER_OK) {
+           fread(row, sizeof *row, order.features, orders) == order.features) {
+        if (order.action == ASK) {
+            gossamer_guess_t guess;
+            (void)gossamer_predict_row(row, order.features, &guess); /* After an error, the label is unknown. */
+            fputc(guess.label, answers);
+        } else if ((order.action == UNDO ? gossamer_undo() : gossamer_add_row(row, order.features, order.label))) {
             abort();
         }
     }
