@@ -4,45 +4,16 @@
 #include "../../gs_seal.h"
 #include "../bursts/gs_bursts.h"
 #include "../gs_cosine.h"
-#include "gs_nn.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
 #include "gs_periodic.h"
 
-#define NUMBERS_AHEAD 4096u             /* of data frames, reserved at once: flash lasts */
-#define NUMBERS_OF_NEWCOMER 0x40000000u /* beyond what a board that began with 1 reaches in its life */
-#define NUMBERS_END 0xFFF00000u
-
-enum { RESTING, LEARNING, MERGING, MEASURING, ANSWERING };
-
-static const gs_pacer_t *pacer_of(const gs_config_t *config)
-{
-    return config->bursts.rounds ? &gs_pacer_bursts : &gs_pacer_periodic;
-}
-
 /* --- what outlives a restart ------------------------------------------------------------------------------------ */
-
-/* Write the reserved numbers, and those of the others' frames that came. */
-static void write_numbers(gs_fleet_t *fleet)
-{
-    uint8_t bytes[4 + GS_AROUND_NOTE_BYTES];
-    gs_store_u32(bytes, fleet->reserved);
-    const size_t len = 4 + gs_around_pack(&fleet->around, bytes + 4);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, bytes, len) != GS_OK);
-}
-
-static void read_numbers(gs_fleet_t *fleet)
-{
-    if (fleet->keep.note_bytes >= 4) {
-        fleet->reserved = gs_load_u32(fleet->keep.note);
-        gs_around_unpack(&fleet->around, fleet->keep.note + 4, fleet->keep.note_bytes - 4);
-    }
-}
 
 static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t len)
 {
     gs_fleet_t *fleet = ctx;
-    if (len > 0 && !pacer_of(fleet->config)->wants_checkpoint(fleet)) {
+    if (len > 0 && !gs_pacer_of(fleet->config)->wants_checkpoint(fleet)) {
         return GS_OK;
     }
     const gs_err_t err = gs_flash_put(&fleet->checkpoints, slot, data, len);
@@ -50,7 +21,7 @@ static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t 
     if (!err && len > 0) {
         fleet->has_saved = true;
         fleet->saved_ms = gs_fleet_now(fleet);
-        write_numbers(fleet);
+        gs_network_write_numbers(fleet);
     }
     return err;
 }
@@ -67,7 +38,7 @@ static void network_on_record(void *ctx, uint8_t kind, const uint8_t *data, size
     if (kind == GS_RECORD_UNDO && len == sizeof undo->stored) {
         memcpy(undo->stored, data, len);
     } else {
-        pacer_of(fleet->config)->on_record(fleet, kind, data, len);
+        gs_pacer_of(fleet->config)->on_record(fleet, kind, data, len);
     }
 }
 
@@ -78,7 +49,7 @@ static bool network_needs_record(void *ctx, uint8_t kind, const uint8_t *data, s
     if (kind == GS_RECORD_UNDO) {
         return len == sizeof undo->stored && memcmp(undo->stored, data, len) == 0;
     }
-    return pacer_of(fleet->config)->needs_record(fleet, kind, data, len);
+    return gs_pacer_of(fleet->config)->needs_record(fleet, kind, data, len);
 }
 
 void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len)
@@ -86,81 +57,6 @@ void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *d
     if (memcmp(held, data, len) != 0) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_record(&fleet->keep, kind, data, len) != GS_OK);
         memcpy(held, data, len);
-    }
-}
-
-/* --- a flash that was erased, restored or replaced -------------------------------------------------------------- */
-
-/* Such a board uses numbers again, and its frames look like replays. It cannot know that, so its neighbours tell it where to
-   go on. Their windows never move back, and an old RESUME changes nothing. */
-static void tell_resume(gs_fleet_t *fleet, uint16_t board)
-{
-    uint32_t greatest = gs_around_greatest(&fleet->around, board);
-    for (uint32_t i = 0; i < fleet->node.state->peers; ++i) {
-        const gs_peer_t *peer = &fleet->node.peers[i];
-        greatest = peer->id == board && peer->window.greatest > greatest ? peer->window.greatest : greatest;
-    }
-    if (greatest > 0) {
-        uint8_t payload[4];
-        uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
-        /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
-        const gs_frame_t frame = {.type = GS_MESSAGE_RESUME,
-                                  .src = fleet->id,
-                                  .dst = board,
-                                  .round = UINT32_MAX,
-                                  .seq = ++fleet->published,
-                                  .fragments = 1,
-                                  .len = sizeof payload,
-                                  .payload = payload};
-        gs_store_u32(payload, greatest);
-        pacer_of(fleet->config)->send(fleet, packed, gs_wire_pack(&frame, &fleet->key, packed));
-    }
-}
-
-bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
-{
-    gs_frame_t frame;
-    const uint32_t *replays = &fleet->node.counters[GS_METRIC_DROPPED_REPLAY];
-    const uint32_t before = *replays;
-    if (bytes[1] != GS_MESSAGE_RESUME && gs_fleet_hear_data(fleet, bytes, len)) {
-        return true;
-    }
-    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.fragment > 0 ||
-        (frame.dst != fleet->id && (frame.dst != GS_EVERYBODY || frame.type == GS_MESSAGE_RESUME))) {
-        return false;
-    }
-    if (frame.type == GS_MESSAGE_RESUME) {
-        const uint32_t greatest = frame.len >= 4 ? gs_load_u32(frame.payload) : 0;
-        fleet->used_until = greatest > fleet->used_until && greatest < NUMBERS_END ? greatest : fleet->used_until;
-    } else if (*replays != before || !gs_around_is_new(&fleet->around, frame.src, frame.seq)) {
-        tell_resume(fleet, frame.src);
-    }
-    return false;
-}
-
-/* Firmware before RESUME tells nothing, so a board that joins a running fleet with an empty flash skips ahead unasked. */
-static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
-{
-    if (fleet->was_empty && rounds > fleet->round + GS_NEW_ROUNDS && fleet->used_until < NUMBERS_OF_NEWCOMER) {
-        fleet->used_until = NUMBERS_OF_NEWCOMER;
-    }
-    tell_resume(fleet, board);
-    if (pacer_of(fleet->config)->meet) {
-        pacer_of(fleet->config)->meet(fleet, board);
-    }
-}
-
-static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
-{
-    return pacer_of(fleet->config)->hear(fleet, bytes, len);
-}
-
-/* Between rounds. */
-static void skip_used_numbers(gs_fleet_t *fleet)
-{
-    if (fleet->used_until > fleet->node.state->data_seq) {
-        gs_node_skip_numbers(&fleet->node, fleet->used_until);
-        fleet->asked_for |= GS_ASK_CHAPTER; /* a replay takes the number from the state */
     }
 }
 
@@ -194,11 +90,8 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
     if (frame[1] < GS_DATA_TYPE_MIN || !gives(fleet)) {
         return;
     }
-    if (seq > fleet->reserved) {
-        fleet->reserved = seq + NUMBERS_AHEAD;
-        write_numbers(fleet); /* ahead of the frame: a number must never come again */
-    }
-    pacer_of(fleet->config)->send(fleet, frame, len);
+    gs_network_reserve_number(fleet, seq);
+    gs_pacer_of(fleet->config)->send(fleet, frame, len);
 }
 
 gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len)
@@ -228,7 +121,7 @@ static size_t list_network_parts(const gs_config_t *config, const gs_learning_t 
     parts[PEERS] = 2 + 2 * (size_t)config->peers_max;
     parts[RANGES] = 2 * sizeof(float) * config->model.layers;
     memset(parts + PACER, 0, GS_PACER_PARTS * sizeof *parts);
-    return pacer_of(config)->list_parts(config, learning, parts + PACER) ? gs_parts_align(parts, NETWORK_PARTS) : 0;
+    return gs_pacer_of(config)->list_parts(config, learning, parts + PACER) ? gs_parts_align(parts, NETWORK_PARTS) : 0;
 }
 
 static size_t network_bytes(const gs_config_t *config, const gs_learning_t *learning)
@@ -283,100 +176,28 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     gs_network_of(fleet)->first_crc = gs_answers_crc(fleet);
     gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record};
     gs_network_of(fleet)->pacer = at[PACER];
-    pacer_of(config)->place(fleet, at + PACER, &guest.owner);
+    gs_pacer_of(config)->place(fleet, at + PACER, &guest.owner);
     err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP], guest);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
-    read_numbers(fleet);
+    gs_network_read_numbers(fleet);
     fleet->was_empty = fleet->reserved == 0;
     welcome(fleet);
-    if (pacer_of(config)->carry) {
-        pacer_of(config)->carry(fleet);
+    if (gs_pacer_of(config)->carry) {
+        gs_pacer_of(config)->carry(fleet);
     }
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
     gs_node_skip_numbers(&fleet->node, fleet->reserved);
     gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL, gs_network_of(fleet)->first_crc);
-    pacer_of(config)->open(fleet);
+    gs_pacer_of(config)->open(fleet);
     (void)gs_notes_work(fleet);
     return GS_OK;
 }
 
 /* --- rounds ----------------------------------------------------------------------------------------------------- */
 
-static void store_samples(gs_fleet_t *fleet, const gs_wish_t *wish, gs_sample_t sample)
-{
-    const bool corrects = fleet->config->bursts.rounds && gs_corrections_see_wish(fleet, wish, sample.features);
-    uint32_t (*const put)(gs_keep_t *, const gs_sample_t *, gs_err_t *) = wish->is_answer ? gs_keep_put_answer
-                                                                          : corrects      ? gs_keep_put_correction
-                                                                                          : gs_keep_put;
-    for (uint32_t copy = 0; copy <= wish->copies; ++copy) {
-        gs_err_t err;
-        const uint32_t place = put(&fleet->keep, &sample, &err);
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
-        if (place < fleet->keep.count) {
-            gs_notes_add_sample(fleet, place);
-        }
-        ++sample.number;
-        sample.features += fleet->config->row_bytes;
-    }
-}
-
-void gs_network_relabel_sample(gs_fleet_t *fleet, uint32_t place, uint8_t label)
-{
-    gs_err_t err;
-    (void)gs_keep_put(&fleet->keep, &(gs_sample_t){.number = fleet->keep.numbers[place], .label = label}, &err);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
-    gs_notes_add_sample(fleet, place);
-}
-
-void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place)
-{
-    gs_keep_t *keep = &fleet->keep;
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_remove(keep, place) != GS_OK);
-    gs_notes_add_sample(fleet, keep->count);
-    if (place < keep->count) {
-        gs_notes_add_sample(fleet, place);
-    }
-    fleet->samples = keep->count;
-}
-
-void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label)
-{
-    for (uint32_t place = fleet->keep.count; place-- > 0;) {
-        if (fleet->keep.labels[place] == label) {
-            gs_network_remove_sample(fleet, place);
-        }
-    }
-}
-
-/* Take the first of what was said since; returns whether there was anything. */
-static bool take_wish(gs_fleet_t *fleet)
-{
-    gs_sample_t sample;
-    if (!gs_fleet_first_wish(fleet, &sample)) {
-        gs_undo_save(fleet);
-        return false;
-    }
-    const gs_wish_t *wish = &fleet->wishes[fleet->wishes_first];
-    const bool is_wanted = pacer_of(fleet->config)->see_wish(fleet, wish);
-    if (wish->label == GS_WISH_REMOVAL && wish->number == GS_WISH_UNDO) {
-        gs_undo_last_lesson(fleet);
-    } else if (wish->label == GS_WISH_REMOVAL) { /* Only a network in bursts takes such a wish. */
-        gs_heirs_forget(fleet, (uint16_t)wish->number);
-    } else if (is_wanted) {
-        gs_undo_see(fleet, wish);
-        store_samples(fleet, wish, sample);
-    }
-    fleet->samples = fleet->keep.count;
-    if (gs_fleet_is_last_wish(fleet)) {
-        gs_undo_save(fleet);
-    }
-    gs_fleet_end_wish(fleet);
-    return true;
-}
-
 bool gs_network_is_in_round(const gs_fleet_t *fleet)
 {
-    return fleet->stage == LEARNING || fleet->stage == MERGING;
+    return fleet->stage == GS_NETWORK_LEARNING || fleet->stage == GS_NETWORK_MERGING;
 }
 
 bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan)
@@ -389,7 +210,7 @@ bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan)
     gs_notes_add(fleet, GS_NOTE_ROUND, &note, gs_round_note_bytes(plan));
     gs_coach_prepare(&gs_network_of(fleet)->coach, &fleet->node, plan);
     fleet->is_stepping = gs_fleet_tell(fleet, GS_MESSAGE_ROUND, NULL, 0) == GS_OK;
-    fleet->stage = fleet->is_stepping ? LEARNING : RESTING;
+    fleet->stage = fleet->is_stepping ? GS_NETWORK_LEARNING : GS_NETWORK_RESTING;
     return fleet->is_stepping;
 }
 
@@ -397,7 +218,7 @@ void gs_network_adopt(gs_fleet_t *fleet, const float *weights)
 {
     gs_notes_add(fleet, GS_NOTE_ADOPT, weights, sizeof(float) * fleet->config->model.parameters);
     gs_coach_adopt(&fleet->node, weights);
-    fleet->stage = MERGING;
+    fleet->stage = GS_NETWORK_MERGING;
 }
 
 /* No frame may come between the note and the merge: a replay would not know whether it was merged. */
@@ -408,11 +229,11 @@ static void merge(gs_fleet_t *fleet)
     note[4] = fleet->node.config.convex;
     gs_notes_add(fleet, GS_NOTE_MERGE, note, sizeof note);
     (void)gs_fleet_tell(fleet, GS_MESSAGE_COMMIT, NULL, 0);
-    pacer_of(fleet->config)->merge(fleet);
+    gs_pacer_of(fleet->config)->merge(fleet);
     while (gs_config_is_frugal(fleet->config) && gs_node_step(&fleet->node)) { /* nor before the report */
     }
     fleet->is_stepping = true;
-    fleet->stage = MERGING;
+    fleet->stage = GS_NETWORK_MERGING;
 }
 
 static uint32_t reported(const gs_fleet_t *fleet, size_t word)
@@ -427,66 +248,28 @@ static void end_round(gs_fleet_t *fleet)
     fleet->is_new = fleet->is_new && fleet->heard == 0 && fleet->round < GS_NEW_ROUNDS;
     gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE,
                          reported(fleet, GS_METRIC_MESSAGES_REJECTED) || reported(fleet, GS_METRIC_DROPPED_MALFORMED));
-    pacer_of(fleet->config)->end_round(fleet);
-}
-
-/* --- measuring: held-out samples after a round; all of them for the owner's answer ------------------------------ */
-
-static void begin_measuring(gs_fleet_t *fleet, uint8_t stage)
-{
-    fleet->measured = fleet->asked = fleet->right = 0;
-    memset(fleet->ranges, 0, 2 * sizeof(float) * fleet->config->model.layers);
-    fleet->stage = stage;
-}
-
-/* Look at the next sample; returns whether there was one. */
-static bool measure_one(gs_fleet_t *fleet)
-{
-    const gs_keep_t *keep = &fleet->keep;
-    while (fleet->stage == MEASURING && fleet->measured < keep->count && !keep->held_out[fleet->measured]) {
-        ++fleet->measured;
-    }
-    if (fleet->measured == keep->count) {
-        return false;
-    }
-    const size_t place = fleet->measured++;
-    gs_samples_t sample = fleet->config->test;
-    sample.features = keep->features + place * fleet->config->row_bytes;
-    if (keep->held_out[place]) {
-        gossamer_guess_t guess;
-        gs_fleet_enter(fleet);
-        gs_fleet_answer(fleet, sample.features, &guess);
-        gs_fleet_leave(fleet);
-        fleet->asked += 1;
-        fleet->right += guess.likeliest == keep->labels[place];
-    }
-    if (fleet->stage == ANSWERING) {
-        gs_fleet_enter(fleet);
-        gs_nn_widen(&fleet->config->model, fleet->learned.weights, &sample, fleet->ranges, fleet->learned.scratch);
-        gs_fleet_leave(fleet);
-    }
-    return true;
+    gs_pacer_of(fleet->config)->end_round(fleet);
 }
 
 /* --- work ------------------------------------------------------------------------------------------------------- */
 
 static bool work_between_rounds(gs_fleet_t *fleet)
 {
-    skip_used_numbers(fleet);
+    gs_network_skip_used_numbers(fleet);
     if (gs_notes_work(fleet)) {
         gs_network_of(fleet)->has_noted_coach = false;
         gs_network_of(fleet)->has_noted_absent = false;
         return true;
     }
-    if (take_wish(fleet)) {
+    if (gs_network_take_wish(fleet)) {
         return true;
     }
     if (fleet->asked_for & GS_ASK_WEIGHTS) {
-        begin_measuring(fleet, ANSWERING);
+        gs_network_begin_scoring(fleet, GS_NETWORK_ANSWERING);
     } else {
-        pacer_of(fleet->config)->between_rounds(fleet);
+        gs_pacer_of(fleet->config)->between_rounds(fleet);
     }
-    return fleet->stage != RESTING;
+    return fleet->stage != GS_NETWORK_RESTING;
 }
 
 /* Learn no more until the next start, and say why. Answers go on, with the weights of the last whole round. */
@@ -507,7 +290,7 @@ static void stop_for_rules(gs_fleet_t *fleet)
     }
     gs_fleet_set_trouble(fleet, GS_TROUBLE_RULES, true);
     fleet->is_stepping = false;
-    fleet->stage = gs_network_is_in_round(fleet) ? RESTING : fleet->stage;
+    fleet->stage = gs_network_is_in_round(fleet) ? GS_NETWORK_RESTING : fleet->stage;
 }
 
 uint64_t gs_network_products(const gs_model_t *model)
@@ -532,37 +315,50 @@ static bool network_work(gs_fleet_t *fleet)
     if (gs_rules_failed(&fleet->node) && !(fleet->trouble & GS_TROUBLE_RULES)) {
         stop_for_rules(fleet);
     }
-    const bool may_merge = pacer_of(fleet->config)->tend(fleet);
+    const bool may_merge = gs_pacer_of(fleet->config)->tend(fleet);
     if (fleet->is_stepping) {
         take_step(fleet);
-    } else if (fleet->stage == RESTING) {
+    } else if (fleet->stage == GS_NETWORK_RESTING) {
         return work_between_rounds(fleet);
-    } else if (fleet->stage == LEARNING) {
+    } else if (fleet->stage == GS_NETWORK_LEARNING) {
         if (!may_merge) { /* Lessons must not wait in RAM meanwhile. A merge reads only held-out samples. */
-            return fleet->node.n_val == 0 && take_wish(fleet);
+            return fleet->node.n_val == 0 && gs_network_take_wish(fleet);
         }
         merge(fleet);
-    } else if (fleet->stage == MERGING) {
+    } else if (fleet->stage == GS_NETWORK_MERGING) {
         end_round(fleet);
-        begin_measuring(fleet, MEASURING);
-    } else if (!measure_one(fleet)) {
-        if (fleet->stage == MEASURING) {
+        gs_network_begin_scoring(fleet, GS_NETWORK_MEASURING);
+    } else if (!gs_network_score_next(fleet)) {
+        if (fleet->stage == GS_NETWORK_MEASURING) {
             gs_owner_tell_round(fleet);
         } else {
             gs_owner_tell_weights(fleet, fleet->keep.labels);
         }
-        fleet->stage = RESTING;
+        fleet->stage = GS_NETWORK_RESTING;
     }
     return true;
 }
 
+static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    return gs_pacer_of(fleet->config)->hear(fleet, bytes, len);
+}
+
+static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
+{
+    gs_network_compare_numbers(fleet, board, rounds);
+    if (gs_pacer_of(fleet->config)->meet) {
+        gs_pacer_of(fleet->config)->meet(fleet, board);
+    }
+}
+
 static bool network_save(gs_fleet_t *fleet)
 {
-    if (fleet->stage == RESTING && fleet->round > 0 && !gs_rules_failed(&fleet->node)) {
+    if (fleet->stage == GS_NETWORK_RESTING && fleet->round > 0 && !gs_rules_failed(&fleet->node)) {
         fleet->has_saved = false;
         gs_memory_save(&fleet->node);
     }
-    return fleet->stage == RESTING;
+    return fleet->stage == GS_NETWORK_RESTING;
 }
 
 static float network_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)

@@ -1,4 +1,4 @@
-/* What the files of the learner `network` share. gs_learner_network.c stores samples and runs rounds. A pacer decides when a
+/* What the files of the learner `network` share. gs_learner_network.c starts it and runs rounds. A pacer decides when a
    round happens, with whom, and by which plan: periodically (gs_periodic.c), or in bursts (gs_bursts.h). */
 #ifndef GS_LEARNER_NETWORK_H
 #define GS_LEARNER_NETWORK_H
@@ -15,6 +15,9 @@ enum {
     GS_RECORD_OUTLINE,
     GS_RECORD_CORRECTIONS
 };
+
+/* The values of gs_fleet_t.stage. The last two score the weights: after a round, and for the owner. */
+enum { GS_NETWORK_RESTING, GS_NETWORK_LEARNING, GS_NETWORK_MERGING, GS_NETWORK_MEASURING, GS_NETWORK_ANSWERING };
 
 #define GS_PACER_PARTS 7u
 
@@ -51,6 +54,11 @@ typedef struct {
 
 extern const gs_pacer_t gs_pacer_periodic;
 extern const gs_pacer_t gs_pacer_bursts;
+
+static inline const gs_pacer_t *gs_pacer_of(const gs_config_t *config)
+{
+    return config->bursts.rounds ? &gs_pacer_bursts : &gs_pacer_periodic;
+}
 
 #define GS_UNDO_SPANS 16u
 
@@ -90,9 +98,6 @@ static inline uint32_t gs_fleet_since(const gs_fleet_t *fleet, uint32_t ms)
 
 /* --- gs_learner_network.c --------------------------------------------------------------------------------------- */
 
-/* Take RESUME, or an unencrypted frame for the node; returns whether the node took it. */
-bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
-
 bool gs_network_is_in_round(const gs_fleet_t *fleet);
 
 /* Returns false if the node has stopped learning. */
@@ -101,6 +106,32 @@ bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan);
 /* Commit a round that only replaces the weights. */
 void gs_network_adopt(gs_fleet_t *fleet, const float *weights);
 
+/* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
+void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);
+
+/* --- gs_network_numbers.c ----------------------------------------------------------------------------------------- */
+
+/* Write or read the reserved numbers, and those of the frames that came from other boards. */
+void gs_network_write_numbers(gs_fleet_t *fleet);
+void gs_network_read_numbers(gs_fleet_t *fleet);
+
+/* Reserve the number of a data frame, before that frame is sent. */
+void gs_network_reserve_number(gs_fleet_t *fleet, uint32_t seq);
+
+/* Tell a board that was just met, and has run so many rounds, which of its numbers are used. */
+void gs_network_compare_numbers(gs_fleet_t *fleet, uint16_t board, uint32_t rounds);
+
+/* Skip the numbers that neighbours have reported as used. Call it only between rounds. */
+void gs_network_skip_used_numbers(gs_fleet_t *fleet);
+
+/* Take RESUME, or an unencrypted frame for the node; returns whether the node took it. */
+bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+
+/* --- gs_network_lessons.c ----------------------------------------------------------------------------------------- */
+
+/* Carry out the oldest wish in the queue; returns whether there was one. */
+bool gs_network_take_wish(gs_fleet_t *fleet);
+
 /* Remove this board's samples of a class, or the one at a place. */
 void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label);
 void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place);
@@ -108,8 +139,13 @@ void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place);
 /* Give the sample at a place another label, which counts as a person's. */
 void gs_network_relabel_sample(gs_fleet_t *fleet, uint32_t place, uint8_t label);
 
-/* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
-void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);
+/* --- gs_network_scoring.c ----------------------------------------------------------------------------------------- */
+
+/* Enter the stage GS_NETWORK_MEASURING or GS_NETWORK_ANSWERING. */
+void gs_network_begin_scoring(gs_fleet_t *fleet, uint8_t stage);
+
+/* Look at the next sample; returns whether there was one. */
+bool gs_network_score_next(gs_fleet_t *fleet);
 
 /* --- gs_undo.c -------------------------------------------------------------------------------------------------- */
 

@@ -1,0 +1,102 @@
+/* The numbers of a board's data frames, and the message RESUME.
+
+   Neighbours drop a frame whose number they have seen, so a board must never use one twice, even after a restart. It
+   therefore reserves numbers in the flash before it sends them, and starts again behind the reserved ones. */
+#include "gs_learner_network.h"
+#include "gs_node_internal.h"
+
+#define NUMBERS_AHEAD 4096u             /* of data frames, reserved at once: flash lasts */
+#define NUMBERS_OF_NEWCOMER 0x40000000u /* beyond what a board that began with 1 reaches in its life */
+#define NUMBERS_END 0xFFF00000u
+
+/* --- reserving numbers -------------------------------------------------------------------------------------------- */
+
+void gs_network_write_numbers(gs_fleet_t *fleet)
+{
+    uint8_t bytes[4 + GS_AROUND_NOTE_BYTES];
+    gs_store_u32(bytes, fleet->reserved);
+    const size_t len = 4 + gs_around_pack(&fleet->around, bytes + 4);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, bytes, len) != GS_OK);
+}
+
+void gs_network_read_numbers(gs_fleet_t *fleet)
+{
+    if (fleet->keep.note_bytes >= 4) {
+        fleet->reserved = gs_load_u32(fleet->keep.note);
+        gs_around_unpack(&fleet->around, fleet->keep.note + 4, fleet->keep.note_bytes - 4);
+    }
+}
+
+void gs_network_reserve_number(gs_fleet_t *fleet, uint32_t seq)
+{
+    if (seq > fleet->reserved) {
+        fleet->reserved = seq + NUMBERS_AHEAD;
+        gs_network_write_numbers(fleet); /* ahead of the frame: a number must never come again */
+    }
+}
+
+/* --- a flash that was erased, restored or replaced -------------------------------------------------------------- */
+
+/* Such a board uses numbers again, and its frames look like replays. It cannot know that, so its neighbours tell it where to
+   go on. Their windows never move back, and an old RESUME changes nothing. */
+static void tell_resume(gs_fleet_t *fleet, uint16_t board)
+{
+    uint32_t greatest = gs_around_greatest(&fleet->around, board);
+    for (uint32_t i = 0; i < fleet->node.state->peers; ++i) {
+        const gs_peer_t *peer = &fleet->node.peers[i];
+        greatest = peer->id == board && peer->window.greatest > greatest ? peer->window.greatest : greatest;
+    }
+    if (greatest > 0) {
+        uint8_t payload[4];
+        uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
+        /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
+        const gs_frame_t frame = {.type = GS_MESSAGE_RESUME,
+                                  .src = fleet->id,
+                                  .dst = board,
+                                  .round = UINT32_MAX,
+                                  .seq = ++fleet->published,
+                                  .fragments = 1,
+                                  .len = sizeof payload,
+                                  .payload = payload};
+        gs_store_u32(payload, greatest);
+        gs_pacer_of(fleet->config)->send(fleet, packed, gs_wire_pack(&frame, &fleet->key, packed));
+    }
+}
+
+bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    const uint32_t *replays = &fleet->node.counters[GS_METRIC_DROPPED_REPLAY];
+    const uint32_t before = *replays;
+    if (bytes[1] != GS_MESSAGE_RESUME && gs_fleet_hear_data(fleet, bytes, len)) {
+        return true;
+    }
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.fragment > 0 ||
+        (frame.dst != fleet->id && (frame.dst != GS_EVERYBODY || frame.type == GS_MESSAGE_RESUME))) {
+        return false;
+    }
+    if (frame.type == GS_MESSAGE_RESUME) {
+        const uint32_t greatest = frame.len >= 4 ? gs_load_u32(frame.payload) : 0;
+        fleet->used_until = greatest > fleet->used_until && greatest < NUMBERS_END ? greatest : fleet->used_until;
+    } else if (*replays != before || !gs_around_is_new(&fleet->around, frame.src, frame.seq)) {
+        tell_resume(fleet, frame.src);
+    }
+    return false;
+}
+
+/* Firmware before RESUME tells nothing, so a board that joins a running fleet with an empty flash skips ahead unasked. */
+void gs_network_compare_numbers(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
+{
+    if (fleet->was_empty && rounds > fleet->round + GS_NEW_ROUNDS && fleet->used_until < NUMBERS_OF_NEWCOMER) {
+        fleet->used_until = NUMBERS_OF_NEWCOMER;
+    }
+    tell_resume(fleet, board);
+}
+
+void gs_network_skip_used_numbers(gs_fleet_t *fleet)
+{
+    if (fleet->used_until > fleet->node.state->data_seq) {
+        gs_node_skip_numbers(&fleet->node, fleet->used_until);
+        fleet->asked_for |= GS_ASK_CHAPTER; /* a replay takes the number from the state */
+    }
+}
