@@ -126,6 +126,7 @@ int gs_board_get(void)
         return -1;
     }
     const uint8_t byte = ring[ring_out % RING_BYTES];
+    __asm__ volatile("" ::: "memory"); /* Read the byte first: once its place is free, an interrupt may overwrite it. */
     ring_out = ring_out + 1;
     if (ring_full) {
         ring_full = false;
