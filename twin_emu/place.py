@@ -23,6 +23,9 @@ from gossamer.twin_emu._machines.processes import ProcessEmulators
 from gossamer.twin_emu.firmware import has_counted_clock, identity, node_image
 
 LAST_WORDS_S: Final = 10.0  # for an emulator that may hang
+# While QEMU counts instructions, its clock can stop with the processor asleep, until something comes from outside. The
+# UART then never times out, and the node does not see the last bytes of a message. One more byte restarts the clock.
+_NUDGE_AFTER_S: Final = 1.0
 
 
 class EmuPlace(RoutedPlace):
@@ -46,6 +49,8 @@ class EmuPlace(RoutedPlace):
         super().__init__(job, run_dir, job.experiment.emu, patience, tell)
         self.revives = job.experiment.emu.on_loss == "revive"
         self._counted = counted and not self._is_virtual
+        if self._counted:
+            self._lines.nudge_after(_NUDGE_AFTER_S)
         is_counted = self._counted or has_counted_clock(job.experiment)
         self._firmware = node_image(rules_sources(job), wide_loads=wide_loads, counted=is_counted)
         self._emulators = self._open_emulators()

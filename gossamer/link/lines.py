@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import re
 import selectors
 import socket
@@ -185,6 +186,8 @@ class Lines:
         self._lines: dict[int, Line] = {}
         self._selector = selectors.DefaultSelector()
         self._wake: tuple[socket.socket, socket.socket] | None = None
+        self._nudge_after_s = math.inf
+        self._active_s = time.monotonic()  # The last time at which a line was ready, or all were nudged.
 
     def __iter__(self) -> Iterator[Line]:
         return iter([self._lines[node] for node in sorted(self._lines)])
@@ -211,6 +214,10 @@ class Lines:
         return wake
 
     bell = waker  # its name in 0.1
+
+    def nudge_after(self, silence_s: float) -> None:
+        """Send every node a lone delimiter, which it ignores, whenever all lines have been silent for so long."""
+        self._nudge_after_s = silence_s
 
     def add(self, line: Line) -> None:
         """Take the line of a node that has none."""
@@ -282,8 +289,20 @@ class Lines:
 
     def _ready(self, deadline_s: float) -> list[tuple[Line, int]]:
         """Return the lines that can be read or written; None stands for the waker."""
-        ready = self._selector.select(max(0.0, deadline_s - time.monotonic()))
+        nudge_s = self._active_s + self._nudge_after_s
+        ready = self._selector.select(max(0.0, min(deadline_s, nudge_s) - time.monotonic()))
+        if ready:
+            self._active_s = time.monotonic()
+        elif time.monotonic() >= nudge_s:
+            self._nudge()
         return [(key.data, events) for key, events in ready]
+
+    def _nudge(self) -> None:
+        self._active_s = time.monotonic()
+        for key in list(self._selector.get_map().values()):
+            if key.data is not None and not key.data.unsent:
+                key.data.unsent += b"\0"
+                self._watch(key.data)
 
     def _heed_waker(self, ready: list[tuple[Line, int]]) -> bool:
         """Tell whether somebody woke us, and forget it; the lines that are ready stay so."""

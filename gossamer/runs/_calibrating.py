@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.errors import GossamerError
+from gossamer.errors import GossamerError, NodeLostError
 from gossamer.job import Job
 from gossamer.place import tell_nobody
 from gossamer.runs.bench import BenchRequest, check_bench, open_hil
@@ -54,13 +54,21 @@ def emulated(job: Job, rounds: range) -> Means:
 
 
 def on_boards(job: Job, rounds: range, request: BenchRequest) -> tuple[Means, Mapping[str, Any]]:
-    """Return the clock ticks of each phase on boards, and the boards' facts, which describe that clock."""
+    """Return the clock ticks of each phase on boards, and the boards' facts, which describe that clock.
+
+    Raises NodeLostError if a board misses a round, even where `hil.on_loss` lets a run continue.
+    """
     check_bench(request, job.experiment)
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
         with open_hil(job, request, Path(folder), tell_nobody, print_board) as place:
             place.start(0)
             recorded = [place.round(number) for number in range(rounds.stop)]
             facts = place.facts
+    for number, rows in enumerate(recorded):
+        planned = job.plan.present(number)
+        if lost := [row["node"] for row in rows if planned[row["node"]] and not row["present"]]:
+            what = f"it was lost in round {number}, so its times are missing"
+            raise NodeLostError(lost, what, mend="check its connection, and measure again")
     return _mean(job, rounds, np.array([[row["ticks"] for row in rows] for rows in recorded[1:]], np.float64)), facts
 
 

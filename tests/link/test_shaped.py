@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import socket
 import threading
 from collections.abc import Sequence
+from pathlib import Path
+from unittest.mock import Mock
 
 from gossamer.link.delayed import DelayedCarrier
-from gossamer.link.lines import Lines
+from gossamer.link.lines import Line, Lines, NodeLog
 
 
 class Clock:
@@ -88,3 +91,17 @@ def test_a_bell_ends_the_wait_for_lines() -> None:
     assert lines.receive(0.01) == []
     lines.stop(0.1)
     ring()  # nobody listens any more
+
+
+def test_silent_lines_are_nudged_only_on_request(tmp_path: Path) -> None:
+    lines = Lines()
+    ours, theirs = socket.socketpair()
+    with theirs:
+        lines.add(Line(0, ours, Mock(), NodeLog.of(tmp_path, 0), mtu=250, greeting=b"hi"))
+        assert lines.receive(0.1) == []
+        assert theirs.recv(100) == b"hi"
+        lines.nudge_after(0.05)
+        for _ in range(2):
+            assert lines.receive(0.12) == []
+        lines.stop(0.1)
+        assert theirs.recv(100) in [bytes(count) for count in range(1, 20)]
