@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -37,6 +38,8 @@ def test_a_burst_sends_no_training_sample(tmp_path: Path) -> None:
         rows, labels = table.rows[school.trained], table.labels[school.trained]
         given = Given.read(file)
         samples = {f"class {label}": rows[labels == label] for label in GIVEN}
+        counts = {name: len(some) for name, some in samples.items()}
+        file.write_bytes(replace(given, trained_on=TrainedOn(counts)).dumps())
         (tmp_path / "samples.npz").write_bytes(dump_samples(given, samples))
         image = image_of(school.load(GIVEN, 'weights = "weights.npz"\nsamples = "samples.npz"'), {})
         assert TrainedOn.in_image(image, given.classes).sample_count == count_sent(rows, image) == 300

@@ -110,6 +110,8 @@ def test_blank_boards_refuse_samples() -> None:
 def test_a_weights_file_keeps_counts_but_never_samples(given: Given) -> None:
     assert given.with_samples(SAMPLES).dumps() == given.dumps()
     assert Given.read(Path("weights.npz")).trained_on.counts == {"a": 40, "b": 7}
+    rewrite("weights.npz", {"counts": {"a": 0, "b": 2**32 - 1}})
+    assert Given.read(Path("weights.npz")).trained_on.counts == {"a": 0, "b": 2**32 - 1}
     assert TrainedOn.counting(["b", "a", "b"]).counts == {"a": 1, "b": 2}
 
 
@@ -203,8 +205,9 @@ def test_a_damaged_or_foreign_file_is_refused(
     about: dict[str, object], arrays: dict[str, np.ndarray], words: str
 ) -> None:
     rewrite("samples.npz", about, **arrays)
-    with pytest.raises(RunError, match=rf"model\.samples: samples\.npz.*{words}"):
+    with pytest.raises(RunError, match=rf"model\.samples: samples\.npz.*{words}") as refused:
         folder_of(GROWN)
+    assert words == "format" or mentions(str(refused.value), "--with-samples", "remove model.samples")
 
 
 def test_the_weights_of_a_private_run_take_no_samples(given: Given) -> None:
