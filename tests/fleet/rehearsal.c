@@ -1,4 +1,4 @@
-/* The rows that gs_rehearsal.c draws from an outline, for test_rehearsal.py. */
+/* The rows and targets that gs_rehearsal.c draws, for test_rehearsal.py. */
 #include "../../firmware/fleet_runtime/learners/network/gs_rehearsal.c"
 
 void draw_rows(const uint8_t *outline, uint32_t width, uint32_t count, uint8_t *rows)
@@ -8,4 +8,42 @@ void draw_rows(const uint8_t *outline, uint32_t width, uint32_t count, uint8_t *
     for (uint32_t i = 0; i < count; ++i) {
         rehearsal_draw_outlined_row(&draws, outline, width, rows + i * width);
     }
+}
+
+static void send_nothing(void *ctx, const uint8_t *frame, size_t len)
+{
+    (void)ctx;
+    (void)frame;
+    (void)len;
+}
+
+/* Write the rows and targets of so many batches, for a board whose only sample is of class 0. Returns the batch size. */
+uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, uint32_t steps,
+                      uint8_t *rows, float *targets)
+{
+    static uint64_t arena[1 << 15];
+    static uint32_t memory[1 << 13];
+    static gs_node_t node;
+    static const uint16_t drawn[64];
+    const gs_plan_t plan = {.flags = flags, .attendance = 0.25f};
+    const uint8_t key[GS_KEY_BYTES] = {0};
+    gs_rehearsal_t rehearsal = {0};
+    if (gs_node_init(&node, 0, key, &(gs_port_t){.send = send_nothing}, image, image_len, arena, sizeof arena)) {
+        return 0;
+    }
+    gs_config_t *config = &node.config;
+    gs_rehearsal_open(&rehearsal, config, memset(memory, 0, sizeof memory));
+    config->model.plan = &plan;
+    node.samples = config->test;
+    node.samples.features = sample;
+    node.samples.labels = key;
+    const gs_batch_t batch = {.samples = &node.samples, .rows = drawn, .count = config->batch};
+    const size_t row_bytes = config->batch * config->row_bytes;
+    const size_t floats = config->batch * config->model.classes;
+    for (node.cursor = 0; node.cursor < steps; ++node.cursor) {
+        (void)gs_rehearsal_gradient(&rehearsal, &node, &batch);
+        memcpy(rows + node.cursor * row_bytes, rehearsal.features, row_bytes);
+        memcpy(targets + node.cursor * floats, rehearsal.targets, sizeof(float) * floats);
+    }
+    return config->batch;
 }

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.experiment import load_fleet
+from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import Given, TrainedOn, dump_samples
 
 NO_SAMPLES = 'model.samples=""'
@@ -35,3 +35,9 @@ def write_project(folder: Path, samples: Mapping[str, np.ndarray] = SAMPLES) -> 
     (folder / "samples.npz").write_bytes(dump_samples(given, samples))
     file.write_text(_FLEET.format(model='weights = "weights.npz"\nsamples = "samples.npz"'))
     return given
+
+
+def naming_weights(fleet: Fleet) -> Fleet:
+    """Return a fleet whose image can be built with starting weights that are in no file."""
+    model = fleet.rules.model.model_copy(update={"weights": "weights.npz"})
+    return replace(fleet, rules=fleet.rules.model_copy(update={"model": model}))

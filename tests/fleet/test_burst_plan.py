@@ -1,7 +1,6 @@
 """The plan that an experiment takes from a fleet's file is the one that the boards' firmware follows."""
 
 import struct
-from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -22,6 +21,7 @@ from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image
 from gossamer.spec.messages import Metrics
 from tests.compatibility.releases import run_released
+from tests.fleet.rehearsed import naming_weights
 from tests.messages import mentions
 
 ONLY_SHARES, REFINES, BROADCASTS, SILENT = 4, 4096, 8192, 16384
@@ -211,8 +211,7 @@ def test_boards_train_hard_from_65_samples_on_and_longer_from_given_weights():
     write_project([3] * 2)
     fleet = load_fleet("fleet.toml")
     assert [effort(fleet, 500, samples, 3)[:2] for samples in (64, 65)] == [(20, 1), (50, 1)]
-    model = fleet.rules.model.model_copy(update={"weights": "run"})
-    given = replace(fleet, rules=fleet.rules.model_copy(update={"model": model}))
+    given = naming_weights(fleet)
     assert [burst_length(one, 30, 10, 2).all_rounds for one in (fleet, given)] == [20, 100]  # 266 samples make five.
 
 

@@ -18,6 +18,7 @@ from gossamer.spec.constants import (
     BURST_GAIN,
     BURST_GIVEN_SAMPLES,
     BURST_LOCAL_STEPS_MAX,
+    BURST_NEWS_FACTOR,
     BURST_PERIOD_MS,
     BURST_PRODUCTS_PER_MS,
     BURST_ROUND_MS_MIN,
@@ -102,8 +103,18 @@ def _products_of_step(fleet: Fleet) -> int:
     return fleet.rules.train.batch * sum(weights * shape.height * shape.width for weights, shape in outputs)
 
 
+def _wanted_split(fleet: Fleet, samples: int, teachers: int, limit: float = math.inf) -> int:
+    """Return the rounds that a step should have for the fleet's samples, of which at most `limit` count."""
+    assert fleet.bursts is not None
+    counted = min(samples + (BURST_GIVEN_SAMPLES if fleet.rules.model.weights else 0), limit)
+    turns = speakers(fleet, teachers) * fleet.bursts.rounds
+    for_turns = math.ceil(BURST_TURNS_MIN * teachers / turns) if teachers else 1
+    wanted = max(math.ceil(counted / BURST_SAMPLES_PER_SPLIT), for_turns)
+    return min(wanted, BURST_SPLIT_MAX) if can_split(fleet) else 1
+
+
 def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> BurstLength:
-    """Return the first burst of teachers that hear each other, and have so many samples in all.
+    """Return the first burst of teachers that hear each other, and have so many samples of known classes in all.
 
     `air_ms` is one board's share of a round.
     """
@@ -112,17 +123,12 @@ def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Burs
     sending, all_air_ms = speakers(fleet, teachers), _air_ms_of_round(fleet, air_ms, teachers)
     training_ms = _products_of_step(fleet) * (fleet.rules.train.local_steps or 0) // BURST_PRODUCTS_PER_MS
     round_ms = max(all_air_ms, training_ms, BURST_ROUND_MS_MIN)
-    is_fixed = not can_split(fleet)
-    for_turns = math.ceil(BURST_TURNS_MIN * teachers / (sending * bursts.rounds)) if teachers else 1
-    wanted = 1 if is_fixed else max(math.ceil(samples / BURST_SAMPLES_PER_SPLIT), for_turns)
     turns = sending * bursts.rounds * (BURST_SPLIT_MS_MAX // round_ms)
     is_short = sending < teachers and 2 * turns < BURST_TURNS_MIN * teachers
     longest_ms = 2 * BURST_SPLIT_MS_MAX if is_short else BURST_SPLIT_MS_MAX
-    split = max(1, min(wanted, BURST_SPLIT_MAX, longest_ms // round_ms))
+    split = max(1, min(_wanted_split(fleet, samples, teachers, BURST_NEWS_FACTOR * samples), longest_ms // round_ms))
     period_ms = max(split * round_ms if split > 1 else all_air_ms, BURST_PERIOD_MS if teachers > 1 else BURST_SOLO_MS)
-    if fleet.rules.model.weights and not is_fixed:  # Given weights add rounds, as far as those fit the caller's period.
-        wanted = max(math.ceil((samples + BURST_GIVEN_SAMPLES) / BURST_SAMPLES_PER_SPLIT), for_turns)
-    split = max(1, min(wanted, BURST_SPLIT_MAX, period_ms // round_ms))
+    split = max(1, min(_wanted_split(fleet, samples, teachers), period_ms // round_ms))
     steps = bursts.rounds + BURST_SHARING_ROUNDS
     return BurstLength(training_rounds(bursts.rounds, split), steps * split, steps * period_ms)
 

@@ -34,7 +34,6 @@
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
 #define GS_BURST_PERIOD_MS_MAX 60000u
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
-#define GS_BURST_NEWS_FACTOR 4u     /* Once a quarter of the samples are new, a burst is as long as if all were. */
 
 #define GS_BURST_TRIP_MS 750u                                                 /* within which an answer usually comes */
 #define GS_BURST_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
