@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal, get_args
 
@@ -80,8 +80,10 @@ def try_fleet(
             say(line)
 
     request = try_request(fleet, on, set, app, traces, out, seconds=seconds, sure=sure, teacher=_path(teacher))
-    tried = try_boards(request, say, tell)
+    tried = try_boards(replace(request, weighs_lessons=True), say, tell)
     assert tried.folder is not None and tried.strain is not None
+    if tried.lessons:
+        say(str(tried.lessons))
     for warning in *narrator.warnings(tried.fleet), *tried.strain.warnings():
         say(f"warning: {warning}")
     figures = fleet_figures(tried.fleet, tried.scores)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -55,6 +55,7 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
     What the boards do is printed too, but in a terminal only with `logs` or at a given speed.
     """
     narrator = Narrator()
+    request = replace(request, weighs_lessons=True)
     if logs or request.speed is not None or not sys.stdout.isatty():
         tried = try_boards(request, print, partial(_tell, narrator))
     else:
@@ -62,6 +63,8 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
             tried = try_boards(request, print, progress.see, progress.start)
     assert tried.strain is not None
     print_scores(tried.fleet, tried.traces, tried.scores)
+    if tried.lessons:
+        print(f"\n{tried.lessons}")
     limits = print_limits(tried.fleet, tried.scores)
     rows = [_row(trace, score) for trace, score in zip(tried.traces, tried.scores, strict=True)]
     for number, row in enumerate(rows):
@@ -81,6 +84,7 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
         "boards": rows,
         "esp_now": tried.radio and _report_radio(tried.radio),
         "unknown_below": limits,
+        "lessons": tried.lessons and tried.lessons.figures,
     }
     for row, gaps in zip(rows, tried.strain.gaps, strict=True):
         row["gaps"] = gaps

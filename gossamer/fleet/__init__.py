@@ -96,16 +96,18 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
     from gossamer.fleet._traces.rows import NOBODY, PINS
     from gossamer.fleet._trying.baseline import beats_constant
+    from gossamer.fleet._trying.before_lessons import weigh_lessons
     from gossamer.fleet._trying.energy import Draw, Meter
     from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._trying.events import LIMITS, rate_bound
     from gossamer.fleet._trying.following import Follower
     from gossamer.fleet._trying.guess_file import write_guesses
+    from gossamer.fleet._trying.lesson_summary import LessonSummary
     from gossamer.fleet._trying.limits import weigh_limits
     from gossamer.fleet._trying.narration import Narrator
     from gossamer.fleet._trying.notices import notice_rows, teach_run
     from gossamer.fleet._trying.playing import idle_trace, read_played, true_spans
-    from gossamer.fleet._trying.results_wait import Results, postponed
+    from gossamer.fleet._trying.results_wait import Results, after_lessons, postponed
     from gossamer.fleet._trying.review_file import write_review
     from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
     from gossamer.fleet._trying.scoring import Answers, explain_troubles, follows_reports, has_events, judge_boards

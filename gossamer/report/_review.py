@@ -50,6 +50,8 @@ class Review:
     spread: Spread | None = None
     caveat: str = ""  # Why the scores say little about real use.
     region: RegionView | None = None
+    lessons: ScoreTable | None = None  # The scores before and after them, in a fleet with starting weights.
+    harm: str = ""  # How the lessons made the fleet worse, and what helps.
 
 
 def read_review(folder: Path) -> Review | None:
@@ -87,7 +89,10 @@ def answers_section(review: Review) -> str:
     caveat = _verdict("Not a real test", review.caveat) if review.caveat else ""
     picture = spread_card(review.spread) if review.spread else ""
     headlines = headline_tiles(review.headlines) if review.headlines else ""
-    return caveat + picture + headlines + _advice(review.teach_next, review.reason) + region + tables
+    harm = _verdict("Warning", f"{review.harm[0].upper()}{review.harm[1:]}.", "parts") if review.harm else ""
+    lessons = table_card("Before and after the lessons", review.lessons, left=(0,)) if review.lessons else ""
+    advice = _advice(review.teach_next, review.reason)
+    return caveat + harm + picture + headlines + lessons + advice + region + tables
 
 
 def unscored_section(status: Mapping[str, Any]) -> str:
@@ -110,8 +115,8 @@ def _advice(teach_next: str, reason: str) -> str:
     return _verdict(title, reason) if reason else ""
 
 
-def _verdict(title: str, text: str) -> str:
-    return f'<p class="card verdict other"><b>{title}</b><span>{with_code(text)}</span></p>'
+def _verdict(title: str, text: str, kind: str = "other") -> str:
+    return f'<p class="card verdict {kind}"><b>{title}</b><span>{with_code(text)}</span></p>'
 
 
 def table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:

@@ -21,6 +21,7 @@ from gossamer.fleet import (
     Draw,
     DriverAudit,
     Follower,
+    LessonSummary,
     Line,
     Meter,
     RadioModel,
@@ -29,6 +30,7 @@ from gossamer.fleet import (
     Results,
     Strain,
     Teacher,
+    after_lessons,
     cautions,
     check_backbone,
     check_fit,
@@ -57,6 +59,7 @@ from gossamer.fleet import (
     sketch_radio_options,
     takes_rows,
     teach_run,
+    weigh_lessons,
     write_guesses,
     write_review,
 )
@@ -93,6 +96,9 @@ _NOT_COMPARED: Final = (
 _NOT_TIMED: Final = (
     "note: on emulated boards, the radio and the flash take no time, so results may differ from the PC's"
 )
+_NOT_TUNED: Final = (
+    "note: boards do not tune how hard a burst trains, because the fleet sets {}; for automatic tuning, leave that out"
+)
 _SLOW_BACKBONE: Final = (
     "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "
     "and board; --seconds and --trace shorten the run"
@@ -115,6 +121,7 @@ class TryRequest:
     teacher: Path | None = None
     idle_boards: int | None = None  # So many boards sense nothing, in the place of one board per trace.
     chip: bool = False  # The boards are whole emulated chips, which run the project as ESP-IDF builds it.
+    weighs_lessons: bool = False  # If a fleet with starting weights is taught, a further run scores those weights.
 
 
 @dataclass(frozen=True)
@@ -132,6 +139,7 @@ class Tried:
     margins: Sequence[Margins] = ()
     sent_bytes: Sequence[int] = ()
     strain: Strain | None = None
+    lessons: LessonSummary | None = None
 
 
 @dataclass(frozen=True)
@@ -185,13 +193,15 @@ class Trying:
         self._missing_results: dict[int, str] = {}  # By board, why it was tested without the last result.
 
     def await_results(self, end_ms: int) -> Generator[Event, None, int]:
-        """Run up to the test rows of tables, and postpone those until the boards have the result of their last burst.
+        """Run up to the tests, and postpone those until the boards have the result of their last burst.
 
-        Returns the delay in ms. Other fleets, and runs that end before their tests, do not run. Raises RunError.
+        Returns the delay in ms. Only tables, and recordings that follow other boards' lessons, can wait. Other fleets,
+        and runs that end before their tests, do not run. Raises RunError.
         """
         planned = self.traces
         due_ms = planned[0].tested_from_ms
-        if not (self.fleet.bursts and planned[0].is_by_row and due_ms and due_ms < end_ms):
+        can_wait = planned[0].is_by_row or _tests_follow_lessons(self.fleet, self._setup.app)
+        if not (self.fleet.bursts and can_wait and due_ms and due_ms < end_ms):
             return 0
         results = Results(planned, self.fleet.own.trial.groups(len(planned)))
         self._watcher.on_burst_event = results.see
@@ -258,7 +268,11 @@ class Trying:
             else:
                 score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
         boards = list(zip(traces, events, scores, strict=True))
-        write_review(self.folder, fleet, boards, sure, _SYNTHETIC if self._setup.is_synthetic else "")
+        setup, lessons = self._setup, None
+        # An application of the user's may teach or filter in ways that a second run would repeat or miss.
+        if self._request.weighs_lessons and setup.app == IDLE_APP and setup.program and not setup.is_synthetic:
+            lessons = weigh_lessons(fleet, setup.program, setup.image, boards, air.ms, sure)
+        write_review(self.folder, fleet, boards, sure, _SYNTHETIC if setup.is_synthetic else "", lessons)
         write_guesses(self.folder, fleet, boards, air.ms, sure)
         asked = self._questions.judge(traces, events, air.ms, sure, watcher.asking)
         loads = [cost.listening for cost in costs] or [None] * len(traces)
@@ -269,7 +283,10 @@ class Trying:
         margins = cast("ChipAir", air).margins if self._request.chip else []
         names = [trace.name for trace in traces]
         sent_bytes = [meter.sent_bytes for meter in air.meters]
-        return Tried(fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes, self.strain())
+        strain = self.strain()
+        return Tried(
+            fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes, strain, lessons
+        )
 
 
 def try_boards(
@@ -400,6 +417,12 @@ def _derives_numbers(fleet: Fleet, app: Path) -> bool:
     return _is_of_sketch(fleet) and app == IDLE_APP and not needs_numbers(fleet)
 
 
+def _tests_follow_lessons(fleet: Fleet, app: Path) -> bool:
+    """Tell whether this is a sketch with starting weights whose traces leave no time for lessons before the tests."""
+    has_weights = fleet.bursts is not None and fleet.rules.model.weights is not None
+    return has_weights and app == IDLE_APP and fleet.own.traces.scored_from_s == 0
+
+
 def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
     """Return the application, the image, each board's trace, and whether those are synthetic. Raises GossamerError."""
     app = request.app or fleet.path.parent / "main"
@@ -417,6 +440,9 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
         traces = teach_run(fleet, list(read.values()), say)
     else:
         traces = [idle_trace(str(number), fleet) for number in range(request.idle_boards)]
+    if _tests_follow_lessons(fleet, app) and (in_order := after_lessons(traces)):
+        say("the traces without lessons are played after the boards have learned from the others")
+        traces = in_order
     check_boards(fleet, len(traces))
     for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
@@ -428,6 +454,8 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
     say(check_fit(fleet, image, len(traces)).report())
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
         say(line)
+    if fleet.tuning_obstacles:
+        say(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles)))
     for line in describe_boards(fleet, app):
         say(line)
     return app, image, traces, read.is_synthetic and request.idle_boards is None

@@ -118,12 +118,15 @@ def can_adapt_training(model: dict[str, Any]) -> bool:
     return has_dense_hidden_layers(model) or (has_tables and "weights" in model)
 
 
-def leaves_training_open(tables: Tables, names_policy: bool) -> bool:
-    """Tell whether a file says nothing about how hard boards train (SPEC.md 16.14), before it gets the defaults."""
-    model = tables.get("model")
-    if not isinstance(model, dict):
-        return False
-    return not (names_policy or "burst_rounds" in model or tables["train"] or tables["schedule"])
+def stated_training(tables: Tables, names_policy: bool) -> list[str]:
+    """Return the options by which a file says how hard boards train (SPEC.md 16.14), before it gets the defaults."""
+    options = ["policy.name"] if names_policy else []
+    if isinstance(model := tables.get("model"), dict) and "burst_rounds" in model:
+        options.append("model.burst_rounds")
+    for section in "train", "schedule":
+        if isinstance(tables[section], dict):
+            options += [f"{section}.{key}" for key in tables[section]]
+    return options
 
 
 def add_merge_momentum(tables: Tables, names_policy: bool) -> bool:

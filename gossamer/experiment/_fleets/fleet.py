@@ -28,7 +28,7 @@ from gossamer.experiment._fleets.bursts import (
     can_adapt_training,
     check_bursts,
     check_rules_with_means,
-    leaves_training_open,
+    stated_training,
 )
 from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
@@ -92,6 +92,7 @@ class Fleet:
     adapts_training: bool = False  # Boards may train harder than `rules` says, with a third stair.
     has_converted_layers: bool = False  # The listed layers were rewritten for the order of the front end `raw`.
     samples_file: str = ""  # The option `model.samples`.
+    tuning_obstacles: tuple[str, ...] = ()  # Without these options of the file, `adapts_training` would be true.
 
     @property
     def can_forget_others(self) -> bool:
@@ -190,7 +191,7 @@ class FleetLoader(OtherLoader):
         _add_normal_defaults(tables)
         self._stop_at(complete_rows(tables))
         names_policy |= ("policy", "name") in self._set
-        is_training_open = leaves_training_open(tables, names_policy)
+        obstacles = stated_training(tables, names_policy)
         has_bursts = add_burst_defaults(tables, names_policy)
         has_default_momentum = has_bursts and add_merge_momentum(tables, names_policy)
         self._choose_schedule(tables, has_bursts)
@@ -215,7 +216,9 @@ class FleetLoader(OtherLoader):
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
         config = FleetConfig.model_validate({"name": str(name), **sections})
-        can_adapt = has_bursts and can_adapt_training(tables["model"]) and not config.boards.groups
+        can_adapt = has_bursts and can_adapt_training(tables["model"])
+        if config.boards.groups:
+            obstacles.append("boards.groups")
         return Fleet(
             config.name,
             self._path,
@@ -226,7 +229,8 @@ class FleetLoader(OtherLoader):
             Bursts.of(config),
             declines_bursts=tables["model"].get("bursts") is False,
             has_default_momentum=has_default_momentum,
-            adapts_training=can_adapt and is_training_open,
+            adapts_training=can_adapt and not obstacles,
+            tuning_obstacles=tuple(obstacles) if can_adapt else (),
             order=config.model.order,
             has_converted_layers=bool(converted),
             samples_file=config.model.samples,

@@ -18,6 +18,7 @@ from gossamer.report import TRACE_ENDED
 
 _MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
 _SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet_runtime/gs_owner.c
+_RECOVERED: Final = "gossamer: the sensor works again"
 _BLAMES_SIZE: Final = "change SIDE in main.c"  # The starter `camera` logs this for any picture that is refused.
 
 
@@ -74,10 +75,20 @@ class Follower:
                 self.ignoring_region.add(event.board)
             if event.kind == Line.TEXT and event.board in self.ignoring_region and _BLAMES_SIZE in event.text:
                 continue
+            if event.kind == Line.TEXT and self._is_about_waiting(event):
+                continue
             misleads = event.kind == Line.TEXT and event.board in self._watcher.statuses.ended and _SILENT in event.text
             yield replace(event, values=(TRACE_ENDED,)) if misleads else event
         self._catch_up(end_ms + 1)
         yield from self._bursts_before(end_ms + 1)
+
+    def _is_about_waiting(self, event: Event) -> bool:
+        """Tell whether a log line blames the sensor of a board whose trace waits for the lessons of others."""
+        if _SILENT not in event.text and _RECOVERED not in event.text:
+            return False
+        trace = self._air.boards[event.board].trace
+        first_ms = int(trace.ms[0])
+        return 0 < (trace.tested_from_ms or 0) <= first_ms and event.ms < first_ms + _MARGIN_MS
 
     def _bursts_before(self, ms: int) -> Iterator[Event]:
         while self._burst_events and self._burst_events[0].ms < ms:

@@ -9,6 +9,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.fleet._traces.board import Trace
+from gossamer.fleet._traces.by_row import SETTLE_MS
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.spec.constants import BurstEvent
 
@@ -23,6 +24,19 @@ def postponed(trace: Trace, by_ms: int) -> Trace:
     assert trace.tested_from_ms is not None
     ms = np.where(trace.ms >= trace.tested_from_ms, trace.ms + np.uint32(by_ms), trace.ms)
     return replace(trace, ms=ms, tested_from_ms=trace.tested_from_ms + by_ms)
+
+
+def after_lessons(traces: Sequence[Trace]) -> list[Trace] | None:
+    """Let the traces without lessons begin after those of the others. Return None unless there are both kinds."""
+    lessons_ms = [trace.ms[trace.said != NOBODY] for trace in traces]
+    taught_ms = [int(times[-1]) for times in lessons_ms if len(times)]
+    if len(taught_ms) in (0, len(traces)) or any(trace.tested_from_ms is not None for trace in traces):
+        return None
+    from_ms = max(taught_ms) // 1000 * 1000 + SETTLE_MS
+    return [
+        replace(trace, tested_from_ms=from_ms) if len(times) else postponed(replace(trace, tested_from_ms=0), from_ms)
+        for trace, times in zip(traces, lessons_ms, strict=True)
+    ]
 
 
 class Results:

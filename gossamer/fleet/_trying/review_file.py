@@ -14,6 +14,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._trying.clip_choice import choose_clips, count_dark
 from gossamer.fleet._trying.cutting import frame_url
 from gossamer.fleet._trying.guess_file import confusion_of
+from gossamer.fleet._trying.lesson_summary import LessonSummary
 from gossamer.fleet._trying.limits import Limits, duration_text, limit_in_use, weigh_limits
 from gossamer.fleet._trying.notices import Notices, notice_rows
 from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
@@ -28,7 +29,12 @@ Pairs = Counter[tuple[int, int]]  # by true class and guess
 
 
 def write_review(
-    folder: Path, fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]], sure: float, caveat: str = ""
+    folder: Path,
+    fleet: Fleet,
+    boards: Sequence[tuple[Trace, Answers, Score]],
+    sure: float,
+    caveat: str = "",
+    summary: LessonSummary | None = None,
 ) -> None:
     """Write the file. A `caveat` says why the scores mean little, and replaces headlines and advice. Raises OSError."""
     scores = [score for *_, score in boards]
@@ -58,6 +64,8 @@ def write_review(
         _spread(fleet, scores),
         f"{caveat[0].upper()}{caveat[1:]}." if caveat else "",
         _region_view(fleet, [trace for trace, *_ in boards]),
+        ScoreTable(summary.rows, f"This is {summary.title}, on the same tests.", []) if summary else None,
+        summary.warning if summary else "",
     )
     write_whole(
         folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **vars(review)}, separators=(",", ":"), default=vars)

@@ -75,6 +75,11 @@ class Answers:
         elif event.kind == Line.ROUND:
             self._round = [event]
 
+    @property
+    def last_round_ms(self) -> int:
+        """When the board last ended a round or got a burst's result, or 0."""
+        return self._round[0].ms if self._round else 0
+
     def __iter__(self) -> Iterator[Event]:
         yield from (*self.told, *self._round)
         for ms, label, probability in zip(self.ms, self.labels, self.probabilities, strict=True):
@@ -119,7 +124,7 @@ def judge_boards(
     is_only_given = fleet.rules.model.weights is not None and not labels_ms  # There is nothing to learn.
     for trace, answers in zip(traces, events, strict=True):
         from_ms, scored, notes = _scored_time(fleet, trace, answers, taught_ms, end_ms)
-        score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
+        score = judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
         score.scored = scored
         score.notes = (*notes, *score.notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms), is_only_given))
         if scaling is not None:
@@ -169,7 +174,7 @@ def _scored_time(
     if fleet.learner.learns_normal:
         return 0, "outside the learning times", []
     if (from_s := fleet.own.traces.scored_from_s) is not None:
-        return 1000 * from_s, "on the recordings that no board was taught", []
+        return 1000 * from_s or trace.tested_from_ms or 0, "on the recordings that no board was taught", []
     if taught_ms == 0:
         return 0, "with typed commands alone, as no board is taught", []
     if trace.tested_from_ms:
@@ -202,7 +207,8 @@ def _is_talk(fleet: Fleet, answers: Answers) -> bool:
     return follows_reports(fleet) and has_events(fleet) and not answers.told
 
 
-def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int, int], sure: float) -> Score:
+def judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int, int], sure: float) -> Score:
+    """Score the answers of one board from one time to another."""
     own, front = fleet.own, fleet.own.front
     window_ms, step_ms = (max(1, 1000 * readings // front.rate_hz) for readings in (front.span, front.step))
     background = own.classes.index(own.background) if own.background else None
@@ -316,7 +322,9 @@ def _reasons(
         yield f"learned nothing: it needs {needed}, its own or its neighbours'"
     if score.scored == SHORT_TRACE and span_ms[0] >= trace.ms[-1]:
         return  # `_short_time` has said why
-    if not has_truth(trace) and score.by_limit:
+    if score.told and trace.tested_from_ms and trace.ms[-1] < trace.tested_from_ms:
+        yield "is not scored, as its trace only teaches"
+    elif not has_truth(trace) and score.by_limit:
         yield "the trace has neither truth nor labels, so every event that it reports counts as a false alarm"
     elif not has_truth(trace) and own.features:
         yield "answers are not scored without a table; name one as fleet.traces.test_file, or set fleet.held_out"

@@ -1,0 +1,108 @@
+"""Score the starting weights of a trial: a board that hears nobody plays the scored traces without their lessons."""
+
+from __future__ import annotations
+
+import hashlib
+import tempfile
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from gossamer.experiment import Fleet
+from gossamer.fleet._building.given import read_given
+from gossamer.fleet._devices.setup import pack_device
+from gossamer.fleet._traces.rows import NOBODY, RELEASED, spans
+from gossamer.fleet._trying.lesson_effect import Judged, compare_answers
+from gossamer.fleet._trying.lesson_summary import LessonSummary, summarize_lessons
+from gossamer.fleet._trying.scoring import Answers, count_lessons, judge_board
+from gossamer.fleet.boards import Air
+from gossamer.fleet.score import Score
+from gossamer.fleet.trace import Trace
+from gossamer.spec.constants import KEY_BYTES, Block
+from gossamer.spec.image import parse_image
+
+_KEY: Final = bytes(KEY_BYTES)  # The frames of this board never leave this process.
+_STEP_MS: Final = 60_000  # A lone board waits for no frames, so it can take long steps.
+_NOT_COMPARED: Final = "is not compared with the starting weights"
+
+Boards = Sequence[tuple[Trace, Answers, Score]]
+
+
+def weigh_lessons(
+    fleet: Fleet, program: Path, image: bytes, boards: Boards, end_ms: int, sure: float
+) -> LessonSummary | None:
+    """Compare boards with their starting weights. `program` must take only the traces' lessons. Raises RunError.
+
+    Returns None without lessons, or if nothing can be compared. A board that was scored too early gets a note.
+    """
+    lessons = count_lessons(answers for _, answers, _ in boards)
+    has_rules = fleet.rule_file is not None or fleet.schedule_file is not None
+    if not lessons or has_rules or fleet.own.ask is not None or (given := read_given(fleet)) is None:
+        return None
+    chosen = []
+    for number in _witnesses(boards):
+        _, answers, score = boards[number]
+        if score.lacks_result or not score.rounds:
+            continue  # Its notes say so already.
+        if obstacle := _obstacle(fleet, boards, answers, score):
+            score.notes += (f"{_NOT_COMPARED}, because {obstacle}",)
+        else:
+            chosen.append(number)
+    if not chosen:
+        return None
+    before, after = [], []
+    for trace, answers, score in (boards[number] for number in chosen):
+        alone = _play_alone(fleet, program, image, trace, end_ms)
+        before.append(Judged(alone, judge_board(fleet, trace, alone, (score.confusion.from_ms, end_ms), sure)))
+        after.append(Judged(answers, score))
+    effect = compare_answers(fleet, chosen, before, after, [fleet.own.classes.index(name) for name in given.added])
+    if effect.total is None and effect.alarms is None:
+        return None
+    return summarize_lessons(fleet, effect, lessons, Block.SAMPLES in parse_image(image).blocks)
+
+
+def _witnesses(boards: Boards) -> list[int]:
+    """Choose one board for each different test, if possible an untaught one. A repeated test is no further evidence."""
+    by_test: dict[bytes, int] = {}
+    for number in sorted(range(len(boards)), key=lambda number: not boards[number][2].told):
+        trace, _, score = boards[number]
+        if score.windows or score.events or score.quiet_h:
+            by_test[_digest(trace, score.confusion.from_ms)] = number
+    return sorted(by_test.values())
+
+
+def _digest(trace: Trace, from_ms: int) -> bytes:
+    digest = hashlib.sha256()
+    first = int(np.searchsorted(trace.ms, from_ms))
+    for column in trace.readings[first:], trace.truth[first:]:
+        for span in spans(column):
+            digest.update(column[span].tobytes())
+    return digest.digest()
+
+
+def _obstacle(fleet: Fleet, boards: Boards, answers: Answers, score: Score) -> str | None:
+    """Say why a board's score mixes answers from before and after lessons, if it does."""
+    last_ms = max(label.ms for _, others, _ in boards for label in others.lessons.labels if label.is_used)
+    fix = "let the tests begin later in the traces, and name that time in fleet.traces.scored_from_s"
+    if last_ms >= score.confusion.from_ms:
+        return f"lessons went on until {last_ms / 1000:.0f} s, when it was already scored; {fix}"
+    if fleet.bursts and answers.last_round_ms > score.confusion.from_ms:
+        return f"it was still learning at {answers.last_round_ms / 1000:.0f} s, when it was already scored; {fix}"
+    return None
+
+
+def _play_alone(fleet: Fleet, program: Path, image: bytes, trace: Trace, end_ms: int) -> Answers:
+    rows = len(trace.ms)
+    said, pins = np.broadcast_to(np.uint8(NOBODY), rows), np.broadcast_to(np.uint64(RELEASED), rows)
+    answers = Answers()
+    with tempfile.TemporaryDirectory(prefix="gossamer-") as scratch:
+        air = Air(program, image, _KEY, [replace(trace, said=said, pins=pins)], Path(scratch))
+        air.attach_device(pack_device(fleet))
+        air.step_ms = _STEP_MS
+        with air:
+            for event in air.run(end_ms):
+                answers.append(event)
+    return answers

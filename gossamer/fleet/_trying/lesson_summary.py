@@ -1,0 +1,99 @@
+"""Put what lessons did into words, for the terminal, the page and the JSON of `gossamer fleet try` alike."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, Final
+
+from gossamer._util.text import aligned, counted
+from gossamer.experiment import Fleet, ranges
+from gossamer.fleet._trying.lesson_effect import AlarmChange, Alarms, LessonEffect, Share, ShareChange
+from gossamer.fleet._trying.limits import duration_text
+from gossamer.fleet._trying.score_table import share_text, unit_of
+from gossamer.fleet._trying.scoring import has_events
+
+_STRICT_LIMIT: Final = 0.75
+_CLASSES_NAMED: Final = 6
+
+
+@dataclass(frozen=True)
+class LessonSummary:
+    """A table under a title, a warning or nothing, and the same figures for JSON."""
+
+    title: str
+    rows: list[list[str]]
+    warning: str
+    figures: dict[str, Any]
+
+    def __str__(self) -> str:
+        warnings = [f"warning: {self.warning}"] if self.warning else []
+        return "\n".join([f"{self.title}:", *aligned(self.rows, left=(0,)), *warnings])
+
+
+def summarize_lessons(fleet: Fleet, effect: LessonEffect, lessons: Counter[int], has_samples: bool) -> LessonSummary:
+    """Describe an effect. `lessons` counts them by class, and `has_samples` tells that the image holds samples."""
+    scored = "events found" if has_events(fleet) else f"{unit_of(fleet)} right"
+    shares = {scored: effect.total, "of the old classes": effect.old, "of the added classes": effect.added}
+    rows = [["", "before", "after"]]
+    rows += [[name, _share_cell(one.before), _share_cell(one.after)] for name, one in shares.items() if one]
+    if effect.alarms:
+        rows.append(["false alarms per hour", _alarm_cell(effect.alarms.before), _alarm_cell(effect.alarms.after)])
+    warning = ""
+    if effect.is_worse:
+        remedies = "; ".join(_remedies(fleet, effect, lessons, has_samples))
+        warning = f"the lessons made the fleet clearly worse: {', and '.join(_harms(effect, scored))}; {remedies}"
+    boards = f"{'board' if len(effect.boards) == 1 else 'boards'} {ranges(effect.boards)}"
+    figures = {
+        "count": lessons.total(),
+        "boards": list(effect.boards),
+        "worse": effect.is_worse,
+        "total": _figures(effect.total),
+        "old_classes": _figures(effect.old),
+        "added_classes": _figures(effect.added),
+        "false_alarms": _figures(effect.alarms),
+    }
+    return LessonSummary(f"what {counted(lessons.total(), 'lesson')} did to {boards}", rows, warning, figures)
+
+
+def _share_cell(share: Share) -> str:
+    return f"{share_text(*share)} ({share.right:,} of {share.scored:,})"
+
+
+def _rate_text(count: Alarms) -> str:
+    return f"{count.alarms / count.quiet_h:.1f}"
+
+
+def _alarm_cell(count: Alarms) -> str:
+    return f"{_rate_text(count)} ({count.alarms:,} in {duration_text(count.quiet_h)})"
+
+
+def _figures(change: ShareChange | AlarmChange | None) -> dict[str, Any] | None:
+    if change is None:
+        return None
+    return {"before": change.before._asdict(), "after": change.after._asdict(), "worse": change.is_worse}
+
+
+def _harms(effect: LessonEffect, scored: str) -> Iterator[str]:
+    for name, change in (f"{scored} of the old classes", effect.old), (scored, effect.total):
+        if change and change.is_worse:
+            yield f"{name} fell from {share_text(*change.before)} to {share_text(*change.after)}"
+            break
+    if effect.alarms and effect.alarms.is_worse:
+        yield f"false alarms rose from {_rate_text(effect.alarms.before)} to {_rate_text(effect.alarms.after)} per hour"
+
+
+def _remedies(fleet: Fleet, effect: LessonEffect, lessons: Counter[int], has_samples: bool) -> Iterator[str]:
+    own = fleet.own
+    yield "check their labels, and remove or undo wrong ones"
+    if untaught := [name for label, name in enumerate(own.classes) if not lessons[label] and name != own.background]:
+        names = ", ".join(map(repr, untaught)) if len(untaught) <= _CLASSES_NAMED else "the other classes"
+        yield f"also teach {names}"
+    if effect.alarms and effect.alarms.is_worse:
+        if own.background:
+            yield f"teach everyday movement as {own.background!r}"
+        if own.unknown_below < _STRICT_LIMIT:
+            yield f"set unknown_below = {_STRICT_LIMIT} under [fleet]"
+    if fleet.bursts and not has_samples:
+        yield "start again with `gossamer new --with-samples`, which puts training samples on the boards"
