@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import math
 import tempfile
 from collections.abc import Sequence
 from dataclasses import replace
@@ -14,6 +15,7 @@ import numpy as np
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.given import read_given
 from gossamer.fleet._devices.setup import pack_device
+from gossamer.fleet._traces.by_row import SETTLE_MS
 from gossamer.fleet._traces.rows import NOBODY, RELEASED, spans
 from gossamer.fleet._trying.lesson_effect import Judged, compare_answers
 from gossamer.fleet._trying.lesson_summary import LessonSummary, summarize_lessons
@@ -89,8 +91,11 @@ def _obstacle(fleet: Fleet, boards: Boards, answers: Answers, score: Score) -> s
     fix = "let the tests begin later in the traces, and name that time in fleet.traces.scored_from_s"
     if last_ms >= score.confusion.from_ms:
         return f"lessons went on until {last_ms / 1000:.0f} s, when it was already scored; {fix}"
-    if fleet.bursts and answers.last_round_ms > score.confusion.from_ms:
-        return f"it was still learning at {answers.last_round_ms / 1000:.0f} s, when it was already scored; {fix}"
+    # Later bursts learn only the background, as they do throughout a fleet's life.
+    later_ms = [ms for ms in answers.rounds_ms if ms > last_ms]
+    learned_ms = max(later_ms[:1] + [ms for ms in later_ms if ms <= last_ms + SETTLE_MS], default=math.inf)
+    if fleet.bursts and learned_ms > score.confusion.from_ms:
+        return f"it had not learned the last lesson when scoring began; {fix}"
     return None
 
 

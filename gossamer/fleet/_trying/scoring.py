@@ -49,6 +49,7 @@ class Answers:
         self.lessons = LessonBook()
         self.learned_ms = math.inf  # of the first window that was answered after learning
         self.reported_ms = array("I")  # of the windows with `guess->event`
+        self.rounds_ms = array("I")  # When the board ended a round, or got the result of a burst.
         self._round: list[Event] = []
         self._board = 0
 
@@ -74,11 +75,7 @@ class Answers:
             self.lessons.add(event)
         elif event.kind == Line.ROUND:
             self._round = [event]
-
-    @property
-    def last_round_ms(self) -> int:
-        """When the board last ended a round or got a burst's result, or 0."""
-        return self._round[0].ms if self._round else 0
+            self.rounds_ms.append(event.ms)
 
     def __iter__(self) -> Iterator[Event]:
         yield from (*self.told, *self._round)
