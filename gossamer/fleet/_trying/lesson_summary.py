@@ -92,7 +92,7 @@ def _remedies(fleet: Fleet, effect: LessonEffect, lessons: Counter[int], has_sam
         yield f"also teach {names}"
     if effect.alarms and effect.alarms.is_worse:
         if own.background:
-            yield f"teach everyday movement as {own.background!r}"
+            yield f"teach what causes the false alarms as {own.background!r}"
         if own.unknown_below < _STRICT_LIMIT:
             yield f"set unknown_below = {_STRICT_LIMIT} under [fleet]"
     if fleet.bursts and not has_samples:
