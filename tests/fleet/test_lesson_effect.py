@@ -159,6 +159,8 @@ def test_the_warning_names_each_harm_and_only_the_remedies_that_are_left() -> No
     assert not any(part in warning for part in ("fell", "also teach", "unknown_below", "--with-samples"))
     warning = summarize_lessons(fleet, replace(effect, alarms=None), Counter([2]), has_samples=False).warning
     assert "old classes" in warning and "unknown_below" not in warning
+    for option in "model.outlines=false", "model.bursts=false":  # Such boards have no use for samples.
+        assert "samples" not in summarize_lessons(fleet_with(EVENTS, option), effect, Counter([2]), False).warning
 
 
 def write_rows(name: str, **centres: tuple[int, int]) -> None:

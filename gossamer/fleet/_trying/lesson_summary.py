@@ -95,5 +95,5 @@ def _remedies(fleet: Fleet, effect: LessonEffect, lessons: Counter[int], has_sam
             yield f"teach what causes the false alarms as {own.background!r}"
         if own.unknown_below < _STRICT_LIMIT:
             yield f"set unknown_below = {_STRICT_LIMIT} under [fleet]"
-    if fleet.bursts and not has_samples:
+    if fleet.bursts and not (has_samples or fleet.bursts.declines_outlines):
         yield "start again with `gossamer new --with-samples`, which puts training samples on the boards"
