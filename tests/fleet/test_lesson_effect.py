@@ -127,6 +127,7 @@ def test_windows_are_paired_and_the_old_classes_count_apart() -> None:
         alarms=None,
     )
     assert compare_answers(fleet, [3], [before], [after], []).old is None
+    assert compare_answers(fleet, [3], [before], [judged(fleet, "0011", "0011")], [2]).added is None
 
 
 def test_events_are_paired_and_false_alarms_add_up_over_boards() -> None:
@@ -227,7 +228,9 @@ def write_signal(name: str, *stretches: tuple[int, int, str, str]) -> None:
     Path(f"data/{name}.csv").write_text("ms,x,truth,label\n" + "".join(f"{100 * n},{c}\n" for n, c in enumerate(cells)))
 
 
-def test_the_held_out_recordings_of_a_project_wait_for_added_lessons(capsys) -> None:
+def test_the_held_out_recordings_of_a_project_wait_for_added_lessons(capsys, monkeypatch) -> None:
+    for module in "results_wait", "before_lessons":
+        monkeypatch.setattr(f"gossamer.fleet._trying.{module}.SETTLE_MS", 3000)  # The burst takes longer.
     fleet_with(EVENTS)
     rest, swaying = (4, -60, "", ""), (1, -10, "", "")
     write_signal("untaught", *[rest, (1, 60, "high", ""), rest, swaying] * 6, rest)
@@ -244,13 +247,24 @@ def test_the_held_out_recordings_of_a_project_wait_for_added_lessons(capsys) -> 
     ]  # Each of the five windows of a sway is an event.
     assert mentions(result.scores[1].notes, "only teaches")
     assert mentions(said, "8 lessons", "boards 2", "3", "7 of 7", "7 of 7", "(0 in", "(30 in", "false alarms rose")
-    assert "the sensor" not in said
 
 
-@pytest.mark.parametrize(("from_s", "cause"), [(0, "until 8 s"), (9, "not learned")])
+@pytest.mark.long
+def test_a_board_that_waits_for_over_a_minute_does_not_blame_its_sensor(capsys) -> None:
+    fleet_with(EVENTS)
+    write_signal("lessons", (10, -60, "", "low"), (10, 60, "", "high"))
+    write_signal("untaught", (4, -60, "", ""), (1, 60, "high", ""), (4, -60, "", ""))
+    found, said = try_command(capsys)
+    assert found["lessons"]["total"]["after"] == {"right": 1, "scored": 1} and "gossamer: the sensor" not in said
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(("from_s", "cause"), [(8, "until 8 s"), (9, "not learned")])
 def test_a_score_that_begins_before_the_lessons_result_is_not_compared(from_s, cause, capsys) -> None:
     fleet_with(EVENTS)
-    write_signal("both", (4, -60, "", "low"), (4, 60, "high", "high"), *[(9, -60, "", ""), (1, 60, "high", "")] * 5)
+    write_signal("both", (4, -60, "", "low"), (4, 60, "high", ""), *[(9, -60, "", ""), (1, 60, "high", "")] * 5)
+    trace = Path("data/both.csv")
+    trace.write_text(trace.read_text().replace("\n8000,-60,,", "\n8000,-60,,high"))
     found, said = try_command(capsys, f"--set=fleet.traces.scored_from_s={from_s}")
     assert found["lessons"] is None and mentions(said, "not compared", cause, "scored_from_s")
 

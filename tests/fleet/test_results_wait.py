@@ -12,7 +12,7 @@ from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, sketch_radio_
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import blank_rows
 from gossamer.fleet._trying.espnow import REASSEMBLY, RadioReport
-from gossamer.fleet._trying.results_wait import Results, postponed
+from gossamer.fleet._trying.results_wait import Results, after_lessons, postponed
 from gossamer.fleet._trying.score_table import score_notes
 from gossamer.runs.trying import SURE, Tried, TryRequest, try_boards
 from gossamer.spec.constants import BurstEvent
@@ -47,6 +47,13 @@ def burst(number: int, from_ms: int) -> list[tuple[int, int, int, int]]:
 def test_only_the_test_rows_are_postponed() -> None:
     later = postponed(trace(5000), 7000)
     assert (later.ms.tolist(), later.ms.dtype, later.tested_from_ms) == ([5000, 97_000, 97_100], np.uint32, 97_000)
+
+
+def test_traces_without_lessons_follow_the_last_lesson_of_any_other() -> None:
+    early, late, untaught = (replace(trace(ms), tested_from_ms=None) for ms in (2000, 5600, None))
+    ordered = after_lessons([late, untaught, early])
+    assert [(int(one.ms[0]), one.tested_from_ms) for one in ordered] == [(ms, 55_000) for ms in (5600, 55_000, 2000)]
+    assert [after_lessons(traces) for traces in ([early, late], [untaught], [trace(2000), trace()])] == [None] * 3
 
 
 @pytest.mark.parametrize(
