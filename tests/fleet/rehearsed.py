@@ -40,4 +40,4 @@ def write_project(folder: Path, samples: Mapping[str, np.ndarray] = SAMPLES) -> 
 def naming_weights(fleet: Fleet) -> Fleet:
     """Return a fleet whose image can be built with starting weights that are in no file."""
     model = fleet.rules.model.model_copy(update={"weights": "weights.npz"})
-    return replace(fleet, rules=fleet.rules.model_copy(update={"model": model}))
+    return replace(fleet, rules=fleet.rules.model_copy(update={"model": model}), has_default_momentum=False)

@@ -16,10 +16,11 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.replay import replay
 from gossamer.spec.constants import Note
+from gossamer.spec.messages import Metrics
 from tests.fleet.rehearsed import naming_weights
 from tests.fleet.sensors import KEY, notes_of, write_fleet
 from tests.fleet.test_adaptive import BALANCES, PARAMETERS, REHEARSES, Plan, teach
-from tests.fleet.test_mixed_firmware import Mixed, build_released
+from tests.fleet.test_mixed_firmware import build_released
 
 APP = Path(__file__).with_name("keyed_app.c")
 TRUSTS_GIVEN = 32768
@@ -55,7 +56,9 @@ def last_plan(board):
 
 
 def replays(folder):
-    return all(board.difference is None and board.rounds > 0 for board in replay(FleetFolder.read(folder / "run")))
+    return {(board.difference, board.rounds > 0) for board in replay(FleetFolder.read(folder / "run"))} == {
+        (None, True)
+    }
 
 
 @pytest.mark.long(after=1)
@@ -110,15 +113,23 @@ def test_a_lone_teacher_takes_its_time_for_a_new_class(known, lessons, split, tm
 
 @pytest.mark.long
 def test_a_released_board_learns_beside_one_that_rehearses_samples_and_its_journal_replays(tmp_path):
-    class Pair(Mixed):
-        parts_of = staticmethod(lambda *_: parts(tmp_path, 2, trained=10, samples=True))
-
-    with Pair(build_released(BEFORE_SAMPLES, tmp_path, APP), {0}, Path(), Path()) as air:
-        air.step_ms = 250
+    (tmp_path / "old").mkdir()
+    old_image = parts(tmp_path / "old", 2, trained=0)[1]
+    with Air(*parts(tmp_path, 2, trained=10, samples=True)) as air:
+        old = air.boards[0]
+        air.stop(old)
+        for name in "flash.bin", "journal.bin":
+            (old.folder / name).unlink(missing_ok=True)
+        (old.folder / "experiment.bin").write_bytes(old_image)
+        air._program = build_released(BEFORE_SAMPLES, tmp_path, APP)
+        air.start(old)
         teach(air, b"0" * 40, b"1" * 40)
         for board in air.boards:
             air.type_keys(board, b"?")
         assert [event.text[-1] for event in air.run(air.ms + 1000) if event.kind == Line.TEXT] == ["0", "0"]
     assert [last_plan(board).flags & TRUSTS_GIVEN for board in air.boards] == [0, TRUSTS_GIVEN]
-    old, new = replay(FleetFolder.read(tmp_path / "run"))
-    assert (old.difference, new.difference) == (None, None) and old.weights.tobytes() == new.weights.tobytes()
+    reports = [[Metrics.parse(data).words for data in notes_of(board.folder, Note.REPORT)] for board in air.boards]
+    assert reports[0][-1]["weights_crc"] == reports[1][-1]["weights_crc"]
+    assert all(sum(report["messages_merged"] for report in own) > 20 for own in reports)
+    old.folder.rename(tmp_path / "old/run/0")
+    assert replays(tmp_path / "old") and replays(tmp_path)

@@ -15,8 +15,9 @@ static void rounds_note_rehearsal(gs_fleet_t *fleet, const gs_plan_t *plan)
 {
     gs_network_t *network = gs_network_of(fleet);
     const gs_absent_t *absent = network->coach.rehearsal.absent;
-    const bool asks_former = (absent->others > 0 && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN | GS_PLAN_BALANCES)) ||
-                             gs_set_count(absent->judged) > 0;
+    const bool has_random_rows = absent->others > 0 && gs_plan_has(plan, GS_PLAN_REHEARSES);
+    const bool asks_former =
+        (has_random_rows && !gs_plan_has(plan, GS_PLAN_RECALLS_GIVEN)) || gs_set_count(absent->judged) > 0;
     if (asks_former && !network->has_noted_coach) {
         gs_notes_add(fleet, GS_NOTE_FORMER, fleet->copy, sizeof(float) * fleet->config->model.parameters);
         network->has_noted_coach = true;
