@@ -18,7 +18,7 @@ static void send_nothing(void *ctx, const uint8_t *frame, size_t len)
 }
 
 /* Write the rows and targets of so many batches, for a board whose only sample is of class 0. Returns the batch size. */
-uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, uint32_t steps,
+uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias, uint32_t steps,
                       uint8_t *rows, float *targets)
 {
     static uint64_t arena[1 << 15];
@@ -34,6 +34,8 @@ uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sam
     gs_config_t *config = &node.config;
     gs_rehearsal_open(&rehearsal, config, memset(memory, 0, sizeof memory));
     config->model.plan = &plan;
+    memcpy(node.w, config->model.given, sizeof(float) * config->model.parameters);
+    node.w[config->model.parameters - 1] = last_bias;
     node.samples = config->test;
     node.samples.features = sample;
     node.samples.labels = key;

@@ -43,7 +43,7 @@ def test_a_later_burst_is_as_long_as_its_new_rows_need_also_in_a_full_store(firs
 
 
 @long
-@pytest.mark.parametrize(("rows", "rounds"), [(3, 100), (150, 100)])
+@pytest.mark.parametrize(("rows", "rounds"), [(3, 100), (150, 140)])
 def test_the_predicted_length_of_a_burst_counts_given_weights(rows, rounds, tmp_path):
     with GivenSchool(tmp_path, 1) as school:
         fleet = school.house.fleet

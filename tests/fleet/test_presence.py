@@ -99,7 +99,7 @@ def test_starting_weights_are_an_absent_teacher_with_their_training_samples(trai
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("known", "lessons", "split"), [(CLASSES, 3, 2), (CLASSES, 40, 3), (CLASSES[:1], 3, 12)])
+@pytest.mark.parametrize(("known", "lessons", "split"), [(CLASSES, 3, 2), (CLASSES, 40, 3), (CLASSES[:1], 3, 4)])
 def test_a_lone_teacher_takes_its_time_for_a_new_class(known, lessons, split, tmp_path):
     """A round of this network takes 107 ms, so two fit the shortest period. Each lesson counts four times."""
     options = "model.layers=[17, 132, 2]", "train.batch=16", "train.local_steps=20"

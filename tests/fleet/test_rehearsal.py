@@ -15,7 +15,7 @@ from tests.fleet.rehearsed import naming_weights
 
 _CDEF = """
 void draw_rows(const uint8_t *, uint32_t, uint32_t, uint8_t *);
-uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, uint32_t, uint8_t *, float *);
+uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint8_t *, float *);
 """
 REHEARSES, TRUSTS_GIVEN = 256, 32768
 BATCH, STAND_INS = 8, 6
@@ -40,9 +40,14 @@ def library():
 
 
 class Batches:
-    """The batches of a board with one lesson, whose starting weights are one dense layer. Its outlines are points."""
+    """The batches of a board with one lesson, whose starting weights are one dense layer. Its outlines are points.
 
-    def __init__(self, folder, flags=REHEARSES | TRUSTS_GIVEN, options=('fleet.labels="state"',), samples=()):
+    The present weights differ only in the bias of `rest`, which has no outline.
+    """
+
+    def __init__(
+        self, folder, flags=REHEARSES | TRUSTS_GIVEN, options=('fleet.labels="state"',), samples=(), rest_bias=-100
+    ):
         (file := folder / "fleet.toml").write_text(FLEET)
         fleet = naming_weights(load_fleet(file, options))
         width = fleet.own.front.features
@@ -58,7 +63,9 @@ class Batches:
         rows, targets = np.empty((500, BATCH, width), np.uint8), np.empty((500, BATCH, 3), np.float32)
         ffi, lib = library()
         buffers = ffi.from_buffer(rows), ffi.from_buffer("float[]", targets)
-        assert lib.draw_batches(image, len(image), self.lesson.tobytes(), flags, len(rows), *buffers) == BATCH
+        assert (
+            lib.draw_batches(image, len(image), self.lesson.tobytes(), flags, rest_bias, len(rows), *buffers) == BATCH
+        )
         self.rows, self.targets = rows[:, :STAND_INS].reshape(-1, width), targets[:, :STAND_INS].reshape(-1, 3)
         self.lessons = rows[:, STAND_INS:].reshape(-1, width)
         assert (targets[:, STAND_INS:] == [1, 0, 0]).all()
@@ -122,3 +129,11 @@ def test_the_course_of_an_event_is_shifted_by_up_to_two_of_its_parts(tmp_path):
     batches = Batches(tmp_path, options=EVENTS)
     others, course = batches.lesson[:-16].tolist(), [128, 128, *batches.lesson[-16:], 128, 128]
     assert {tuple(row) for row in batches.lessons} == {(*others, *course[at : at + 16]) for at in range(5)}
+
+
+def test_on_a_blend_an_added_class_keeps_its_present_probability(tmp_path):
+    batches = Batches(tmp_path, rest_bias=3)
+    is_blend, given = batches.is_blend, batches.answers
+    kept = softmax(np.log(given) + [0, 0, 3], axis=1) * [0, 0, 1]
+    expected = np.where(is_blend[:, None], given * (1 - kept[:, 2:]) + kept, given)
+    np.testing.assert_allclose(batches.targets, expected, atol=1e-5)

@@ -9,6 +9,7 @@
 #define TIMING_LEAD_MS 2000u   /* from the call to the first round */
 #define TIMING_HOPS_PLANNED 2u /* Further ones overlap in time, and a broadcast leaves part of its planned airtime. */
 #define TIMING_HOPS_FAR 6u     /* Beyond so many, much is lost and late. */
+#define TIMING_NEW_CLASS_SAMPLES 256u /* A few lessons of a new class count at least as so many. */
 
 bool gs_timing_counts_rounds(const gs_fleet_t *fleet)
 {
@@ -31,13 +32,14 @@ static uint32_t timing_at_least(uint32_t value, uint32_t least)
 }
 
 /* Return the rounds that a step should have for the fleet's samples, of which at most `limit` count. Beside stand-ins,
-   lessons get only part of each batch, so given weights need more rounds, and a new class needs the most. */
+   lessons get only part of each batch, so given weights need more rounds, and a new class takes all that it can get. */
 static uint32_t timing_wanted_split(const gs_fleet_t *fleet, uint32_t limit)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t given = fleet->config->init == GS_INIT_GIVEN ? GS_BURST_GIVEN_SAMPLES : 0;
     const bool is_hard = bursts->is_substitute ? gs_bursts_has_lessons(fleet) : gs_classes_rehearses_beside_new(fleet);
-    const uint32_t samples = is_hard ? UINT16_MAX : gs_min_u32(bursts->tallies.census.samples + given, limit);
+    const uint32_t samples = is_hard ? gs_min_u32(timing_at_least(limit, TIMING_NEW_CLASS_SAMPLES), UINT16_MAX)
+                                     : gs_min_u32(bursts->tallies.census.samples + given, limit);
     uint16_t others[GS_AROUND_MAX];
     const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
     const uint32_t turns = gs_turns_speakers(fleet, teachers) * fleet->config->bursts.rounds;

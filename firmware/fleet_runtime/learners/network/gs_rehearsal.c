@@ -280,6 +280,25 @@ static void rehearsal_blend(const gs_rehearsal_t *rehearsal, const gs_config_t *
     }
 }
 
+/* An added class may well lie between the others, where the starting weights rule it out. So on a blend, each class without
+   an outline keeps the probability that the present weights give it. */
+static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
+{
+    const uint32_t classes = node->config.model.classes;
+    float *kept = memcpy(rehearsal->outputs, rehearsal_logits(node, node->w, row), sizeof(float) * classes);
+    float rest = 1.0f;
+    rehearsal_softmax(kept, classes);
+    for (uint32_t index = 0; index < rehearsal->given_count; ++index) {
+        kept[gs_load_u32(rehearsal_entry(rehearsal, index))] = 0.0f;
+    }
+    for (uint32_t label = 0; label < classes; ++label) {
+        rest = rest - kept[label];
+    }
+    for (uint32_t label = 0; label < classes; ++label) {
+        targets[label] = rest * targets[label] + kept[label];
+    }
+}
+
 /* The starting weights never drift, so their answer is the target. Only a real sample has a label that can be trusted too.
    Lessons also move the borders between the classes, where few samples lie, so every second stand-in is a blend. */
 static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
@@ -298,6 +317,9 @@ static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_
     }
     memcpy(targets, rehearsal_logits(node, config->model.given, row), sizeof(float) * classes);
     rehearsal_softmax(targets, classes);
+    if (way < REHEARSAL_BLEND && rehearsal->given_count < classes) {
+        rehearsal_admit_added(rehearsal, node, row, targets);
+    }
     for (uint32_t i = 0; label < classes && i < classes; ++i) {
         targets[i] = 0.5f * (targets[i] + (i == label ? 1.0f : 0.0f));
     }
