@@ -1,4 +1,4 @@
-"""Measure gesture projects in daily use: held-out gestures, false alarms, repeats, lessons and RAM.
+"""Measure gesture projects in daily use: held-out gestures, false alarms, repeats and RAM.
 
 Run: python benchmarks/gestures.py DATA [--forth FOLDER] [--seeds 3] [--network narrow] [--only PART...]
 
@@ -35,8 +35,6 @@ from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import UNKNOWN
 
 Figures = Iterator[tuple[str, float]]
-LESSONS = 3
-BURST_S = 120
 GRAVITY = 9.81
 
 
@@ -47,17 +45,16 @@ class Project:
     plan: Plan
     file: Path
 
-    def play(self, *boards: Sequence[Stretch], from_s: int = 0) -> tuple[Score, int]:
-        """Return the last board's score, and the answers of all. Without boards, play the project's own trace."""
+    def play(self, stretches: Sequence[Stretch] = ()) -> tuple[Score, int]:
+        """Return a board's score, and the number of its answers. Without stretches, play the project's own trace."""
         events: list[Event] = []
         with tempfile.TemporaryDirectory() as scratch:
             traces = Path(scratch, "traces")
             traces.mkdir()
-            for number, stretches in enumerate(boards):
-                write_trace(traces / f"{number}.csv", self.plan.channels, self.plan.rate_hz, 4, stretches)
-            options = [f"fleet.traces.scored_from_s={from_s}"]
+            if stretches:
+                write_trace(traces / "0.csv", self.plan.channels, self.plan.rate_hz, 4, stretches)
             request = TryRequest(
-                self.file, options, None, traces if boards else None, None, None, Path(scratch, "run"), 0.8
+                self.file, [], None, traces if stretches else None, None, None, Path(scratch, "run"), 0.8
             )
             score = try_boards(request, lambda _: None, lambda event, _: events.append(event)).scores[-1]
         return score, sum(event.kind == Line.WINDOW and event.more[-1] != UNKNOWN for event in events)
@@ -77,14 +74,24 @@ class Setting:
     network: str | None
     seed: int
     folder: Path
+    with_samples: bool = False
 
     def project(self, name: str, *files: str | Path) -> Project:
-        """Return a project, which is made at its first use."""
-        project = Project(plan_of(*(self.data / file for file in files)), self.folder / f"{name}{self.seed}/fleet.toml")
-        if not project.file.exists():
-            begin(project.file.parent, "arduino", with_data=False)
-            learn_signals(project.file, project.plan, False, self.network, self.seed)
-        return project
+        """Return the project of some recordings."""
+        return self.project_of(name, plan_of(*(self.data / file for file in files)))
+
+    def project_of(self, name: str, plan: Plan) -> Project:
+        """Return a project, which is made at its first use. An interrupted run leaves none behind."""
+        folder = self.folder / f"{name}{self.seed}"
+        if not folder.exists():
+            with tempfile.TemporaryDirectory(dir=self.folder) as scratch:
+                draft = Path(scratch, folder.name)
+                begin(draft, "arduino", with_data=False)
+                learn_signals(
+                    draft / "fleet.toml", plan, False, self.network, self.seed, with_samples=self.with_samples
+                )
+                draft.rename(folder)
+        return Project(plan, folder / "fleet.toml")
 
     def wand(self) -> Project:
         """Return the project of one person's ten gestures."""
@@ -207,42 +214,9 @@ def uncut(setting: Setting) -> Figures:
     yield "uncut logs: RAM, kB", board_sizes(image_of(load_fleet(project.file), {}))[0] / 1000
 
 
-def taught(setting: Setting) -> Figures:
-    """Let each other person teach the first gestures of each class, and play the others to a second board."""
-    project = setting.wand()
-    figures = defaultdict(list)
-    for person in "p1", "p3", "p4", "p5":
-        log = [piece for log in plan_of(setting.data / f"wands/persons/{person}.csv.gz").logs for piece in log]
-        lessons = [group[turn] for turn in range(LESSONS) for group in by_class(gestures_in(log)).values()]
-        teacher = []
-        for lesson in lessons:
-            before, _, after = log[log.index(lesson) - 1 :][:3]
-            readings = np.concatenate([before.readings[-30:], lesson.readings, after.readings[:20]])
-            teacher.append(Stretch(readings, lesson=lesson.label, gap_s=3))
-        from_s = sum(len(one.readings) for one in teacher) // 30 + 3 * len(teacher) + BURST_S
-        waiting = Stretch(log[0].readings[:2], gap_s=from_s)
-        played = [
-            Stretch(one.readings[:1], gap_s=1) if one in lessons else Stretch(one.readings, one.label) for one in log
-        ]
-        tests = [one for one in gestures_in(log) if one not in lessons]
-        known = project.plan.split.training
-        figures["before, %"].append(percent(project.play(played)[0]))
-        figures["after, %"].append(percent(project.play(teacher, [waiting, *played], from_s=from_s)[0]))
-        figures["forest before, %"].append(forest_percent(known, tests, setting.seed))
-        figures["forest after, %"].append(forest_percent([*known, *lessons], tests, setting.seed))
-        everyday = {"walking": [setting.log("walking/arm.csv.gz")]}
-        if setting.forth:
-            everyday["FORTH-TRACE"] = list(setting.wrists(30, False))
-        for name, logs in everyday.items():
-            score, _ = project.play(teacher, [waiting, *(Stretch(one, "rest", gap_s=1) for one in logs)], from_s=from_s)
-            figures[f"{name} afterwards, alarms/h"].append(score.alarms / score.quiet_h)
-    for name, values in figures.items():
-        yield f"new persons: {name}", float(np.mean(values))
-
-
 def main() -> None:
     """Print each figure's mean, and its value for each seed."""
-    parts = {part.__name__: part for part in (untaught, supplied, uncut, taught)}
+    parts = {part.__name__: part for part in (untaught, supplied, uncut)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("data", type=Path, nargs="?")
     parser.add_argument("--forth", type=Path)
