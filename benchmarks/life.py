@@ -4,8 +4,8 @@ Run: python benchmarks/life.py TABLES [--cases life added ...] [--tables wifi ..
      python benchmarks/life.py --gestures DATA --forth FOLDER [--cases life spare ...] [--seeds 3] [--with-samples]
 
 TABLES is the folder of benchmarks/tables.py, and DATA and FOLDER are those of benchmarks/gestures.py. The case `life`
-mixes all kinds of events, and each other case measures one kind. The firmware runs on the timed twin, 10 % of all frames
-are lost, and the scored board is never taught. docs/results/bursts.md has the results for tables, and
+mixes all kinds of events, and each other case measures one kind. The firmware runs on the timed twin, 10 % of all
+frames are lost, and the scored board is never taught. docs/results/bursts.md has the results for tables, and
 docs/results/senses.md those for gestures.
 """
 
@@ -16,6 +16,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+import life_gestures
 import life_tables
 import numpy as np
 from life_tables import Figures, Setting
@@ -34,10 +35,10 @@ def _print(title: str, results: Sequence[Figures], with_ranges: bool = False) ->
         print(f"{title:28}", ", ".join(cells), flush=True)
 
 
-def _report_tables(given: argparse.Namespace, seeds: Sequence[int], work: Path) -> None:
+def _report_tables(given: argparse.Namespace, seeds: Sequence[int], cases: Sequence[str], work: Path) -> None:
     tables = chosen_tables(given)
     variant = ("with_samples" if given.with_samples else "plain") + ("_validated" if given.validate else "")
-    for case in given.cases or life_tables.CASES:
+    for case in cases:
         results: list[Figures] = []
         for name, table in tables.items():
             settings = (Setting(table, seed, work / variant / name, given.with_samples) for seed in seeds)
@@ -49,13 +50,22 @@ def _report_tables(given: argparse.Namespace, seeds: Sequence[int], work: Path) 
 def main() -> None:
     """Print a line for each case and source, and each case's means and ranges."""
     parser = table_parser(__doc__)
+    parser.add_argument("--gestures", type=Path, metavar="DATA", help="measure gesture projects instead of tables")
+    parser.add_argument("--forth", type=Path, metavar="FOLDER", help="the everyday movement that gives false alarms")
     parser.add_argument("--cases", nargs="+")
     parser.add_argument("--with-samples", action="store_true", help="pass this option to `gossamer new`")
     parser.add_argument("--work", type=Path, help="a folder that keeps the projects for the next run")
     given = parser.parse_args()
-    seeds = range(given.seeds)
+    known = life_gestures.CASES if given.gestures else life_tables.CASES
+    seeds, cases = range(given.seeds), given.cases or list(known)
+    if set(cases) - set(known):
+        parser.error(f"--cases takes {', '.join(known)}")
     with tempfile.TemporaryDirectory() as scratch:
-        _report_tables(given, seeds, given.work or Path(scratch))
+        work = given.work or Path(scratch)
+        if given.gestures:
+            life_gestures.report(given.gestures, given.forth, seeds, given.with_samples, cases, work)
+        else:
+            _report_tables(given, seeds, cases, work)
 
 
 if __name__ == "__main__":

@@ -145,7 +145,7 @@ class Boards:
         """Return which rows the untaught board answers with their class."""
         self.order(ASK, {len(self.air.boards) - 1: rows})
         answers = np.fromfile(self.air.boards[-1].folder / "script.answers", np.uint8)
-        labels = np.append(self.project.labels, -1)
+        labels = np.array([*self.project.labels, -1])
         is_right: NDArray[np.bool_] = labels[np.minimum(answers, len(labels) - 1)] == rows.y
         return is_right
 

@@ -211,7 +211,7 @@ def departed(setting: Setting) -> Figures:
 
 
 def away(setting: Setting) -> Figures:
-    """Give blank boards a third each of every class, in the order of the files. Switch one off, and teach 30 more rows."""
+    """Give blank boards a third each of every class, in the files' order. Switch one off, and teach 30 more rows."""
     pool = Rows(setting.table.values, setting.table.labels).at(setting.table.pool[::2])
     thirds = [np.array_split(np.flatnonzero(pool.y == label), TEACHERS) for label in range(setting.classes)]
     shares = (np.concatenate(parts) for parts in zip(*thirds, strict=True))
@@ -228,7 +228,7 @@ def away(setting: Setting) -> Figures:
 
 
 class Life:
-    """A fleet, and the world in which it lives. Each public method is an event. `holding` has the rows that still hold."""
+    """A fleet and its world. Each public method is an event, and `holding` has the rows that still hold."""
 
     def __init__(self, setting: Setting, boards: Boards, is_growing: bool) -> None:
         self._setting = setting

@@ -12,7 +12,6 @@ from __future__ import annotations
 import argparse
 import gzip
 import re
-import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -23,12 +22,8 @@ from houses import House, open_house
 from numpy.typing import NDArray
 from sklearn.ensemble import RandomForestClassifier
 
-from gossamer.fleet import Given
 from gossamer.fleet._building.recordings import scaling_for_spread
-from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.image import scaling_of
-from gossamer.fleet.journal import read_journal
-from gossamer.spec.constants import BurstEvent, Note
+from gossamer.spec.constants import BurstEvent
 from gossamer.spec.front import to_bytes
 
 Rows = NDArray[np.int64]
@@ -102,7 +97,6 @@ class Script:
     def __init__(self, table: Table, boards: int, seed: int, overrides: Sequence[str]) -> None:
         self.table = table
         self.adopted_s: list[float] = []  # when the last board took a result
-        self.adopted = np.zeros(0, np.float32)  # the weights of the last one
         self.made = Situation(Task(table.features, table.labels, np.zeros_like(table.labels)), seed, boards)
         self.products_per_ms: dict[int, int] = {}
         self.made.tested = table.tested
@@ -131,8 +125,6 @@ class Script:
                 house.air.stop(house.air.boards[0])
             house.run_until(until_s + 10)  # A script runs late by the time that its board took to store the lessons.
             self.adopted_s = house.burst_times_s(BurstEvent.ADOPTED)[-1]
-            for entry in read_journal(house.air.boards[-1].folder / JOURNAL).entries:
-                self.adopted = np.frombuffer(entry.data, "<f4") if entry.kind is Note.ADOPT else self.adopted
         return house
 
 
@@ -193,8 +185,8 @@ def slow_chips(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, f
     return _taught_together(table, shares, seed, overrides, slow_boards=len(shares))
 
 
-def _first_lessons(table: Table, seed: int, overrides: Sequence[str]) -> tuple[Rows, Rows, Given]:
-    """Return 300 rows, nine others that a fleet gets wrong after it was taught those, and that fleet's weights."""
+def _first_lessons(table: Table, seed: int, overrides: Sequence[str]) -> tuple[Rows, Rows]:
+    """Return 300 rows, and nine others that a fleet gets wrong after it was taught those."""
     rows = np.random.default_rng(seed).permutation(table.pool)
     taught, others = rows[:300], rows[300:700]
     probe = Script(table, 2, seed, overrides)
@@ -202,9 +194,7 @@ def _first_lessons(table: Table, seed: int, overrides: Sequence[str]) -> tuple[R
     for row in others:
         probe.ask(1, row[None], 80)
     house = probe.play(80)
-    given = Given.of_fleet(house.fleet, scaling_of(house.image), probe.adopted)
-    given = given.with_outlines(table.features[taught], np.array(given.classes)[table.labels[taught]])
-    return taught, others[np.array(house.percent()[1]) == 0][:9], given
+    return taught, others[np.array(house.percent()[1]) == 0][:9]
 
 
 def _correct(script: Script, wrong: Rows) -> dict[str, float]:
@@ -221,18 +211,10 @@ def _correct(script: Script, wrong: Rows) -> dict[str, float]:
 
 def corrections(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
     """The teacher of 300 rows is switched off, and another board gets three of its mistakes corrected, three times."""
-    taught, wrong, _ = _first_lessons(table, seed, overrides)
+    taught, wrong = _first_lessons(table, seed, overrides)
     script = Script(table, 2, seed, overrides)
     script.teach(0, taught, 30)
     return _correct(script, wrong)
-
-
-def given_corrections(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
-    """Likewise, but the boards start from the weights of those rows, as those of a new sketch do."""
-    _, wrong, given = _first_lessons(table, seed, overrides)
-    with tempfile.TemporaryDirectory() as folder:
-        (file := Path(folder, "weights.npz")).write_bytes(given.dumps())
-        return _correct(Script(table, 2, seed, [*overrides, f"model.weights={file.as_posix()}"]), wrong)
 
 
 def new_classes(table: Table, seed: int, overrides: Sequence[str]) -> dict[str, float]:
@@ -256,7 +238,6 @@ CASES: dict[str, Callable[[Table, int, Sequence[str]], dict[str, float]]] = {
     "five_lessons": five_lessons,
     "slow_chips": slow_chips,
     "corrections": corrections,
-    "given_corrections": given_corrections,
     "new_classes": new_classes,
 }
 

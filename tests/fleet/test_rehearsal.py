@@ -56,7 +56,7 @@ class Batches:
         image = build_fleet_image(
             fleet,
             scaling=np.ones((2, width), np.float32),
-            given=np.append(matrix, np.zeros(3, np.float32)),
+            given=np.concatenate([matrix.ravel(), np.zeros(3, np.float32)]),
             outlines={name: np.uint8([[at], [128], [128], [0]]).repeat(width, 1) for name, at in CENTRES.items()},
             trained_on=TrainedOn({"a": 9, "b": 9}, {name: np.full((1, width), at, np.uint8) for name, at in samples}),
         )
@@ -91,8 +91,8 @@ def test_drawn_rows_have_the_mean_and_the_covariance_of_their_outline() -> None:
 def test_the_starting_weights_alone_give_the_targets_of_their_outlines(tmp_path):
     batches = Batches(tmp_path)
     np.testing.assert_allclose(batches.targets, batches.answers, atol=1e-5)
-    points, counts = np.unique(batches.rows[~batches.is_blend, 0], return_counts=True)
-    assert points.tolist() == [80, 180] and counts / len(batches.rows) == pytest.approx([0.25, 0.25], abs=0.03)
+    points, counts = np.unique(batches.rows, return_counts=True)
+    assert points.tolist() == [80, 180] and counts / counts.sum() == pytest.approx([0.5, 0.5], abs=0.03)
     assert (batches.lessons == batches.lesson).all()
 
 
@@ -104,25 +104,29 @@ def test_a_plan_of_earlier_firmware_takes_half_of_each_target_from_the_label(tmp
     assert (batches.lessons == batches.lesson).all()
 
 
-@pytest.mark.parametrize(("options", "reach"), [(['fleet.labels="state"'], 16), (EVENTS, 39)])
-def test_every_second_stand_in_is_a_noisy_blend(options, reach, tmp_path):
-    batches = Batches(tmp_path, options=options)
+def test_with_events_every_second_stand_in_is_a_noisy_blend(tmp_path):
+    batches = Batches(tmp_path, options=EVENTS, rest_bias=3)
+    np.testing.assert_allclose(batches.targets, batches.answers, atol=1e-5)
     blends = batches.rows[batches.is_blend]
     assert len(blends) / len(batches.rows) == pytest.approx(0.5, abs=0.03)
-    assert np.ptp(blends, axis=1).max() == 2 * reach
+    assert np.ptp(blends, axis=1).max() == 2 * 39
     # Half of the partners are of the other class. A blend goes up to seven tenths of the way to it, from either side.
     centres = (blends.min(axis=1).astype(int) + blends.max(axis=1)) / 2
     assert np.mean((centres > 110) & (centres < 150)) == pytest.approx(0.5 * 4 / 7, abs=0.03)
 
 
 def test_samples_replace_the_outlines_and_bring_their_labels(tmp_path):
-    batches = Batches(tmp_path, samples=[("a", 100), ("rest", 150)])
-    is_blend = batches.is_blend
-    assert set(batches.rows[~is_blend, 0]) == {100, 150}
-    assert (batches.rows.min(), batches.rows.max()) == (100 - 16, 150 + 16)
+    batches = Batches(tmp_path, samples=[("a", 100), ("rest", 150)], rest_bias=3)
+    assert set(batches.rows.flat) == {100, 150}
     labels = np.eye(3)[np.where(batches.rows[:, 0] == 150, 2, 0)]
-    expected = np.where(is_blend[:, None], batches.answers, (batches.answers + labels) / 2)
-    np.testing.assert_allclose(batches.targets, expected, atol=1e-5)
+    np.testing.assert_allclose(batches.targets, (batches.answers + labels) / 2, atol=1e-5)
+
+
+def test_samples_of_events_are_half_of_the_rows_and_bring_no_labels(tmp_path):
+    batches = Batches(tmp_path, options=EVENTS, samples=[("a", 100), ("rest", 150)])
+    points, counts = np.unique(batches.rows[~batches.is_blend], return_counts=True)
+    assert points.tolist() == [80, 100, 150, 180] and counts / counts.sum() == pytest.approx([0.25] * 4, abs=0.04)
+    np.testing.assert_allclose(batches.targets, batches.answers, atol=1e-5)
 
 
 def test_the_course_of_an_event_is_shifted_by_up_to_two_of_its_parts(tmp_path):
@@ -131,9 +135,7 @@ def test_the_course_of_an_event_is_shifted_by_up_to_two_of_its_parts(tmp_path):
     assert {tuple(row) for row in batches.lessons} == {(*others, *course[at : at + 16]) for at in range(5)}
 
 
-def test_on_a_blend_an_added_class_keeps_its_present_probability(tmp_path):
+def test_a_class_without_an_outline_keeps_part_of_its_present_probability(tmp_path):
     batches = Batches(tmp_path, rest_bias=3)
-    is_blend, given = batches.is_blend, batches.answers
-    kept = softmax(np.log(given) + [0, 0, 3], axis=1) * [0, 0, 1]
-    expected = np.where(is_blend[:, None], given * (1 - kept[:, 2:]) + kept, given)
-    np.testing.assert_allclose(batches.targets, expected, atol=1e-5)
+    kept = softmax(np.log(batches.answers) + np.array([0, 0, 3]), axis=1) * [0, 0, 0.5]
+    np.testing.assert_allclose(batches.targets, batches.answers * (1 - kept[:, 2:]) + kept, atol=1e-5)

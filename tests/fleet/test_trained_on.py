@@ -230,6 +230,12 @@ def test_commands_say_that_samples_are_there_or_missing() -> None:
     assert folder_of().image == folder_of(NO_SAMPLES).image
 
 
+def test_samples_that_boards_would_not_rehearse_get_a_warning(given: Given) -> None:
+    Path("weights.npz").write_bytes(replace(given, outlines={}).dumps())
+    folder = folder_of()
+    assert mentions("\n".join(cautions(folder.fleet, folder.image, 2)), "will not rehearse", "at least 8 samples")
+
+
 def test_boards_keep_everything_when_samples_come_or_go() -> None:
     def changes(before: FleetFolder, after: FleetFolder):
         found = compare(before, after.fleet, after.image)

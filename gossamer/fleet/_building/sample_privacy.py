@@ -10,7 +10,7 @@ from gossamer._util.git import add_lines
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.spec.constants import Block
+from gossamer.spec.constants import OUTLINE_SAMPLES_MIN, Block
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import parse_image
 
@@ -60,6 +60,11 @@ def sample_cautions(fleet: Fleet, image: bytes) -> Iterator[str]:
             f"note: the image holds {count} ({len(block):,} bytes), which anybody with the firmware or a board can "
             "read; git ignores the folders that hold it, so back those up in another way"
         )
+        if Block.OUTLINES not in parse_image(image).blocks:
+            yield (
+                "warning: boards will not rehearse these samples, because the weights have no outlines; train on at "
+                f"least {OUTLINE_SAMPLES_MIN} samples of a class, or remove model.samples"
+            )
     elif fleet.samples_file and not (fleet.path.parent / fleet.samples_file).exists():
         yield (
             f"warning: {fleet.samples_file} is missing, so boards rehearse no samples, and lessons cost the other "

@@ -10,10 +10,9 @@
 #define REHEARSAL_NOISE 44      /* steps of a byte to either side, which gives 0.8 of a feature's spread */
 #define REHEARSAL_NEARNESS_MAX 100u
 #define REHEARSAL_LEEWAY 0.6f
+#define REHEARSAL_ADDED_LEEWAY 0.5f
 #define REHEARSAL_BLEND 179u /* 256ths of the way to another row, at most */
-#define REHEARSAL_BLEND_NOISE \
-    16 /* steps of a byte to either side; more would hold the answers where lessons have drifted to */
-#define REHEARSAL_EVENT_NOISE 39 /* Everyday movement lies far from all events. */
+#define REHEARSAL_BLEND_NOISE 39 /* steps of a byte to either side */
 #define REHEARSAL_SHIFT 2u       /* parts of a course, which is one step between windows */
 #define REHEARSAL_ZERO 128       /* the byte of a feature at its mean */
 
@@ -251,13 +250,14 @@ static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_nod
 
 /* --- stand-ins for the starting weights' training samples ------------------------------------------------------- */
 
-/* Draw one of the image's samples and return its label. Without any, draw from an outline, and return no label. */
+/* Draw one of the image's samples and return its label. Without any, draw from an outline, and return no label. Few
+   samples of events fit an image, so the outlines still give half of their rows. */
 static uint32_t rehearsal_draw_given(const gs_config_t *config, rehearsal_draws_t *draws, const uint8_t *outline_rows,
                                      uint8_t *row)
 {
     const uint8_t *entries = NULL;
     const uint32_t count = gs_given_samples(config, &entries);
-    if (count == 0) {
+    if (count == 0 || (gs_given_has_events(config) && rehearsal_draw(draws, 2))) {
         rehearsal_draw_outlined_row(draws, outline_rows, config->row_bytes, row);
         return UINT32_MAX;
     }
@@ -273,15 +273,14 @@ static void rehearsal_blend(const gs_rehearsal_t *rehearsal, const gs_config_t *
     uint8_t *other = rehearsal->features + (size_t)config->batch * config->row_bytes;
     const uint8_t *entry = rehearsal_entry(rehearsal, rehearsal_draw(draws, rehearsal->given_count));
     (void)rehearsal_draw_given(config, draws, entry + sizeof(uint32_t), other);
-    const int32_t reach = gs_given_has_events(config) ? REHEARSAL_EVENT_NOISE : REHEARSAL_BLEND_NOISE;
     for (uint32_t i = 0; i < config->row_bytes; ++i) {
-        const int32_t noise = (2 * rehearsal_draw_noise(draws, i) - 255) * reach;
+        const int32_t noise = (2 * rehearsal_draw_noise(draws, i) - 255) * REHEARSAL_BLEND_NOISE;
         row[i] = gs_outline_byte((256 * row[i] + way * (other[i] - row[i]) + noise + 128) / 256);
     }
 }
 
-/* An added class may well lie between the others, where the starting weights rule it out. So on a blend, each class without
-   an outline keeps the probability that the present weights give it. */
+/* An outline is coarse, and may cover an added class, which the starting weights rule out everywhere. So each class without
+   an outline keeps a part of the probability that the present weights give it. */
 static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
 {
     const uint32_t classes = node->config.model.classes;
@@ -292,6 +291,7 @@ static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *no
         kept[gs_load_u32(rehearsal_entry(rehearsal, index))] = 0.0f;
     }
     for (uint32_t label = 0; label < classes; ++label) {
+        kept[label] = REHEARSAL_ADDED_LEEWAY * kept[label];
         rest = rest - kept[label];
     }
     for (uint32_t label = 0; label < classes; ++label) {
@@ -299,29 +299,33 @@ static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *no
     }
 }
 
-/* The starting weights never drift, so their answer is the target. Only a real sample has a label that can be trusted too.
-   Lessons also move the borders between the classes, where few samples lie, so every second stand-in is a blend. */
+/* The starting weights never drift, so their answer is the target, and only a real sample adds its label. With events, false
+   alarms arise between the classes, where few samples lie. So every second stand-in is a blend, and no target is changed. */
 static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_t *node, rehearsal_draws_t *draws,
                                        const rehearsal_choice_t *choice, uint32_t place)
 {
     const gs_config_t *config = &node->config;
     const uint32_t classes = config->model.classes;
+    const bool has_events = gs_given_has_events(config);
     uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
     float *targets = rehearsal->targets + (size_t)place * classes;
-    uint32_t label = rehearsal_draw_given(config, draws, choice->rows, row);
+    const uint32_t label = rehearsal_draw_given(config, draws, choice->rows, row);
     rehearsal->labels[place] = (uint8_t)(label < classes ? label : choice->label);
-    const uint32_t way = rehearsal_draw(draws, 2 * REHEARSAL_BLEND);
+    const uint32_t way = has_events ? rehearsal_draw(draws, 2 * REHEARSAL_BLEND) : UINT32_MAX;
     if (way < REHEARSAL_BLEND) {
         rehearsal_blend(rehearsal, config, draws, (int32_t)way, row);
-        label = UINT32_MAX;
     }
     memcpy(targets, rehearsal_logits(node, config->model.given, row), sizeof(float) * classes);
     rehearsal_softmax(targets, classes);
-    if (way < REHEARSAL_BLEND && rehearsal->given_count < classes) {
-        rehearsal_admit_added(rehearsal, node, row, targets);
+    if (has_events) {
+        return;
     }
-    for (uint32_t i = 0; label < classes && i < classes; ++i) {
-        targets[i] = 0.5f * (targets[i] + (i == label ? 1.0f : 0.0f));
+    if (label < classes) {
+        for (uint32_t i = 0; i < classes; ++i) {
+            targets[i] = 0.5f * (targets[i] + (i == label ? 1.0f : 0.0f));
+        }
+    } else if (rehearsal->given_count < classes) {
+        rehearsal_admit_added(rehearsal, node, row, targets);
     }
 }
 
