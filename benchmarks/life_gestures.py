@@ -1,4 +1,4 @@
-"""Measure what lessons do to gesture projects. benchmarks/life.py runs this, and docs/results/senses.md has the results.
+"""Measure what lessons do to gesture projects. benchmarks/life.py runs this; docs/results/senses.md has the results.
 
 Projects are made as by `gossamer new --from arduino`. Their firmware runs as in `fleet try`.
 The weights that an untaught board adopts are taken from its journal, and scored as in the preview of `new`:
@@ -176,7 +176,7 @@ class Wands:
             (self._air.start if is_on else self._air.stop)(self._air.boards[board])
 
     def result(self) -> Given:
-        """Return the weights that the untaught board has adopted last. Lessons since the last call must have brought some."""
+        """Return the weights that the untaught board has adopted last. New lessons must have brought new ones."""
         journal = read_journal(self._air.boards[-1]._journal)
         results = [entry.data for entry in journal.entries if entry.kind is Note.ADOPT]
         if self._needs_result and len(results) == self._adopted:
@@ -265,7 +265,7 @@ class Subject:
         return Background.of(self.project.plan, self.setting.seed)
 
     def retrained(self, lessons: Sequence[Recording]) -> Given:
-        """Train the project's network again, with the lessons as further recordings. The result is kept for later runs."""
+        """Train the project's network again, with the lessons as further recordings, and keep the result."""
         checksum = zlib.crc32(b"".join(one.label.encode() + one.readings.tobytes() for one in lessons))
         name = f"{self.project.file.parent.name}-{checksum:08x}.npz"
         file = self.setting.folder.with_name("retrained") / name
