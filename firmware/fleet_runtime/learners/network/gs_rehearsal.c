@@ -11,7 +11,7 @@
 #define REHEARSAL_NEARNESS_MAX 100u
 #define REHEARSAL_LEEWAY 0.6f
 #define REHEARSAL_ADDED_LEEWAY 0.5f
-#define REHEARSAL_BLEND 179u /* 256ths of the way to another row, at most */
+#define REHEARSAL_BLEND 179u     /* 256ths of the way to another row, at most */
 #define REHEARSAL_BLEND_NOISE 39 /* steps of a byte to either side */
 #define REHEARSAL_SHIFT 2u       /* parts of a course, which is one step between windows */
 #define REHEARSAL_ZERO 128       /* the byte of a feature at its mean */
