@@ -17,8 +17,9 @@ static void send_nothing(void *ctx, const uint8_t *frame, size_t len)
     (void)len;
 }
 
-/* Write the rows and targets of so many batches, for a board whose only sample is of class 0. Returns the batch size. */
-uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias, uint32_t steps,
+/* Write the rows and targets of so many batches, which always draw a sample of class 0. The board has further ones of
+   the last class. Returns the batch size. */
+uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias, uint32_t last_lessons, uint32_t steps,
                       uint8_t *rows, float *targets)
 {
     static uint64_t arena[1 << 15];
@@ -38,7 +39,10 @@ uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sam
     node.w[config->model.parameters - 1] = last_bias;
     node.samples = config->test;
     node.samples.features = sample;
-    node.samples.labels = key;
+    uint8_t labels[64] = {0};
+    memset(labels + 1, (int)config->model.classes - 1, last_lessons);
+    node.samples.labels = labels;
+    node.n_train = 1 + last_lessons;
     const gs_batch_t batch = {.samples = &node.samples, .rows = drawn, .count = config->batch};
     const size_t row_bytes = config->batch * config->row_bytes;
     const size_t floats = config->batch * config->model.classes;

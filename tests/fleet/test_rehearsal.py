@@ -15,7 +15,7 @@ from tests.fleet.rehearsed import naming_weights
 
 _CDEF = """
 void draw_rows(const uint8_t *, uint32_t, uint32_t, uint8_t *);
-uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint8_t *, float *);
+uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint32_t, uint8_t *, float *);
 """
 REHEARSES, TRUSTS_GIVEN = 256, 32768
 BATCH, STAND_INS = 8, 6
@@ -46,7 +46,13 @@ class Batches:
     """
 
     def __init__(
-        self, folder, flags=REHEARSES | TRUSTS_GIVEN, options=('fleet.labels="state"',), samples=(), rest_bias=-100
+        self,
+        folder,
+        flags=REHEARSES | TRUSTS_GIVEN,
+        options=('fleet.labels="state"',),
+        samples=(),
+        rest_bias=-100,
+        rests=0,
     ):
         (file := folder / "fleet.toml").write_text(FLEET)
         fleet = naming_weights(load_fleet(file, options))
@@ -64,7 +70,8 @@ class Batches:
         ffi, lib = library()
         buffers = ffi.from_buffer(rows), ffi.from_buffer("float[]", targets)
         assert (
-            lib.draw_batches(image, len(image), self.lesson.tobytes(), flags, rest_bias, len(rows), *buffers) == BATCH
+            lib.draw_batches(image, len(image), self.lesson.tobytes(), flags, rest_bias, rests, len(rows), *buffers)
+            == BATCH
         )
         self.rows, self.targets = rows[:, :STAND_INS].reshape(-1, width), targets[:, :STAND_INS].reshape(-1, 3)
         self.lessons = rows[:, STAND_INS:].reshape(-1, width)
@@ -135,7 +142,8 @@ def test_the_course_of_an_event_is_shifted_by_up_to_two_of_its_parts(tmp_path):
     assert {tuple(row) for row in batches.lessons} == {(*others, *course[at : at + 16]) for at in range(5)}
 
 
-def test_a_class_without_an_outline_keeps_part_of_its_present_probability(tmp_path):
-    batches = Batches(tmp_path, rest_bias=3)
-    kept = softmax(np.log(batches.answers) + np.array([0, 0, 3]), axis=1) * [0, 0, 0.5]
+@pytest.mark.parametrize(("lessons", "leeway"), [(3, 0.5), (24, 0.25), (40, 0)])
+def test_a_class_with_few_lessons_and_no_outline_keeps_part_of_its_present_probability(lessons, leeway, tmp_path):
+    batches = Batches(tmp_path, rest_bias=3, rests=lessons)
+    kept = softmax(np.log(batches.answers) + np.array([0, 0, 3]), axis=1) * [0, 0, leeway]
     np.testing.assert_allclose(batches.targets, batches.answers * (1 - kept[:, 2:]) + kept, atol=1e-5)

@@ -279,8 +279,19 @@ static void rehearsal_blend(const gs_rehearsal_t *rehearsal, const gs_config_t *
     }
 }
 
-/* An outline is coarse, and may cover an added class, which the starting weights rule out everywhere. So each class without
-   an outline keeps a part of the probability that the present weights give it. */
+/* Return the share by which the node's samples of a class fall short of a trusted class's, up to the greatest leeway. */
+static float rehearsal_shortfall(const gs_node_t *node, uint32_t label)
+{
+    uint32_t missing = GS_REHEARSAL_TRUSTED_SAMPLES;
+    for (uint32_t place = 0; missing > 0 && place < node->n_train + node->n_val; ++place) {
+        missing -= node->samples.labels[place] == label;
+    }
+    const float share = (float)missing / (float)GS_REHEARSAL_TRUSTED_SAMPLES;
+    return share < REHEARSAL_ADDED_LEEWAY ? share : REHEARSAL_ADDED_LEEWAY;
+}
+
+/* An outline is coarse, and may cover an added class, which the starting weights rule out everywhere. So while the stand-ins
+   outnumber its lessons, a class without an outline keeps a part of the probability that the present weights give it. */
 static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
 {
     const uint32_t classes = node->config.model.classes;
@@ -291,7 +302,7 @@ static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *no
         kept[gs_load_u32(rehearsal_entry(rehearsal, index))] = 0.0f;
     }
     for (uint32_t label = 0; label < classes; ++label) {
-        kept[label] = REHEARSAL_ADDED_LEEWAY * kept[label];
+        kept[label] = kept[label] > 0.0f ? rehearsal_shortfall(node, label) * kept[label] : 0.0f;
         rest = rest - kept[label];
     }
     for (uint32_t label = 0; label < classes; ++label) {
