@@ -20,7 +20,7 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.fleet import link_project
 
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
-_SPARE_LESSONS = "teaching a spare class brings fewer false alarms"
+_SPARE_LESSONS = "boards rehearse your recordings while they learn a spare class"
 _TABLE_LESSONS = "later lessons and added classes cost the other classes less"
 
 

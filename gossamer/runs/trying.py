@@ -97,7 +97,8 @@ _NOT_TIMED: Final = (
     "note: on emulated boards, the radio and the flash take no time, so results may differ from the PC's"
 )
 _NOT_TUNED: Final = (
-    "note: boards do not tune how hard a burst trains, because the fleet sets {}; for automatic tuning, leave that out"
+    "note: boards do not tune how hard a burst trains, because the fleet sets {}; for automatic tuning of the rate, "
+    "the steps and the weight decay, leave that out"
 )
 _SLOW_BACKBONE: Final = (
     "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "

@@ -287,3 +287,10 @@ def test_only_options_that_keep_boards_from_tuning_are_named(overrides, obstacle
 def test_groups_of_boards_keep_them_from_tuning() -> None:
     fleet = fleet_with(f'{ROWS}[[boards]]\nmodule = "n16r8"\n')
     assert fleet.tuning_obstacles == ("boards.groups",) and not fleet.adapts_training
+
+
+@pytest.mark.parametrize(("right", "begins"), [(26, []), (22, ["note"]), (15, ["warning"])])
+def test_a_loss_that_may_be_chance_gets_a_note(right, begins) -> None:
+    effect = LessonEffect((1,), ShareChange(Share(26, 26), Share(right, 26), 26 - right, 0), None, None, None)
+    lines = str(summarize_lessons(fleet_with(EVENTS), effect, Counter([1]), has_samples=False)).splitlines()
+    assert [line.split(":")[0] for line in lines[3:]] == begins

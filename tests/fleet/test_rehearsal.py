@@ -15,7 +15,8 @@ from tests.fleet.rehearsed import naming_weights
 
 _CDEF = """
 void draw_rows(const uint8_t *, uint32_t, uint32_t, uint8_t *);
-uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint32_t, uint8_t *, float *);
+uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint32_t,
+                      uint8_t *, float *);
 """
 REHEARSES, TRUSTS_GIVEN = 256, 32768
 BATCH, STAND_INS = 8, 6

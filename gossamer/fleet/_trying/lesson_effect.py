@@ -52,11 +52,16 @@ class ShareChange:
     overlap: float = 1  # So many windows share each reading, so they count as one answer against chance.
 
     @property
-    def is_worse(self) -> bool:
-        """Whether the share fell by at least two points, and by more than chance."""
+    def has_fallen(self) -> bool:
+        """Whether the share fell by at least two points."""
         before, after = self.before, self.after
         loss = before.right * after.scored - after.right * before.scored
-        if 100 * loss < _LOSS_PERCENT_MIN * before.scored * after.scored:
+        return 100 * loss >= _LOSS_PERCENT_MIN * before.scored * after.scored
+
+    @property
+    def is_worse(self) -> bool:
+        """Whether it also fell by more than chance."""
+        if not self.has_fallen:
             return False
         return chance_of_split(round(self.lost / self.overlap), round(self.gained / self.overlap)) < _CHANCE_MAX
 

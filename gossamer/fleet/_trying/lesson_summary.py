@@ -16,6 +16,7 @@ from gossamer.fleet._trying.scoring import has_events
 
 _STRICT_LIMIT: Final = 0.75
 _CLASSES_NAMED: Final = 6
+_TOO_FEW: Final = "note: the tests are too few to tell this loss from chance; check the lessons' labels, or test more"
 
 
 @dataclass(frozen=True)
@@ -26,10 +27,12 @@ class LessonSummary:
     rows: list[list[str]]
     warning: str
     figures: dict[str, Any]
+    may_be_worse: bool = False  # The score fell, but perhaps by chance.
 
     def __str__(self) -> str:
         warnings = [f"warning: {self.warning}"] if self.warning else []
-        return "\n".join([f"{self.title}:", *aligned(self.rows, left=(0,)), *warnings])
+        notes = [_TOO_FEW] if self.may_be_worse and not self.warning else []
+        return "\n".join([f"{self.title}:", *aligned(self.rows, left=(0,)), *warnings, *notes])
 
 
 def summarize_lessons(fleet: Fleet, effect: LessonEffect, lessons: Counter[int], has_samples: bool) -> LessonSummary:
@@ -54,7 +57,9 @@ def summarize_lessons(fleet: Fleet, effect: LessonEffect, lessons: Counter[int],
         "added_classes": _figures(effect.added),
         "false_alarms": _figures(effect.alarms),
     }
-    return LessonSummary(f"what {counted(lessons.total(), 'lesson')} did to {boards}", rows, warning, figures)
+    has_fallen = any(change and change.has_fallen for change in (effect.total, effect.old))
+    title = f"what {counted(lessons.total(), 'lesson')} did to {boards}"
+    return LessonSummary(title, rows, warning, figures, has_fallen)
 
 
 def _share_cell(share: Share) -> str:
