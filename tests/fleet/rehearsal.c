@@ -18,8 +18,8 @@ static void send_nothing(void *ctx, const uint8_t *frame, size_t len)
 }
 
 /* Write the rows and targets of so many batches, which always draw a sample of class 0. The board has further ones of
-   the last class. Returns the batch size. */
-uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias, uint32_t last_lessons, uint32_t steps,
+   the last class, and an absent teacher's samples lie at 30. Returns the batch size. */
+uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias, uint32_t last_lessons, uint16_t absent, uint32_t steps,
                       uint8_t *rows, float *targets)
 {
     static uint64_t arena[1 << 15];
@@ -34,6 +34,10 @@ uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sam
     }
     gs_config_t *config = &node.config;
     gs_rehearsal_open(&rehearsal, config, memset(memory, 0, sizeof memory));
+    gs_outline_t *outline = gs_rehearsal_outline(&rehearsal, 0, 0);
+    rehearsal.absent->outlined = outline->absent = absent;
+    memset(outline->rows, 30, config->row_bytes);
+    memset(outline->rows + config->row_bytes, GS_OUTLINE_ZERO, GS_OUTLINE_AXES * config->row_bytes);
     config->model.plan = &plan;
     memcpy(node.w, config->model.given, sizeof(float) * config->model.parameters);
     node.w[config->model.parameters - 1] = last_bias;

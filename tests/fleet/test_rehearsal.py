@@ -15,8 +15,8 @@ from tests.fleet.rehearsed import naming_weights
 
 _CDEF = """
 void draw_rows(const uint8_t *, uint32_t, uint32_t, uint8_t *);
-uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint32_t,
-                      uint8_t *, float *);
+uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint16_t,
+                      uint32_t, uint8_t *, float *);
 """
 REHEARSES, TRUSTS_GIVEN = 256, 32768
 BATCH, STAND_INS = 8, 6
@@ -54,6 +54,7 @@ class Batches:
         samples=(),
         rest_bias=-100,
         rests=0,
+        absent=0,
     ):
         (file := folder / "fleet.toml").write_text(FLEET)
         fleet = naming_weights(load_fleet(file, options))
@@ -71,7 +72,9 @@ class Batches:
         ffi, lib = library()
         buffers = ffi.from_buffer(rows), ffi.from_buffer("float[]", targets)
         assert (
-            lib.draw_batches(image, len(image), self.lesson.tobytes(), flags, rest_bias, rests, len(rows), *buffers)
+            lib.draw_batches(
+                image, len(image), self.lesson.tobytes(), flags, rest_bias, rests, absent, len(rows), *buffers
+            )
             == BATCH
         )
         self.rows, self.targets = rows[:, :STAND_INS].reshape(-1, width), targets[:, :STAND_INS].reshape(-1, 3)
@@ -102,6 +105,11 @@ def test_the_starting_weights_alone_give_the_targets_of_their_outlines(tmp_path)
     points, counts = np.unique(batches.rows, return_counts=True)
     assert points.tolist() == [80, 180] and counts / counts.sum() == pytest.approx([0.5, 0.5], abs=0.03)
     assert (batches.lessons == batches.lesson).all()
+
+
+def test_each_outline_of_the_image_weighs_as_much_as_32_samples_of_an_absent_teacher(tmp_path):
+    points, counts = np.unique(Batches(tmp_path, absent=16).rows, return_counts=True)
+    assert points.tolist() == [30, 80, 180] and counts / counts.sum() == pytest.approx([0.2, 0.4, 0.4], abs=0.03)
 
 
 def test_a_plan_of_earlier_firmware_takes_half_of_each_target_from_the_label(tmp_path):
