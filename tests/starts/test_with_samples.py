@@ -110,7 +110,7 @@ def test_the_rows_of_a_table_reach_the_image_but_not_git_and_a_clone_warns(capsy
 def test_a_spare_gesture_brings_a_hint(options: str, helps: bool, capsys, monkeypatch) -> None:
     monkeypatch.setattr("gossamer.cli._new.learn_signals", lambda *arguments, with_samples: [])
     said = gossamer(capsys, f"new p --from arduino {write_blocks(Path('in'))} {options}")
-    assert ("--with-samples" in said) == mentions(said, "hint", "false alarms", "can read") == helps
+    assert ("--with-samples" in said) == mentions(said, "hint", "spare class", "can read") == helps
 
 
 @pytest.mark.long

@@ -10,7 +10,8 @@
 #define EFFORT_DECAY_MAX ((float)GS_BURST_DECAY_PERMILLE_MAX / 1000.0f)
 #define EFFORT_SHARE_MIN 0.5f   /* Up to this share, a round trains as the image says. */
 #define EFFORT_SHARE_FULL 0.85f /* From this one on, it trains as if nothing were absent. */
-#define EFFORT_PRIOR 4u /* These made-up samples of each class are present, so that a single lesson decides little. */
+#define EFFORT_DOUBLED \
+    4u /* So many present samples of a class count twice, so that one absent lesson decides little. */
 
 bool gs_effort_is_adaptive(const gs_fleet_t *fleet)
 {
@@ -23,10 +24,10 @@ static float effort_least_share(const gs_fleet_t *fleet)
     float least = 1.0f;
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         const gs_sources_t *source = &gs_bursts_of(fleet)->sources[label];
-        const uint32_t given = gs_growth_is_given_class(fleet, label) ? gs_given_trained(fleet->config, label) : 0;
-        const float present = (float)(source->present + EFFORT_PRIOR);
-        const float share = present / (present + (float)source->away + (float)given);
-        least = share < least ? share : least;
+        const uint32_t given = gs_growth_is_given_class(fleet, label) ? gs_trained_count(fleet->config, label) : 0;
+        const float present = (float)(source->present + gs_min_u32(source->present, EFFORT_DOUBLED));
+        const float all = present + (float)source->away + (float)given;
+        least = all > 0.0f && present / all < least ? present / all : least;
     }
     return least;
 }

@@ -256,8 +256,8 @@ static uint32_t rehearsal_draw_given(const gs_config_t *config, rehearsal_draws_
                                      uint8_t *row)
 {
     const uint8_t *entries = NULL;
-    const uint32_t count = gs_given_samples(config, &entries);
-    if (count == 0 || (gs_given_has_events(config) && rehearsal_draw(draws, 2))) {
+    const uint32_t count = gs_trained_samples(config, &entries);
+    if (count == 0 || (gs_trained_has_events(config) && rehearsal_draw(draws, 2))) {
         rehearsal_draw_outlined_row(draws, outline_rows, config->row_bytes, row);
         return UINT32_MAX;
     }
@@ -317,7 +317,7 @@ static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_
 {
     const gs_config_t *config = &node->config;
     const uint32_t classes = config->model.classes;
-    const bool has_events = gs_given_has_events(config);
+    const bool has_events = gs_trained_has_events(config);
     uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
     float *targets = rehearsal->targets + (size_t)place * classes;
     const uint32_t label = rehearsal_draw_given(config, draws, choice->rows, row);
@@ -343,11 +343,11 @@ static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_
 /* A lesson is one window, but the windows beside it compete for the event's answer. So move its courses a little. */
 static void rehearsal_shift(const gs_config_t *config, rehearsal_draws_t *draws, const uint8_t *sample, uint8_t *row)
 {
-    const uint32_t first = config->row_bytes - gs_given_courses(config) * GS_GIVEN_COURSE_PARTS;
+    const uint32_t first = config->row_bytes - gs_trained_courses(config) * GS_TRAINED_COURSE_PARTS;
     const uint32_t shift = first < config->row_bytes ? rehearsal_draw(draws, 2 * REHEARSAL_SHIFT + 1) : 0;
     for (uint32_t i = first; i < config->row_bytes; ++i) {
-        const uint32_t part = (i - first) % GS_GIVEN_COURSE_PARTS + shift;
-        const bool is_inside = part >= REHEARSAL_SHIFT && part < GS_GIVEN_COURSE_PARTS + REHEARSAL_SHIFT;
+        const uint32_t part = (i - first) % GS_TRAINED_COURSE_PARTS + shift;
+        const bool is_inside = part >= REHEARSAL_SHIFT && part < GS_TRAINED_COURSE_PARTS + REHEARSAL_SHIFT;
         row[i] = is_inside ? sample[i + shift - REHEARSAL_SHIFT] : REHEARSAL_ZERO;
     }
 }

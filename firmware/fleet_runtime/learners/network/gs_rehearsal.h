@@ -10,8 +10,8 @@
 #ifndef GS_REHEARSAL_H
 #define GS_REHEARSAL_H
 
-#include "gs_given.h"
 #include "gs_outline.h"
+#include "gs_trained.h"
 
 #define GS_REHEARSAL_PLACES_MAX 4u
 /* Starting weights count as an absent teacher with so many samples of each class. That is far fewer than they were trained on,
