@@ -67,7 +67,7 @@ def replays(folder):
     [(32, (64 / 96 - 0.5) / 0.35, True), (1, 1, True), (16, (64 / 80 - 0.5) / 0.35, False), (70, 0, True)],
 )
 def test_effort_falls_with_the_share_of_a_class_that_is_absent(absent, level, has_outlines, tmp_path):
-    """Class 0 has 60 samples in the burst, of which four count twice. Each teacher lacks half of the present samples."""
+    """Class 0 has 60 present samples, of which four count twice. Each teacher lacks half of the present samples."""
     with Air(*parts(tmp_path, 3, f"model.outlines={str(has_outlines).lower()}")) as air:
         teach(air, b"", b"1" * 60, b"0" * absent)
         air.stop(air.boards[2])

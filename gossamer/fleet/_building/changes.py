@@ -228,7 +228,7 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool
     elif only_grows:
         yield _GROWTH_NOTE
     if added & {Block.TRAINED, Block.SAMPLES}:
-        yield f"firmware up to version 0.20.0, which knows neither counts nor samples of given weights, {refuses}"
+        yield f"firmware from before version 0.20.0, which brought counts and samples of given weights, {refuses}"
     if Block.SAMPLES in old.blocks and Block.SAMPLES not in new.blocks:
         yield "boards no longer rehearse training samples; the folder's earlier releases still hold them"
     if Block.ASKING in added:
