@@ -21,6 +21,11 @@ static size_t rehearsal_target_bytes(const gs_config_t *config)
     return sizeof(float) * config->batch * config->model.classes;
 }
 
+static float *rehearsal_outputs(const gs_rehearsal_t *rehearsal, const gs_config_t *config)
+{
+    return rehearsal->targets + (size_t)config->batch * config->model.classes;
+}
+
 static bool rehearsal_is_possible(const gs_config_t *config)
 {
     return config->bursts.rounds && !config->bursts.has_means && !config->model.batchwise;
@@ -71,8 +76,7 @@ void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, voi
     rehearsal->places = (uint8_t)gs_rehearsal_places(config);
     rehearsal->outline_bytes = (uint32_t)gs_outline_bytes(config);
     rehearsal->targets = (float *)(void *)((uint8_t *)memory + gs_rehearsal_absent_bytes(config));
-    rehearsal->outputs = rehearsal->targets + floats;
-    rehearsal->features = (uint8_t *)(rehearsal->outputs + floats);
+    rehearsal->features = (uint8_t *)(rehearsal->targets + 2 * floats);
     rehearsal->labels = rehearsal->features + ((size_t)config->batch + 1) * config->row_bytes;
     size_t bytes;
     rehearsal->given = gs_config_block(config, GS_BLOCK_OUTLINES, &bytes);
@@ -295,7 +299,8 @@ static float rehearsal_shortfall(const gs_node_t *node, uint32_t label)
 static void rehearsal_admit_added(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
 {
     const uint32_t classes = node->config.model.classes;
-    float *kept = memcpy(rehearsal->outputs, rehearsal_logits(node, node->w, row), sizeof(float) * classes);
+    float *kept = memcpy(rehearsal_outputs(rehearsal, &node->config), rehearsal_logits(node, node->w, row),
+                         sizeof(float) * classes);
     float rest = 1.0f;
     rehearsal_softmax(kept, classes);
     for (uint32_t index = 0; index < rehearsal->given_count; ++index) {
@@ -399,7 +404,8 @@ static bool rehearsal_ask(const gs_rehearsal_t *rehearsal, gs_node_t *node, cons
 static void rehearsal_give_leeway(const gs_rehearsal_t *rehearsal, gs_node_t *node, const uint8_t *row, float *targets)
 {
     const gs_model_t *model = &node->config.model;
-    float *present = memcpy(rehearsal->outputs, rehearsal_logits(node, node->w, row), sizeof(float) * model->classes);
+    float *present = memcpy(rehearsal_outputs(rehearsal, &node->config), rehearsal_logits(node, node->w, row),
+                            sizeof(float) * model->classes);
     float rest = 1.0f;
     rehearsal_softmax(present, model->classes);
     for (uint32_t label = 0; label < model->classes; ++label) {
@@ -427,7 +433,7 @@ static void rehearsal_replace_at_random(const gs_rehearsal_t *rehearsal, gs_node
     uint8_t *candidate = rehearsal->features + (size_t)config->batch * config->row_bytes;
     uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
     float *targets = rehearsal->targets + (size_t)place * classes;
-    float *probabilities = rehearsal->outputs;
+    float *probabilities = rehearsal_outputs(rehearsal, &node->config);
     float greatest = -1.0f;
     for (uint32_t tried = 0; tried < REHEARSAL_CANDIDATES; ++tried) {
         const bool is_near = tried > 0 && gs_set_has(set, rehearsal->labels[place]);
@@ -524,7 +530,7 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     gs_samples_t samples = node->samples;
     samples.features = rehearsal->features;
     samples.labels = rehearsal->labels;
-    const gs_soft_t soft = {.targets = rehearsal->targets, .outputs = rehearsal->outputs};
+    const gs_soft_t soft = {.targets = rehearsal->targets, .outputs = rehearsal_outputs(rehearsal, &node->config)};
     const gs_batch_t mixed = {.samples = &samples, .count = batch->count, .soft = &soft};
     config->model.plan = NULL; /* With a plan, the loss would leave its spared classes out. */
     const float loss = gs_node_task_gradient(node, &mixed);

@@ -35,8 +35,7 @@ typedef struct {
     uint8_t places;         /* for outlines, in each class */
     uint8_t borrowed_label; /* See gs_rehearsal_borrow_sample. */
     /* Room for one batch. */
-    float *targets;    /* [batch][classes] */
-    float *outputs;    /* likewise */
+    float *targets;    /* [batch][classes], and then as many outputs */
     uint8_t *features; /* [batch + 1][features]; the last row is the candidate that is being tried */
     uint8_t *labels;   /* [batch] */
 } gs_rehearsal_t;
