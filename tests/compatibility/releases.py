@@ -45,6 +45,7 @@ RELEASED = (
     "7837d1b6",
     "fe2259a3",
     "d89c6023",
+    "44e4f938",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
