@@ -25,6 +25,8 @@
 #ifndef GS_BURSTS_H
 #define GS_BURSTS_H
 
+#include "gs_bursts_routes.h"
+#include "gs_bursts_turns.h"
 #include "gs_corrections.h"
 #include "gs_maturity.h"
 #include "gs_sources.h"
@@ -174,85 +176,6 @@ typedef struct {
     uint8_t tries;        /* since the last piece came */
     uint16_t hold_ms;     /* for which it waits for pieces that others have asked for */
 } gs_handover_t;
-
-#define GS_ROUTES_MAX (GS_BURST_TEACHERS_MAX + 2u) /* Two routes lead to older firmware. */
-#define GS_ROUTES_ITEMS_MAX 33u                    /* in a greeting, which then fits one ESP-NOW packet */
-#define GS_ROUTES_GREETING_BYTES (8u + 4u * GS_ROUTES_ITEMS_MAX)
-#define GS_ROUTES_HOPS_MAX 32u
-#define GS_ROUTES_ASKERS 2u
-#define GS_ROUTES_TAILS 4u
-#define GS_RELAY_BYTES (GS_HEADER_BYTES + 1u + GS_TAG_BYTES) /* that a frame gains when it is passed on */
-
-/* The way to a teacher. */
-typedef struct {
-    uint32_t burst; /* for which it was found */
-    uint16_t teacher;
-    uint16_t via; /* the next board */
-    uint8_t hops;
-    uint8_t askers_count;              /* Neighbours have asked this board to repeat its broadcasts: so many, */
-    uint16_t askers[GS_ROUTES_ASKERS]; /* these, */
-    uint32_t asked_burst;              /* and last in this burst. */
-    uint32_t heard_ms;                 /* when the teacher itself was last heard, */
-    bool was_heard;                    /* if it was */
-} gs_route_t;
-
-/* The end of a long frame that was passed on, which waits for the rest. */
-typedef struct {
-    uint32_t seq;
-    uint16_t origin;
-    uint8_t len;
-    uint8_t bytes[GS_RELAY_BYTES];
-} gs_tail_t;
-
-/* What a board with older firmware cannot do. One whose port does not broadcast counts as of the second kind. */
-typedef enum { GS_OLDER_THAN_ROUTES, GS_OLDER_THAN_TURNS, GS_OLDER_KINDS } gs_older_kind_t;
-
-typedef struct {
-    uint32_t heard_ms; /* when such a board last greeted, */
-    bool was_met;      /* if one has */
-} gs_older_t;
-
-typedef struct {
-    gs_route_t each[GS_ROUTES_MAX];
-    uint32_t count;
-    gs_tail_t tails[GS_ROUTES_TAILS];
-    uint32_t tails_taken;
-    uint32_t next_listed; /* The next greeting begins with this route. */
-    uint64_t shunned; /* The last burst missed these teachers, so the next one tries another way than the direct one. */
-    gs_older_t older[GS_OLDER_KINDS];
-} gs_routes_t;
-
-/* A teacher whose broadcasts this board has heard in the newest burst. */
-typedef struct {
-    uint32_t greatest; /* This and the next are the gs_window_t of its frames. That type would be padded. */
-    uint8_t seen[sizeof(uint64_t)];
-    uint16_t id;
-} gs_speaker_t;
-
-typedef struct {
-    gs_speaker_t each[GS_BURST_TEACHERS_MAX];
-    uint32_t count;
-    uint32_t burst;
-} gs_speakers_t;
-
-/* How the teachers share the present round. */
-typedef struct {
-    bool are_broadcast;
-    bool are_taken;   /* There are more teachers than turns. */
-    uint32_t burst;   /* to which the next two belong */
-    uint32_t backoff; /* A board with corrections leaves out so many rounds for each extra turn. */
-    uint64_t heard;   /* the roster of the teachers that were heard since the round began */
-} gs_turns_t;
-
-/* Whose weights a member has gone without in its present burst. All sets are rosters. */
-typedef struct {
-    uint64_t served; /* in the present round */
-    uint64_t heard;
-    uint64_t missed;
-    uint8_t silences[64]; /* rounds in which a peer was awaited, since its own weights last came */
-    uint8_t turns[64];    /* that it has had in those rounds */
-    bool is_sparse;       /* The policy has left a peer out of a round. */
-} gs_attendance_t;
 
 /* This board's speed in its present or last burst. */
 typedef struct {
@@ -548,53 +471,6 @@ void gs_news_count_samples(gs_fleet_t *fleet);
 /* Record that this start makes work for the fleet, before it does. */
 void gs_news_disturb(gs_fleet_t *fleet);
 
-/* --- gs_bursts_turns.c ------------------------------------------------------------------------------------------ */
-
-/* Whether the image's policy can merge messages from any teacher, and need not know whose they are. */
-bool gs_turns_suit_policy(const gs_fleet_t *fleet);
-
-/* Whether so many teachers, including this board, would broadcast their weights. */
-bool gs_turns_are_broadcast(const gs_fleet_t *fleet, uint32_t teachers);
-
-/* Return how many of them would have a turn in each round. */
-uint32_t gs_turns_speakers(const gs_fleet_t *fleet, uint32_t teachers);
-
-/* Decide whether this board has a turn in its next round or in one of the `skipped` before it, and fill that into the
-   round's plan. Returns the roster of the other teachers that have one. */
-uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan);
-
-/* Log once that there are more teachers than can learn well together. */
-void gs_turns_check_crowd(gs_fleet_t *fleet);
-
-/* --- gs_bursts_broadcasts.c ------------------------------------------------------------------------------------- */
-
-/* Take the header of an authentic frame of broadcast weights, and repeat the frame if a neighbour has asked for that.
-   Returns false if it has come before or is of another burst. Otherwise, `frame` becomes what its teacher sent. */
-bool gs_broadcasts_admit(gs_fleet_t *fleet, gs_frame_t *frame);
-
-/* Whether a teacher's broadcasts have been heard in the newest burst. */
-bool gs_broadcasts_has_heard(const gs_fleet_t *fleet, uint16_t teacher);
-
-/* --- gs_bursts_attendance.c ------------------------------------------------------------------------------------- */
-
-/* Tell the node its peers, and count who was silent in the round before, which took the time of so many. */
-void gs_attendance_begin_round(gs_fleet_t *fleet, uint32_t rounds);
-
-/* These teachers have a turn in the round that begins. */
-void gs_attendance_count_turns(gs_attendance_t *attendance, uint64_t speakers);
-
-/* Whether the burst has missed so much that this board asks for another one. */
-bool gs_attendance_wants_repeat(const gs_fleet_t *fleet);
-
-/* A message of weights has come from a board. */
-void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
-
-/* Return the members whose weights this board lacks. */
-uint64_t gs_attendance_missed(const gs_fleet_t *fleet);
-
-/* Whether the board that has a tally's samples is among these members. */
-bool gs_attendance_has_holder(const gs_fleet_t *fleet, const gs_tally_t *tally, uint64_t members);
-
 /* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
 
 /* The bytes of the longest message that cannot be cut into pieces. */
@@ -683,56 +559,6 @@ bool gs_handover_hear(gs_fleet_t *fleet, const gs_frame_t *frame);
 
 /* While fetching: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
 const float *gs_handover_work(gs_fleet_t *fleet);
-
-/* --- gs_bursts_routes.c ----------------------------------------------------------------------------------------- */
-
-/* Write the routes for a greeting, and return their bytes. Take those of a board that knows of the same burst. */
-size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out);
-void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
-
-/* Note from the routes of any burst whether their sender hears this board, and log it if no board does. */
-void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
-
-/* A board with older firmware has greeted; tell whether the fleet has one. */
-void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind);
-bool gs_routes_has_older(const gs_fleet_t *fleet, gs_older_kind_t kind);
-
-/* Whether all boards take broadcasts, and may hear every board in their reach. */
-bool gs_routes_allow_broadcasts(const gs_fleet_t *fleet);
-
-/* A frame has come from a board itself. */
-void gs_routes_hear_directly(gs_fleet_t *fleet, uint16_t board);
-
-/* Whether a neighbour needs a teacher's broadcasts repeated. If so, `to` is that one, or GS_EVERYBODY for several. */
-bool gs_routes_find_asker(const gs_fleet_t *fleet, uint16_t teacher, uint16_t *to);
-
-/* Return the most transmissions that a teacher's broadcast needs to come here. */
-uint32_t gs_routes_farthest(const gs_fleet_t *fleet);
-
-/* Whether the peers of a burst are the linked boards, so that untaught ones relay by merging. Older firmware does that
-   wherever there are links, and so must all boards of its fleet. Links also serve if the routes do not fit. */
-bool gs_routes_are_links(const gs_fleet_t *fleet);
-
-/* Write the other teachers that are present or to which there is a way; returns how many. */
-uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX]);
-
-/* Whether a teacher has been heard of since the newest call. */
-bool gs_routes_has_fresh(const gs_fleet_t *fleet, uint16_t teacher);
-
-/* Return the length of the way to a teacher. Without one, frames go to it directly. */
-uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher);
-
-/* Return the next board on the way to a teacher, which without a route is the teacher itself. */
-uint16_t gs_routes_next_hop(const gs_fleet_t *fleet, uint16_t teacher);
-
-/* --- gs_bursts_relays.c ----------------------------------------------------------------------------------------- */
-
-/* Send a frame along its way, and return the bytes that this took. It overwrites the radio's `sealed` and `heard`. */
-size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
-
-/* Take a frame of the type RELAYED. If it completes a frame for this board, that is in the radio's `sealed`, and this returns
-   its bytes. Otherwise it returns 0. */
-size_t gs_routes_hear_part(gs_fleet_t *fleet, const gs_frame_t *part);
 
 /* --- gs_bursts_heirs.c ------------------------------------------------------------------------------------------ */
 
