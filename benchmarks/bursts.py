@@ -36,7 +36,7 @@ from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.front import front_features, runnable_front
 from gossamer.fleet._building.recordings import scaling_for_spread
-from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, declared
+from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, declared, sketch_radio_options
 from gossamer.fleet._traces.rows import blank_rows
 from gossamer.fleet._trying.espnow import RadioModel
 from gossamer.fleet.boards import STEP_MS, Air, Board, build_board
@@ -242,6 +242,8 @@ class ScriptedAir(Air):
         """Make boards with the default buffers, which sense nothing. Without `ids`, they are numbered from 0."""
         air = cls(_program(), image, bytes(32), [trace_of("none", blank_rows(1, 1))] * boards, work)
         buffers = RadioOptions(True, declared(INBOX)[1], declared(OPEN_FRAMES)[1], work)
+        if fleet.own.features:  # A fleet of rows runs in sketches, which write no journal.
+            buffers = sketch_radio_options()
         link = fleet.rules.link
         air.radio = RadioModel(buffers, boards, link.mtu_bytes, link.reassembly or 2, air.unheard, ids=ids)
         air.set_ids(ids)

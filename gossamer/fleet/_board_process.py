@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 import subprocess
 import zlib
+from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -21,7 +22,9 @@ from gossamer.fleet.trace import Trace
 
 Message = tuple[bytes, bytes]  # The code of a member of `Line`, and the data.
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
-_OF_PROCESS: Final = {kind.code for kind in (Line.ERROR, Line.CRASH, Line.SLOW, Line.WAITS)}
+_OF_PROCESS: Final = {
+    kind.code for kind in (Line.ERROR, Line.CRASH, Line.SLOW, Line.WAITS, Line.ERASED, Line.JOURNAL_ERASED)
+}
 _AEAD: Final = Line.AEAD.code
 PAUSE: Final = Line.PAUSE.pack()
 _HEAD: Final = struct.Struct("<cI")
@@ -48,6 +51,9 @@ class Board:
     device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
     has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
     gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
+    # A timed board counts its erases over all starts: by the sector of flash.bin, and in all for the journal's ring.
+    erases: Counter[int] = field(default_factory=Counter)
+    journal_erases: int = 0
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
@@ -90,6 +96,10 @@ class Board:
             raise crash_error(data, process.wait(), Path(cast("list[str]", process.args)[0]), self._where)
         if kind == Line.SLOW.code:
             self.on_slow()
+        elif kind == Line.ERASED.code:
+            self.erases.update(Line.ERASED.unpack(data))
+        elif kind == Line.JOURNAL_ERASED.code:
+            self.journal_erases += 1
         else:
             self.waiting_since_ms.update(Line.WAITS.unpack(data))
 

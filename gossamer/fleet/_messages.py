@@ -86,6 +86,8 @@ class Line(StrEnum):
     PAUSE = "P", Way.UNTIMED, "All is done until the time that was given."
     SLOW = "Q", Way.UNTIMED, "A task has computed for long."
     WAITS = "U", Way.UNTIMED, "A callback is still waiting at this pause.", "u32 called_ms"
+    ERASED = "#", Way.UNTIMED, "A timed board has erased a sector of flash.bin.", "u32 sector"
+    JOURNAL_ERASED = "+", Way.UNTIMED, "A timed board would have erased a sector of its journal."
     CRASH = "C", Way.UNTIMED, "The cause of a crash, a zero byte, and a u32 address for each call."
     ERROR = "E", Way.UNTIMED, "The reason why the program ends."
     MARGIN = "M", Way.UNTIMED, "The least free bytes so far as a u32, and a task's name, or none for the heap."

@@ -40,7 +40,9 @@ from gossamer.toolchain import pack_identity
 __all__ = ["STEP_MS", "Air", "Board", "Event", "Message", "build_board", "event_of"]
 
 _SHARING_STEP_MS: Final = 50  # With shared outputs, the delay of a frame shows at the pins.
-_SENDING_STEP_MS: Final = 50  # A board whose frames wait for the channel is held up in steps of this length.
+# Timed boards wait for each other's data, and for the channel. With longer steps, they would skip short rounds.
+_FINE_STEP_MS: Final = 25
+_FINE_MS: Final = 500  # The steps stay fine for so long after a data frame has been sent.
 _OF_ROUNDS: Final = (MessageType.SEGMENT, MessageType.PULL)  # Only these count in a report's `frames_sent`.
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
@@ -120,7 +122,8 @@ class Air:
 
     If `is_timed` is set before the boards start, their flash pauses them, and training takes its modelled time. On
     ESP-NOW, a frame then arrives only after the step in which `radio` delivers it, and its sender's learning task waits
-    until it has been sent.
+    until it has been sent. Steps are short while timed boards exchange data. If `radio` has the options of a sketch,
+    the boards spend no time on a journal.
 
     Boards are addressed by their position. Their firmware and frames have that number too, unless `set_ids` is called.
     """
@@ -149,6 +152,7 @@ class Air:
         self.step_ms = _SHARING_STEP_MS if self._shares_outputs else STEP_MS
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
         self._lively_until_ms = _LIVELY_MS
+        self._fine_until_ms = 0
         self._dropped: set[tuple[int, bytes]] = set()  # The radio has lost these senders' frames in the last step.
         self._missed: dict[
             tuple[int, bytes], int
@@ -192,6 +196,8 @@ class Air:
             command.append("timed")
             if board.number in self.products_per_ms:
                 command.append(str(self.products_per_ms[board.number]))
+            if self.radio is not None and not self.radio.options.has_journal:
+                command.append("sketch")
         board.process = subprocess.Popen(command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         system.schedule_as_batch(board.process)
 
@@ -244,10 +250,7 @@ class Air:
         """Go on until a time and yield what happens; at most `speed` times as fast as the clock."""
         begun_s, begun_ms = time.monotonic(), self.ms
         while self.ms < until_ms:
-            if self._shares_outputs or any(map(_COMING, self.boards)):
-                self._lively_until_ms = self.ms + _LIVELY_MS
-            step_ms = max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
-            self.ms = min(self.ms + (_SENDING_STEP_MS if self._senders else step_ms), until_ms)
+            self.ms = min(self.ms + self._choose_step_ms(), until_ms)
             try:
                 events = self._step()
             except RunError:
@@ -259,6 +262,13 @@ class Air:
                 self._hand(number, frame)
             if speed is not None:
                 time.sleep(max(0.0, begun_s + (self.ms - begun_ms) / 1000 / speed - time.monotonic()))
+
+    def _choose_step_ms(self) -> int:
+        if self._shares_outputs or any(map(_COMING, self.boards)):
+            self._lively_until_ms = self.ms + _LIVELY_MS
+        if self._senders or self.ms < self._fine_until_ms:
+            return min(self.step_ms, _FINE_STEP_MS)
+        return max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
 
     def _logged(self, events: Iterable[Event]) -> Iterator[Event]:
         for event in events:
@@ -311,6 +321,8 @@ class Air:
                     fate = next(frames)
                     if board.number in self._silenced:
                         continue
+                    if self.is_timed and fate.head.type >= DATA_TYPE_MIN:
+                        self._fine_until_ms = self.ms + _FINE_MS
                     self._carry(board.number, data, fate, listening, is_counted=not are_doubles)
                     if fate.head.dst == COORDINATOR:
                         owner(self.ms, data)

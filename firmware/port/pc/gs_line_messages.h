@@ -211,6 +211,19 @@ static inline void gs_line_send_waits(uint32_t called_ms)
     gs_line_put(GS_LINE_WAITS, data, sizeof data);
 }
 
+/* A timed board has erased a sector of flash.bin. */
+#define GS_LINE_ERASED '#'
+
+static inline void gs_line_send_erased(uint32_t sector)
+{
+    uint8_t data[4];
+    gs_store_u32(data + 0, sector);
+    gs_line_put(GS_LINE_ERASED, data, sizeof data);
+}
+
+/* A timed board would have erased a sector of its journal. */
+#define GS_LINE_JOURNAL_ERASED '+'
+
 /* The cause of a crash, a zero byte, and a u32 address for each call. */
 #define GS_LINE_CRASH 'C'
 

@@ -76,7 +76,11 @@ void gs_pauses_write_flash(uint32_t us)
 
 void gs_pauses_write_journal(const uint8_t *piece, size_t len)
 {
-    gs_pauses_write_flash(gs_timed_journal_add(&journal, piece, len));
+    const uint32_t us = gs_timed_journal_add(&journal, piece, len);
+    if (is_timed && us >= GS_ERASE_US) {
+        gs_line_put(GS_LINE_JOURNAL_ERASED, "", 0);
+    }
+    gs_pauses_write_flash(us);
 }
 
 void gs_pauses_guard(void *ctx, bool enter)

@@ -1,12 +1,12 @@
 /* A board of a fleet as a process on this PC: it runs the application as it is, with time, sensor, pins and air from
    whoever started it (gossamer/fleet/boards.py).
 
-       board FOLDER START MS [calls | timed [PRODUCTS_PER_MS]]
+       board FOLDER START MS [calls | timed [PRODUCTS_PER_MS] [sketch]]
 
    FOLDER has identity.bin and experiment.bin, as the partitions of these names, trace.bin and device.bin; the board
    keeps flash.bin there.
    No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h.
-   With `timed` it pauses as gs_pauses.h describes. */
+   With `timed` it pauses as gs_pauses.h describes. A `sketch` spends no time on a journal, since it writes none. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +47,7 @@ static uint64_t began_us; /* of the fleet */
 static FILE *flash;
 static bool tells_calls;
 static bool has_pauses;
+static bool is_sketch;
 static uint32_t period_ms;
 static uint32_t traces_opened;
 
@@ -66,6 +67,7 @@ typedef struct frame {
 
 static frame_t *frames;
 static frame_t **frames_end = &frames;
+static gs_turn_t *resting; /* The learning task of a timed board, while it waits for frames. */
 
 /* --- files ------------------------------------------------------------------------------------------------------ */
 
@@ -145,12 +147,20 @@ static void spend_on_flash(uint32_t us)
     }
 }
 
-static gs_err_t on_erase(void *ctx, uint32_t offset)
+static gs_err_t blank_sector(void *ctx, uint32_t offset)
 {
     uint8_t ones[GS_FLASH_SECTOR_BYTES];
     memset(ones, 0xFF, sizeof ones);
-    spend_on_flash(GS_ERASE_US);
     return write_flash(ctx, offset, ones, sizeof ones);
+}
+
+static gs_err_t on_erase(void *ctx, uint32_t offset)
+{
+    if (has_pauses) {
+        gs_line_send_erased((uint32_t)((uintptr_t)ctx + offset) / GS_FLASH_SECTOR_BYTES);
+    }
+    spend_on_flash(GS_ERASE_US);
+    return blank_sector(ctx, offset);
 }
 
 static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
@@ -191,7 +201,7 @@ static void open_flash(uint32_t bytes)
     }
     fseek(flash, 0, SEEK_END);
     for (uint32_t at = (uint32_t)ftell(flash); at < bytes; at += GS_FLASH_SECTOR_BYTES) {
-        (void)on_erase(NULL, at);
+        (void)blank_sector(NULL, at);
     }
 }
 
@@ -221,7 +231,7 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
 {
     (void)ctx;
     gs_line_tell(GS_LINE_NOTE, piece, len);
-    if (!is_starting) {
+    if (!is_starting && !is_sketch) {
         gs_pauses_write_journal(piece, len);
     }
 }
@@ -548,7 +558,9 @@ void gs_os_rest(bool is_busy)
 {
     const uint32_t idle_us = form.front == GS_FRONT_LEVELS && !shares_outputs ? IDLE_US : 50000;
     gs_watchdog_leave();
+    resting = has_pauses && !is_busy ? gs_turn_own() : NULL;
     gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? gs_pauses_take_work_us() : idle_us));
+    resting = NULL;
 }
 
 bool gs_os_receive(gs_os_item_t *item)
@@ -649,7 +661,6 @@ void gs_os_on_round(uint32_t round, float accuracy)
 uint64_t gs_tasks_on_pause(uint64_t us)
 {
     static bool has_gone;
-    (void)us;
     if (is_starting) { /* a start that succeeds does not sleep */
         is_starting = false;
         gs_line_tell(GS_LINE_FAILED, last_log, strlen(last_log));
@@ -660,7 +671,11 @@ uint64_t gs_tasks_on_pause(uint64_t us)
     }
     /* A pause answers a GO; else the board would work a step ahead of what is heard of it. */
     gs_line_put(GS_LINE_PAUSE, "", 0);
-    return wait_for_go_us();
+    const uint64_t until_us = wait_for_go_us();
+    if (resting && frames) { /* As on a chip, a frame ends the rest. */
+        resting->wait.due_us = us;
+    }
+    return until_us;
 }
 
 static void run_app(void *arg)
@@ -679,8 +694,9 @@ int main(int count, char **words)
     folder = words[1];
     tells_calls = count > 4 && strcmp(words[4], "calls") == 0;
     has_pauses = count > 4 && strcmp(words[4], "timed") == 0;
+    is_sketch = strcmp(words[count - 1], "sketch") == 0;
     gs_pauses_open(has_pauses);
-    if (has_pauses && count > 5) {
+    if (has_pauses && count > 5 + is_sketch) {
         gs_pauses_set_speed((uint32_t)strtoul(words[5], NULL, 10));
     }
     start_number = (uint32_t)strtoul(words[2], NULL, 10);

@@ -29,6 +29,11 @@ class RadioOptions:
     file: Path
     is_fixed: bool = False  # The sizes are those of the Arduino library, which a sketch cannot change.
 
+    @property
+    def has_journal(self) -> bool:
+        """Whether the boards write a journal to their flash. The Arduino library does not."""
+        return not self.is_fixed
+
 
 def declared(option: str) -> tuple[range, int]:
     """Return the allowed values and the default of a numeric option."""

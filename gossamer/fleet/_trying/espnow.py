@@ -131,9 +131,9 @@ class RadioModel:
         library = receiver_library()[1]
         self._places_per_frame: int = library.gs_receiver_places(1, mtu_bytes)
         places = library.gs_receiver_places(options.inbox, mtu_bytes)
-        self._real = Traffic(boards, mtu_bytes, places, options.open_frames, reassembly, self._head_of, seed)
-        unlimited = Traffic(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX, self._head_of, seed)
-        self._ideal = _Unlimited(self._real, unlimited)
+        traffic = partial(Traffic, boards, mtu_bytes, head_of=self._head_of, seed=seed, has_journal=options.has_journal)
+        self._real = traffic(places, options.open_frames, reassembly)
+        self._ideal = _Unlimited(self._real, traffic(math.inf, boards, _REASSEMBLY_MAX))
         self._under_way: dict[MessageName, list[bytes]] = {}  # The frames of messages that the radio does not spoil.
         self._messages = 0
         self._broadcasts = 0

@@ -156,7 +156,9 @@ class Traffic:
         reassembly: int,
         head_of: Callable[[bytes], Header],
         seed: int,
+        has_journal: bool,
     ) -> None:
+        self._has_journal = has_journal
         self._head_of = head_of
         ffi, self._lib = receiver_library()
         receivers = [self._lib.gs_receiver_new(mtu_bytes, open_frames) for _ in range(boards)]
@@ -271,8 +273,7 @@ class Traffic:
         if not work.frame:
             if self._is_timed and work.flash_us:  # The board itself has paused, so the piece's next work is later.
                 board.piece_ms = work.ms + math.ceil(work.flash_us / 1000)
-            note_us = self._lib.gs_receiver_note(board.receiver, work.piece_bytes, 0)
-            board.busy_until_us = self._now_us + work.flash_us + note_us
+            board.busy_until_us = self._now_us + work.flash_us + self._journal_us(board, work.piece_bytes, 0)
         elif is_on_air(head := self._head_of(work.frame)):
             board.frames_sent = (board.frames_sent + 1) % 2**16
             if head.fragment == 0:
@@ -284,6 +285,10 @@ class Traffic:
             for at, (length_us, signal_us) in enumerate(times_us):
                 fragment = _Fragment(frame, at, at + 1 == len(times_us))
                 board.sending.append(Turn(fragment, board.number, length_us, signal_us, 1000 * work.ms, is_shared))
+
+    def _journal_us(self, board: _Board, note_bytes: int, head_bytes: int) -> int:
+        """Add a note to a board's journal, and return how long that keeps its flash busy."""
+        return self._lib.gs_receiver_note(board.receiver, note_bytes, head_bytes) if self._has_journal else 0
 
     def _request_turn(self, board: _Board, turn: Turn[_Fragment]) -> None:
         board.has_turn = True
@@ -392,7 +397,7 @@ class Traffic:
         """Take a whole frame, and return whether it completes its message."""
         head = frame.head
         board.holds_place = True
-        board.busy_until_us = self._now_us + self._lib.gs_receiver_note(board.receiver, frame.size, PIECE_HEAD_BYTES)
+        board.busy_until_us = self._now_us + self._journal_us(board, frame.size, PIECE_HEAD_BYTES)
         if head.fragments == 1:
             board.open_messages.discard(frame.sender)
             return True
