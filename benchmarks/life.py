@@ -16,11 +16,14 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+import life_daily
 import life_gestures
 import life_tables
 import numpy as np
 from life_tables import Figures, Setting
 from tables import chosen_tables, table_parser
+
+TABLE_CASES = life_tables.CASES | life_daily.CASES
 
 
 def _print(title: str, results: Sequence[Figures], with_ranges: bool = False) -> None:
@@ -42,7 +45,7 @@ def _report_tables(given: argparse.Namespace, seeds: Sequence[int], cases: Seque
         results: list[Figures] = []
         for name, table in tables.items():
             settings = (Setting(table, seed, work / variant / name, given.with_samples) for seed in seeds)
-            results += map(life_tables.CASES[case], settings)
+            results += map(TABLE_CASES[case], settings)
             _print(f"{case}, {name}", results[-len(seeds) :])
         _print(f"{case}, all", results, with_ranges=True)
 
@@ -56,7 +59,7 @@ def main() -> None:
     parser.add_argument("--with-samples", action="store_true", help="pass this option to `gossamer new`")
     parser.add_argument("--work", type=Path, help="a folder that keeps the projects for the next run")
     given = parser.parse_args()
-    known = life_gestures.CASES if given.gestures else life_tables.CASES
+    known = life_gestures.CASES if given.gestures else TABLE_CASES
     seeds, cases = range(given.seeds), given.cases or list(known)
     if set(cases) - set(known):
         parser.error(f"--cases takes {', '.join(known)}")

@@ -8,7 +8,8 @@ import json
 import re
 import struct
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -17,17 +18,24 @@ from typing import NamedTuple
 import numpy as np
 from bursts import LOSS, ScriptedAir
 from numpy.typing import NDArray
+from tables import C3_PRODUCTS_PER_MS
 
 from gossamer._new.tables.writing import write_table
+from gossamer._util.flash_chip import SECTOR_ERASES_MAX
 from gossamer.cli import main
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import image_of
 from gossamer.fleet._numbers import derived_ids
 from gossamer.fleet.boards import STEP_MS, build_board
+from gossamer.fleet.folder import JOURNAL
+from gossamer.fleet.journal import read_journal
+from gossamer.spec.constants import BurstEvent, Note
 
 TEACH, UNDO, ASK = range(3)
 BURST_S = 60
+YEAR_S = 365 * 86_400
 GONE_S = 200  # After so long, the others no longer wait for a board.
+REGIONS = range(64), range(64, 190)  # The sectors of a sketch's samples and checkpoints, each of which is a ring.
 
 
 class Rows(NamedTuple):
@@ -114,6 +122,11 @@ class Boards:
         random = np.random.default_rng(seed)
         self.air.fate = lambda frame: [] if random.random() < LOSS else [frame]
 
+    @property
+    def now_s(self) -> float:
+        """The time since the fleet's start."""
+        return self.air.ms / 1000
+
     def wait(self, seconds: float) -> None:
         """Let time pass."""
         for _ in self.air.run(self.air.ms + round(1000 * seconds)):
@@ -134,7 +147,7 @@ class Boards:
             files.append(self.air.boards[board].folder / "script")
             files[-1].write_bytes(b"".join(head + row.tobytes() for head, row in zip(heads, rows, strict=True)))
         while any(file.exists() for file in files):
-            self.wait(1)
+            self.wait(0.25)
 
     def teach(self, rows_by_board: Mapping[int, Rows]) -> None:
         """Give lessons, and wait for their burst."""
@@ -153,12 +166,32 @@ class Boards:
         """Return the untaught board's accuracy."""
         return float(100 * self.is_right(rows).mean())
 
+    def results_s(self) -> list[float]:
+        """Return when the untaught board took its results."""
+        entries = read_journal(self.air.boards[-1].folder / JOURNAL).entries
+        bursts = (entry for entry in entries if entry.kind is Note.BURST)
+        return [entry.ms / 1000 for entry in bursts if entry.data[0] == BurstEvent.ADOPTED]
+
+    def erases(self) -> list[Counter[int]]:
+        """Return how often each board has erased each sector."""
+        return [board.erases.copy() for board in self.air.boards]
+
+    def flash_years(self, before: Sequence[Counter[int]], since_s: float) -> float:
+        """Return how long the most worn flash would last, at the pace since those erases."""
+        laps = max(
+            sum(count for sector, count in (now - then).items() if sector in region) / len(region)
+            for now, then in zip(self.erases(), before, strict=True)
+            for region in REGIONS
+        )
+        return SECTOR_ERASES_MAX / laps * (self.now_s - since_s) / YEAR_S
+
 
 @contextlib.contextmanager
-def running(project: Project, teachers: int, seed: int) -> Iterator[Boards]:
-    """Start a project's boards, and let them meet."""
+def running(project: Project, teachers: int, seed: int, is_slow: bool = False) -> Iterator[Boards]:
+    """Start a project's boards, and let them meet. Slow boards train as an ESP32-C3 does."""
     with tempfile.TemporaryDirectory() as work:
         boards = Boards(project, teachers, seed, Path(work))
+        boards.air.products_per_ms = dict.fromkeys(range(teachers if is_slow else 0), C3_PRODUCTS_PER_MS)
         with boards.air:
             boards.wait(10)
             yield boards

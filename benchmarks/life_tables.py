@@ -89,9 +89,9 @@ class Setting:
         return Rows((rows.x + offsets).astype(np.float32), rows.y)
 
 
-def dealt(rows: Rows) -> dict[int, Rows]:
+def dealt(rows: Rows, teachers: int = TEACHERS) -> dict[int, Rows]:
     """Return each teacher's share of the rows."""
-    return {board: rows.at(slice(board, None, TEACHERS)) for board in range(TEACHERS)}
+    return {board: rows.at(slice(board, None, teachers)) for board in range(teachers)}
 
 
 def by_class(rows: Rows) -> dict[int, Rows]:
