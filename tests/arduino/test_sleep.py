@@ -66,7 +66,7 @@ def begin_s(board):
 
 @pytest.mark.parametrize("start", [["begin", "wait 1500"], [*WAKE, "sync"]], ids=["listening", "syncing"])
 def test_wakes_without_news_leave_the_flash_as_it_is(room, either, start):
-    """So the 10,000th start reads what the first has read. benchmarks/battery.py goes through them all."""
+    """So the 10,000th start reads what the first has read. benchmarks/life_batteries.py goes through them all."""
     mains, board = room.plug(either), room.plug(either)
     mains.do("begin", *ROWS)
     board.do("begin", "wait 60000", "sleep")
