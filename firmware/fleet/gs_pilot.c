@@ -26,6 +26,7 @@
 #include "../fleet_runtime/learners/bursts/gs_bursts_speed.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_timing.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_turns.c"
+#include "../fleet_runtime/learners/bursts/gs_bursts_visits.c"
 #include "../fleet_runtime/learners/bursts/gs_corrections.c"
 #include "../fleet_runtime/learners/bursts/gs_sources.c"
 #include "../fleet_runtime/learners/bursts/gs_spacing.c"

@@ -89,6 +89,8 @@ typedef struct {
     uint32_t *last_counter;
     uint32_t samples_max; /* A network keeps no more than these, because `samples` is small; 0 sets no limit. */
     const gs_fleet_parts_t *parts; /* Only gs_fleet_init reads this, if its `memory` is NULL. */
+    uint32_t journal_bytes;   /* of the flash that `note` wears; 0: as in a fleet's partition table; UINT32_MAX: none */
+    uint32_t products_per_ms; /* that a chip without floating point trains, with its rests; 0 for a faster one */
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
@@ -172,17 +174,18 @@ struct gs_fleet {
     uint32_t right;
     uint8_t stage;
     bool has_saved;
-    bool is_new;            /* it knows nothing yet that others should hear */
-    bool is_stepping;       /* the node has work */
-    bool was_empty;         /* its flash knew of no data frame at the start */
-    uint8_t asked_for;      /* GS_ASK_... that wait */
-    uint32_t ask_seq;       /* of the owner's last */
-    float *ranges;          /* of the layers' outputs, while an answer is made */
-    uint32_t noted;         /* pieces of the journal since the start */
-    uint32_t told;          /* and of what the owner is told */
-    uint32_t chapter_bytes; /* behind its samples */
-    uint32_t unnoted;       /* samples that the chapter still lacks */
-    uint32_t samples;       /* as gs_status_t has them */
+    bool is_new;              /* it knows nothing yet that others should hear */
+    bool is_stepping;         /* the node has work */
+    bool was_empty;           /* its flash knew of no data frame at the start */
+    uint8_t asked_for;        /* GS_ASK_... that wait */
+    uint32_t ask_seq;         /* of the owner's last */
+    float *ranges;            /* of the layers' outputs, while an answer is made */
+    uint32_t noted;           /* pieces of the journal since the start */
+    uint32_t told;            /* and of what the owner is told */
+    uint32_t chapter_bytes;   /* behind its samples */
+    uint32_t journaled_bytes; /* since the pace of bursts last counted them */
+    uint32_t unnoted;         /* samples that the chapter still lacks */
+    uint32_t samples;         /* as gs_status_t has them */
     int32_t percent;
     gs_status_t shown;
 

@@ -25,15 +25,14 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
     fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
 }
 
-/* Digests are odd, so a visitor marks its own by adding 1. A host adds 2 while its lessons are pending, so that
-   visitors wait for them. */
+/* Digests are odd, so a visitor marks its own by adding 1. */
 static uint32_t digest_offset(gs_fleet_t *fleet)
 {
     if (fleet->visit.is_on) {
         return 1;
     }
     const bool has_visitors = gs_around_count_hosts(&fleet->around) < gs_around_count_present(&fleet->around);
-    return has_visitors && gs_visit_is_possible(fleet) && fleet->learner->has_pending(fleet) ? 2 : 0;
+    return has_visitors && gs_visit_is_possible(fleet) && fleet->learner->has_pending(fleet) ? GS_VISIT_PENDING : 0;
 }
 
 /* Write the release and the digests behind the nonce, as far as there are any. Returns the bytes of the payload so far. */

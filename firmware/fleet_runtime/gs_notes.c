@@ -38,6 +38,7 @@ static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *da
         memcpy(piece + HEAD_BYTES, data + at, some);
         if (is_journal && fleet->port.note) {
             fleet->port.note(fleet->port.ctx, piece, HEAD_BYTES + some);
+            fleet->journaled_bytes += GS_LOG_HEAD_BYTES + HEAD_BYTES + (uint32_t)some;
         }
         if (!is_journal || fleet->fleet.tells_journal) {
             send_piece(fleet, type, piece, HEAD_BYTES + some);

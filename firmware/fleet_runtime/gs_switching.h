@@ -54,7 +54,9 @@ static inline bool gs_switching_work(gs_switching_t *switching, gs_fleet_t *flee
         switching->is_requested = false;
     } else if (!fleet->visit.is_on) {
         board->start_radio(fleet->port.nonce);
-        gs_visit_begin(fleet);
+        const uint64_t now_us = gs_os_now_us();
+        gs_visit_begin(fleet,
+                       now_us < switching->deadline_us ? (uint32_t)((switching->deadline_us - now_us) / 1000) : 0);
         return true;
     } else if (gs_visit_work(fleet, is_busy, &switching->end) || gs_os_now_us() >= switching->deadline_us) {
         gs_visit_end(fleet);

@@ -77,6 +77,10 @@ typedef struct gs_learner {
     /* Divide `bytes` into parts, which need not be adjacent in a heap. May be NULL. Otherwise `open` finds each part in
        fleet->parts, zeroed and aligned to 16, and fleet->state is only the first. Returns their sum. */
     size_t (*list_parts)(const gs_config_t *config, const gs_learning_t *learning, size_t *parts);
+    /* In a visit that has nothing left to fetch: return the time that it still needs at least. Both may be NULL. */
+    uint32_t (*needs_ms)(gs_fleet_t *fleet);
+    /* Before the radio stops; `has_agreed` tells whether a host has this board's state. */
+    void (*end_visit)(gs_fleet_t *fleet, bool has_agreed);
 } gs_learner_t;
 
 /* gs_learner_NAME.c defines the table gs_learner_NAME. */

@@ -38,7 +38,7 @@ void gs_pauses_set_speed(uint32_t products_per_ms)
 void gs_pauses_see_step(void *ctx, uint64_t products)
 {
     (void)ctx;
-    step_us = is_timed ? 1000 * products / speed : 0;
+    step_us += is_timed ? 1000 * products / speed : 0;
 }
 
 uint64_t gs_pauses_take_work_us(void)

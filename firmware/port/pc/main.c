@@ -48,6 +48,7 @@ static FILE *flash;
 static bool tells_calls;
 static bool has_pauses;
 static bool is_sketch;
+static uint32_t products_per_ms;
 static uint32_t period_ms;
 static uint32_t traces_opened;
 
@@ -521,7 +522,9 @@ bool gs_os_open(gs_os_board_t *board)
                                     .on_step = gs_pauses_see_step,
                                     .samples = region(0, SAMPLES_BYTES),
                                     .checkpoints = region(SAMPLES_BYTES, kept_bytes),
-                                    .broadcasts = true};
+                                    .broadcasts = true,
+                                    .journal_bytes = is_sketch ? UINT32_MAX : 0,
+                                    .products_per_ms = products_per_ms};
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */
     gs_store_u16(board->port.nonce + 4, 1);
     tell_call(GS_CALL_INIT, board->port.nonce, sizeof board->port.nonce);
@@ -697,7 +700,8 @@ int main(int count, char **words)
     is_sketch = strcmp(words[count - 1], "sketch") == 0;
     gs_pauses_open(has_pauses);
     if (has_pauses && count > 5 + is_sketch) {
-        gs_pauses_set_speed((uint32_t)strtoul(words[5], NULL, 10));
+        products_per_ms = (uint32_t)strtoul(words[5], NULL, 10);
+        gs_pauses_set_speed(products_per_ms);
     }
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));

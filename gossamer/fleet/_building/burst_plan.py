@@ -27,15 +27,20 @@ from gossamer.spec.constants import (
     BURST_SOLO_MS,
     BURST_SPEAKERS,
     BURST_SPLIT_MAX,
+    BURST_SPLIT_MS,
     BURST_SPLIT_MS_MAX,
     BURST_STATED_ROUNDS,
+    BURST_TURNS_ENOUGH,
     BURST_TURNS_MIN,
 )
 
 ADAPTIVE_MILESTONES: Final = (0.5, 0.75, 0.875)  # The third lets boards agree, even from a higher rate.
 # Boards measure how long a step takes. These are the twin's figures for an ESP32-S3 (firmware/port/pc/gs_pauses.c).
 _PRODUCTS_PER_MS: Final = 17_000
-_STEP_MS_MIN: Final = 2
+_PIECE_MS: Final = 2  # A piece of work and its rest take at least this long, and hold as many steps as fit.
+_WHOLE: Final = 1024  # The unit of shares.
+_OTHER_MESSAGES: Final = 2  # Other policies than Gist get the time for so many different messages.
+_UNACKNOWLEDGED_PERCENT: Final = 90
 _ALL_PEERS: Final = 5  # So many teachers are all each other's peers.
 
 
@@ -93,8 +98,25 @@ def peers(fleet: Fleet, teachers: int) -> int:
     return teachers - 1 if teachers - 1 <= most else most // 2 * 2
 
 
-def _air_ms_of_round(fleet: Fleet, air_ms: int, teachers: int) -> int:
-    return speakers(fleet, teachers) * max(air_ms, 1) if teachers > 1 else 0
+def _broadcast_ms(fleet: Fleet, air_ms: int) -> int:
+    """Return the airtime of a turn whose messages are broadcast, if they take `air_ms` when they are addressed."""
+    options, most = dict(fleet.rules.policy), fleet.own.peers_max
+    addressed: int = min(options["fanout"], most) if options["name"] == "epidemic" else most
+    different = _WHOLE * min(addressed, _OTHER_MESSAGES)
+    if options["name"] == "gist":
+        heads = int(options["head"] > 0)
+        drawn, undrawn = max(options["segments"] - heads, 1), _WHOLE
+        for _ in range(options["sends"]):
+            undrawn = undrawn * (drawn - 1) // drawn
+        addressed = options["sends"] + heads * most
+        different = min(_WHOLE * heads + drawn * (_WHOLE - undrawn), _WHOLE * addressed)
+    return math.ceil(air_ms * (different // max(addressed, 1) * _UNACKNOWLEDGED_PERCENT // 100) / _WHOLE)
+
+
+def air_ms_of_round(fleet: Fleet, air_ms: int, teachers: int) -> int:
+    """Return the airtime of all speakers of a round. `air_ms` is that of one board's addressed messages."""
+    each_ms = _broadcast_ms(fleet, air_ms) if broadcasts(fleet, teachers) else air_ms
+    return speakers(fleet, teachers) * max(each_ms, 1) if teachers > 1 else 0
 
 
 def _products_of_step(fleet: Fleet) -> int:
@@ -120,13 +142,14 @@ def burst_length(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Burs
     """
     bursts = fleet.bursts
     assert bursts is not None
-    sending, all_air_ms = speakers(fleet, teachers), _air_ms_of_round(fleet, air_ms, teachers)
+    sending, all_air_ms = speakers(fleet, teachers), air_ms_of_round(fleet, air_ms, teachers)
     training_ms = _products_of_step(fleet) * (fleet.rules.train.local_steps or 0) // BURST_PRODUCTS_PER_MS
     round_ms = max(all_air_ms, training_ms, BURST_ROUND_MS_MIN)
-    turns = sending * bursts.rounds * (BURST_SPLIT_MS_MAX // round_ms)
-    is_short = sending < teachers and 2 * turns < BURST_TURNS_MIN * teachers
-    longest_ms = 2 * BURST_SPLIT_MS_MAX if is_short else BURST_SPLIT_MS_MAX
-    split = max(1, min(_wanted_split(fleet, samples, teachers, BURST_NEWS_FACTOR * samples), longest_ms // round_ms))
+    turns = max(sending, 1) * bursts.rounds
+    is_short = sending < teachers and 2 * turns * (BURST_SPLIT_MS_MAX // round_ms) < BURST_TURNS_MIN * teachers
+    longest = (2 if is_short else 1) * BURST_SPLIT_MS_MAX // round_ms
+    most = max(BURST_SPLIT_MS // round_ms, min(math.ceil(BURST_TURNS_ENOUGH * teachers / turns), longest))
+    split = max(1, min(_wanted_split(fleet, samples, teachers, BURST_NEWS_FACTOR * samples), most))
     period_ms = max(split * round_ms if split > 1 else all_air_ms, BURST_PERIOD_MS if teachers > 1 else BURST_SOLO_MS)
     split = max(1, min(_wanted_split(fleet, samples, teachers), period_ms // round_ms))
     steps = bursts.rounds + BURST_SHARING_ROUNDS
@@ -142,7 +165,9 @@ def effort(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Effort | N
     decay = min(BURST_DECAY_PERMILLE * fleet.rules.network.parameters / samples, BURST_DECAY_PERMILLE_MAX) / 1000
     if samples <= BURST_SAMPLES_PER_SPLIT:
         return Effort(least, 1.0, decay)
-    measured_ms = int(least * max(_products_of_step(fleet) / _PRODUCTS_PER_MS, _STEP_MS_MIN)) + 1
-    fitting = least * (_air_ms_of_round(fleet, air_ms, teachers) // 2) // (measured_ms + 1)
+    step_ms = _products_of_step(fleet) / _PRODUCTS_PER_MS
+    pieces = math.ceil(least / max(_PIECE_MS // step_ms, 1))
+    measured_ms = int(pieces * max(step_ms, _PIECE_MS)) + 1
+    fitting = least * (air_ms_of_round(fleet, air_ms, teachers) // 2) // (measured_ms + 1)
     is_split = burst_length(fleet, air_ms, samples, teachers).rounds > fleet.bursts.rounds
     return Effort(min(max(fitting, least), BURST_LOCAL_STEPS_MAX), float(BURST_GAIN if is_split else 1), decay)

@@ -10,7 +10,7 @@ from typing import Final
 from gossamer._network import Channel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, RadioSection
-from gossamer.fleet._building.burst_plan import obstacle_to_turns, speakers
+from gossamer.fleet._building.burst_plan import air_ms_of_round, obstacle_to_turns
 from gossamer.fleet._building.outlines import lacks_room_for_outlines
 from gossamer.fleet._building.splits import has_rules_sized_by_rounds, splits_block
 from gossamer.fleet._building.wear import round_messages
@@ -85,7 +85,8 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
             )
         return
     yield from _crowd_cautions(fleet, boards)
-    if (burst_s := (bursts.rounds + BURST_SHARING_ROUNDS) * speakers(fleet, boards) * air_ms(fleet) / 1000) > _SLOW_S:
+    round_s = air_ms_of_round(fleet, air_ms(fleet), max(boards, 2)) / 1000
+    if (burst_s := (bursts.rounds + BURST_SHARING_ROUNDS) * round_s) > _SLOW_S:
         yield (
             f"warning: if all {boards} boards are taught, a burst takes {burst_s / 60:.0f} minutes, because its rounds "
             f"wait for ESP-NOW's airtime; {_SEND_LESS}"

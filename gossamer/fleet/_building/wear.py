@@ -21,7 +21,7 @@ from gossamer.fleet._building.journal_sizes import (
 )
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.native import BuildError
-from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, Block
+from gossamer.spec.constants import BURST_PACE_MS_MIN, HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, Block
 from gossamer.spec.image import parse_image
 
 _YEARS_MIN: Final = 10
@@ -30,6 +30,8 @@ _YEAR_S: Final = 365 * 86_400
 _FILLED: Final = 0.9  # The log leaves room for one longest record in a sector, and splits no record (gs_log.c).
 _ROUND_BYTES: Final = 250  # The notes of a round's beginning, merge and report take about this much.
 _STEADY_S: Final = 30  # With bursts, the estimate is for a label at this interval on every board.
+_LAP_S: Final = 3600  # Bursts are paced so that a sector is erased at most once in this time.
+_PACE_S_MAX: Final = 86_400
 _PADDING_BYTES: Final = 2  # The log pads each record to a multiple of four bytes.
 
 
@@ -74,8 +76,12 @@ def steady_years(fleet: Fleet, image: bytes, boards: int) -> tuple[float, float]
     assert fleet.bursts is not None
     air_ms = struct.unpack_from("<I", parse_image(image).blocks[Block.BURSTS], 4)[0]
     rounds = burst_length(fleet, air_ms, boards * fleet.own.keep, boards).all_rounds
-    pace_s = min(max(0.512 * rounds * air_ms, 3600), 86_400)  # SPEC.md 16.10
-    journal_bytes_s = _journal_bytes_s(fleet, image, boards, rounds / pace_s, 1 / _STEADY_S)
+    burst_bytes = _journal_bytes_s(fleet, image, boards, rounds, 0)
+    labels_bytes_s = _journal_bytes_s(fleet, image, boards, 0, 1 / _STEADY_S)
+    # Bursts wait for what the labels leave of the journal's budget (SPEC.md 16.10).
+    left_bytes_s = places_of(TABLES[4])["journal"][1] / _LAP_S - labels_bytes_s
+    bursts_bytes_s = min(max(left_bytes_s, burst_bytes / _PACE_S_MAX), 1000 * burst_bytes / BURST_PACE_MS_MIN)
+    journal_bytes_s = labels_bytes_s + bursts_bytes_s
     # A board stores each of its samples and every teacher's new tally. Each turn of its log copies what it keeps.
     teachers = min(boards, fleet.bursts.teachers)
     sample_bytes, tally_bytes = fleet.own.front.features + 2 * LOG_HEAD_BYTES, fleet.bursts.tally_bytes + LOG_HEAD_BYTES

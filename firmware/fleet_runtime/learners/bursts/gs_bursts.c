@@ -105,6 +105,7 @@ static void bursts_open(gs_fleet_t *fleet)
     gs_classes_open(fleet);
     bursts_answer(fleet);
     gs_corrections_open(fleet);
+    gs_spacing_open(fleet);
     bursts->reported = bursts->pooled;
     gs_bursts_open_topic(fleet);
     gs_heirs_expect(fleet);
@@ -142,6 +143,10 @@ void gs_bursts_commit(gs_fleet_t *fleet, bool has_finished)
         record.withdrawals = bursts->is_substitute ? bursts->inputs.withdrawals : record.withdrawals;
         record.unfinished = 0;
     }
+    if (fleet->port.is_visitor) {
+        record.trained = gs_visits_trained_after(fleet, &record, has_finished);
+    }
+    gs_spacing_charge(fleet, record.result.burst != bursts->stored.result.burst);
     gs_bursts_store(fleet, &record);
     bursts->learned_lessons = 0;
     gs_bursts_note(fleet, event, record.result.burst);
@@ -216,7 +221,7 @@ bool gs_bursts_are_finished(gs_fleet_t *fleet)
     gs_bursts_report(fleet);
     return bursts->phase == GS_BURST_RESTING && !bursts->must_count && !bursts->is_withholding &&
            !bursts->corrections.awaits_verdict && gs_bursts_may_disturb(fleet) && !gs_calls_awaits_result(fleet) &&
-           !gs_outlines_may_be_asked(fleet);
+           !gs_outlines_may_be_asked(fleet, 1);
 }
 
 /* A round merges at the end of its period, when the others' messages have come, unless it holds up a lesson. */

@@ -18,6 +18,8 @@
    - gs_bursts_broadcasts.c takes the weights that they broadcast, and repeats them for distant teachers.
    - gs_bursts_routes.c finds the ways between teachers that are out of each other's reach.
    - gs_bursts_relays.c carries addressed frames along those ways.
+   - gs_bursts_visits.c decides when a board on a battery trains, and how much time it has.
+   - gs_spacing.c keeps the pace that the flash can bear.
    - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
@@ -327,8 +329,8 @@ uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
 /* --- gs_bursts_calls.c ------------------------------------------------------------------------------------------ */
 
 /* Return what a burst would learn from now, and whether this board's present or last one has all of that. */
-gs_inputs_t gs_calls_inputs(const gs_burst_state_t *bursts);
-bool gs_calls_has_same_inputs(const gs_burst_state_t *bursts);
+gs_inputs_t gs_calls_inputs(const gs_fleet_t *fleet);
+bool gs_calls_has_same_inputs(const gs_fleet_t *fleet);
 
 /* Return the word that the flash has for a burst's inputs and its image. */
 uint32_t gs_calls_checksum(const gs_fleet_t *fleet, gs_inputs_t inputs);
@@ -386,6 +388,10 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet);
 uint16_t gs_timing_period_ms(const gs_fleet_t *fleet);
 uint32_t gs_timing_split(const gs_fleet_t *fleet);
 
+/* Return the length of the shortest burst that this board could call now, and what remains of the newest one. */
+uint32_t gs_timing_shortest_ms(const gs_fleet_t *fleet);
+uint32_t gs_timing_remaining_ms(const gs_fleet_t *fleet);
+
 /* Return the rounds of this board's present or last burst, including those that only share. */
 uint32_t gs_timing_rounds(const gs_fleet_t *fleet);
 
@@ -411,8 +417,37 @@ uint32_t gs_timing_rounds_overdue(const gs_fleet_t *fleet);
 void gs_speed_begin_round(gs_fleet_t *fleet, uint32_t skipped);
 void gs_speed_watch(gs_fleet_t *fleet);
 
+/* Return the time that an ESP32-S3 is given for the training of a round, and the time that this board needs. */
+uint32_t gs_speed_planned_ms(const gs_config_t *config);
+uint32_t gs_speed_own_ms(const gs_fleet_t *fleet);
+
+/* Whether this board needs far more than the planned time. */
+bool gs_speed_is_slow(const gs_fleet_t *fleet);
+
 /* Log once that this board was too slow for most rounds. */
 void gs_speed_end_burst(gs_fleet_t *fleet);
+
+/* --- gs_bursts_visits.c ----------------------------------------------------------------------------------------- */
+
+/* Return what a visitor has in place of the census's digest. Other boards' lessons change it only if they add a class or
+   double the fleet's samples, or are withdrawn. */
+uint32_t gs_visits_digest(const gs_census_t *census);
+
+/* Whether a visitor has a reason to train. */
+bool gs_visits_has_news(const gs_fleet_t *fleet);
+
+/* Return a visitor's `trained` for a record with a new result, which it has trained to the end itself if `has_finished`. */
+uint32_t gs_visits_trained_after(const gs_fleet_t *fleet, const gs_bursts_record_t *record, bool has_finished);
+
+/* Return the time within which a burst's last round has to end, which is UINT32_MAX outside of a visit. */
+uint32_t gs_visits_time_ms(const gs_fleet_t *fleet);
+
+/* Whether the newest burst ends within about that time. */
+bool gs_visits_can_stay(const gs_fleet_t *fleet);
+
+/* These are `needs_ms` and `end_visit` of gs_learner_t. */
+uint32_t gs_visits_need_ms(gs_fleet_t *fleet);
+void gs_visits_end(gs_fleet_t *fleet, bool has_agreed);
 
 /* --- gs_bursts_effort.c ----------------------------------------------------------------------------------------- */
 
@@ -542,8 +577,9 @@ void gs_outlines_search_again(gs_fleet_t *fleet, uint16_t board);
 /* Between rounds: ask for the outlines that are lacking. */
 void gs_outlines_work(gs_fleet_t *fleet);
 
-/* Whether a board that has just got this one's tallies or outlines may be about to ask for more outlines. */
-bool gs_outlines_may_be_asked(const gs_fleet_t *fleet);
+/* Whether a board that has just got this one's tallies or outlines may be about to ask for more outlines, if so many
+   of its requests are lost. */
+bool gs_outlines_may_be_asked(const gs_fleet_t *fleet, uint32_t lost);
 
 /* Take ASK_OUTLINES, or OUTLINES. Both return whether the message is well formed. */
 bool gs_outlines_answer(gs_fleet_t *fleet, const gs_frame_t *frame);

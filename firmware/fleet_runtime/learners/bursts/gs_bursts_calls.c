@@ -2,19 +2,25 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define CALLS_CALM_MS 8000u    /* without news, before a burst is called */
+#define CALLS_CALM_MS 8000u       /* without news, before a burst is called */
+#define CALLS_TABLE_CALM_MS 3000u /* likewise after a table, whose rows come without such a pause */
+#define CALLS_VISIT_CALM_MS 2000u /* and during a sync, in which the sketch gives no further lessons */
 #define CALLS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
 #define CALLS_SUBSTITUTE_MS 20000u /* after a withdrawal, within which a running teacher would have called */
 #define CALLS_REPEATS 3u           /* at most, for the same news */
 
-gs_inputs_t gs_calls_inputs(const gs_burst_state_t *bursts)
+gs_inputs_t gs_calls_inputs(const gs_fleet_t *fleet)
 {
-    return (gs_inputs_t){bursts->tallies.census.digest, bursts->tallies.census.withdrawals, bursts->lessons};
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    return (gs_inputs_t){fleet->port.is_visitor ? gs_visits_digest(census) : census->digest, census->withdrawals,
+                         bursts->lessons};
 }
 
-bool gs_calls_has_same_inputs(const gs_burst_state_t *bursts)
+bool gs_calls_has_same_inputs(const gs_fleet_t *fleet)
 {
-    return bursts->inputs.digest == bursts->tallies.census.digest && bursts->inputs.lessons == bursts->lessons;
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->inputs.digest == gs_calls_inputs(fleet).digest && bursts->inputs.lessons == bursts->lessons;
 }
 
 uint32_t gs_calls_checksum(const gs_fleet_t *fleet, gs_inputs_t inputs)
@@ -33,21 +39,24 @@ static bool calls_is_left_out(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_result_t *result = &bursts->stored.result;
+    if (fleet->port.is_visitor) {
+        return calls_can_teach(fleet) && gs_visits_has_news(fleet);
+    }
     return calls_can_teach(fleet) &&
-           (bursts->stored.trained != gs_calls_checksum(fleet, gs_calls_inputs(bursts)) ||
+           (bursts->stored.trained != gs_calls_checksum(fleet, gs_calls_inputs(fleet)) ||
             result->digest != bursts->tallies.census.digest || !(result->roster & gs_roster_of(fleet->id)));
 }
 
 static bool calls_has_given_up(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return gs_calls_has_same_inputs(bursts) && bursts->repeats >= CALLS_REPEATS;
+    return gs_calls_has_same_inputs(fleet) && bursts->repeats >= CALLS_REPEATS;
 }
 
 static bool calls_is_wanted(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool is_under_way = gs_calls_has_same_inputs(bursts) && gs_bursts_is_member(bursts);
+    const bool is_under_way = gs_calls_has_same_inputs(fleet) && gs_bursts_is_member(bursts);
     return calls_is_left_out(fleet) && !is_under_way && !calls_has_given_up(fleet);
 }
 
@@ -62,13 +71,21 @@ void gs_calls_show_failure(gs_fleet_t *fleet)
     }
 }
 
+static uint32_t calls_calm_ms(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_new_table =
+        bursts->quick_samples > GS_CORRECTIONS_RUN_MAX && bursts->inputs.lessons != bursts->lessons;
+    return fleet->visit.is_on ? CALLS_VISIT_CALM_MS : has_new_table ? CALLS_TABLE_CALM_MS : CALLS_CALM_MS;
+}
+
 /* In a crowd, news takes longer to come, so only neighbours that agree show that none is under way. */
 static bool calls_is_calm(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool is_settled = gs_topic_is_settled(&bursts->radio.topic);
     return gs_fleet_since(fleet, bursts->news_ms) >=
-           (is_settled ? CALLS_CALM_MS : gs_gossip_stretch(fleet->gossip, CALLS_CALM_MS));
+           (is_settled ? calls_calm_ms(fleet) : gs_gossip_stretch(fleet->gossip, calls_calm_ms(fleet)));
 }
 
 static uint64_t calls_expected_members(const gs_fleet_t *fleet)
@@ -95,6 +112,11 @@ static void calls_call(gs_fleet_t *fleet, bool is_substitute)
     gs_fleet_greet(fleet);
 }
 
+static bool calls_may_call(gs_fleet_t *fleet)
+{
+    return gs_spacing_allows(fleet) && gs_timing_shortest_ms(fleet) <= gs_visits_time_ms(fleet);
+}
+
 void gs_calls_consider_calling(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -114,12 +136,12 @@ void gs_calls_consider_calling(gs_fleet_t *fleet)
                              ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
                                               gs_gossip_stretch(fleet->gossip, GS_BURST_PATIENCE_MS);
-    const bool is_waiting = gs_calls_has_same_inputs(bursts) && gs_bursts_expects_better(fleet, &bursts->stored.result);
+    const bool is_waiting = gs_calls_has_same_inputs(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
     /* A visitor has had no earlier chance to fetch the outlines that it is about to rehearse. */
     const bool is_fetching =
         bursts->phase == GS_BURST_FETCHING ||
         (fleet->port.is_visitor && is_calm && bursts->outlines.lacking && bursts->outlines.tries > 1);
-    if (is_time && !is_waiting && !is_fetching && gs_spacing_allows(fleet)) {
+    if (is_time && !is_waiting && !is_fetching && calls_may_call(fleet)) {
         calls_call(fleet, false);
     }
 }
@@ -143,8 +165,23 @@ static bool calls_can_join(const gs_fleet_t *fleet)
         fleet->config->bursts.has_means && bursts->stored.result.basis == bursts->tallies.census.basis;
     const bool is_behind =
         bursts->phase == GS_BURST_FETCHING && !is_close && bursts->handover.result.burst != bursts->stored.result.burst;
-    return (calls_can_teach(fleet) || gs_routes_are_links(fleet)) && !is_behind &&
+    return (calls_can_teach(fleet) || gs_routes_are_links(fleet)) && !is_behind && gs_visits_can_stay(fleet) &&
            !gs_timing_has_reached_step(fleet, (fleet->config->bursts.rounds + 3) / 4);
+}
+
+/* The longest period in the members' notices wins, so a slow chip gets the one that it would have called itself. A visitor's
+   limit goes first. */
+static void calls_ask_for_time(gs_fleet_t *fleet)
+{
+    gs_call_t *call = &gs_bursts_of(fleet)->call;
+    const bool has_visitor =
+        fleet->port.is_visitor || gs_around_count_hosts(&fleet->around) < gs_around_count_present(&fleet->around);
+    if (gs_speed_is_slow(fleet) && !has_visitor && !gs_bursts_of(fleet)->is_substitute &&
+        !gs_timing_has_reached_step(fleet, 0)) {
+        gs_classes_count(fleet, calls_expected_members(fleet));
+        const uint16_t period_ms = gs_timing_period_ms(fleet);
+        call->period_ms = period_ms > call->period_ms ? period_ms : call->period_ms;
+    }
 }
 
 static void calls_join(gs_fleet_t *fleet)
@@ -167,6 +204,7 @@ static void calls_join(gs_fleet_t *fleet)
     for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
         call->classes[i] |= bursts->classes[i];
     }
+    calls_ask_for_time(fleet);
     gs_bursts_note(fleet, GS_BURST_EVENT_JOINED, call->number);
 }
 
@@ -196,7 +234,7 @@ void gs_calls_consider_substituting(gs_fleet_t *fleet)
     const bool has_lessons = gs_bursts_has_lessons(fleet);
     const uint32_t wait_ms = gs_gossip_stretch(fleet->gossip, has_lessons ? CALLS_SUBSTITUTE_MS : CALLS_CALM_MS);
     if (gs_fleet_since(fleet, bursts->fresh_ms) < wait_ms || gs_fleet_since(fleet, bursts->news_ms) < wait_ms ||
-        !gs_spacing_allows(fleet)) {
+        !calls_may_call(fleet)) {
         return;
     }
     bursts->fresh_ms = gs_fleet_now(fleet);
@@ -252,7 +290,7 @@ void gs_calls_follow(gs_fleet_t *fleet)
 static void calls_accept_late_tallies(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_inputs_t inputs = gs_calls_inputs(bursts);
+    const gs_inputs_t inputs = gs_calls_inputs(fleet);
     gs_bursts_record_t record = bursts->stored;
     if (bursts->phase == GS_BURST_RESTING && bursts->turns.are_taken && record.result.burst == bursts->joined &&
         record.result.digest == inputs.digest && inputs.lessons == bursts->inputs.lessons &&

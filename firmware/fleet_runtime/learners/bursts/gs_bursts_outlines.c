@@ -307,12 +307,12 @@ void gs_outlines_work(gs_fleet_t *fleet)
 
 /* --- answering -------------------------------------------------------------------------------------------------- */
 
-/* The wait allows for one lost request. */
-bool gs_outlines_may_be_asked(const gs_fleet_t *fleet)
+bool gs_outlines_may_be_asked(const gs_fleet_t *fleet, uint32_t lost)
 {
+    const uint32_t wait_ms = (1 + lost) * (OUTLINES_PAUSE_MS + GS_BURST_TRIP_MS);
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     return bursts->samples > 0 && outlines_rehearsal(fleet)->places > 0 && bursts->radio.has_served &&
-           gs_fleet_since(fleet, bursts->radio.served_ms) < gs_gossip_stretch(fleet->gossip, 3 * OUTLINES_PAUSE_MS);
+           gs_fleet_since(fleet, bursts->radio.served_ms) < gs_gossip_stretch(fleet->gossip, wait_ms);
 }
 
 /* A lesson that is not yet in the tally could be undone without a withdrawal, and would then stay in an outline. */

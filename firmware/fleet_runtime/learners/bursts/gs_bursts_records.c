@@ -80,6 +80,8 @@ void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, s
         gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
     } else if (kind == GS_RECORD_CORRECTIONS && len == sizeof bursts->corrections.stored) {
         memcpy(&bursts->corrections.stored, data, len);
+    } else if (kind == GS_RECORD_SPACING && len == sizeof bursts->spacing.stored) {
+        memcpy(&bursts->spacing.stored, data, len);
     }
 }
 
@@ -91,6 +93,9 @@ bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t
     }
     if (kind == GS_RECORD_CORRECTIONS) {
         return len == sizeof bursts->corrections.stored && memcmp(&bursts->corrections.stored, data, len) == 0;
+    }
+    if (kind == GS_RECORD_SPACING) {
+        return len == sizeof bursts->spacing.stored && memcmp(&bursts->spacing.stored, data, len) == 0;
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);

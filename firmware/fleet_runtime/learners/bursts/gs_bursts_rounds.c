@@ -35,8 +35,8 @@ static uint32_t rounds_begin_training(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
     const bool is_other_basis = census->basis != gs_bursts_origin(bursts)->basis;
-    bursts->repeats = gs_calls_has_same_inputs(bursts) ? bursts->repeats + 1 : 1;
-    bursts->inputs = gs_calls_inputs(bursts);
+    bursts->repeats = gs_calls_has_same_inputs(fleet) ? bursts->repeats + 1 : 1;
+    bursts->inputs = gs_calls_inputs(fleet);
     const uint32_t samples = bursts->is_substitute ? 0 : census->samples; /* A teacher's result beats a substitute's. */
     bursts->making = (gs_result_t){.maturity = gs_maturity_after(bursts->stored.result.maturity, samples),
                                    .rank = bursts->rank,
@@ -121,6 +121,6 @@ void gs_rounds_include_late_tallies(gs_fleet_t *fleet)
         maturity >= bursts->making.maturity) {
         bursts->making.maturity = maturity;
         bursts->making.digest = census->digest;
-        bursts->inputs = gs_calls_inputs(bursts);
+        bursts->inputs = gs_calls_inputs(fleet);
     }
 }

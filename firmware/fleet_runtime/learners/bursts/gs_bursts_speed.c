@@ -2,6 +2,36 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
+#define SPEED_SLOW_RATIO 2u
+
+static uint32_t speed_round_ms(const gs_config_t *config, uint32_t products_per_ms)
+{
+    const uint64_t products = gs_network_products(&config->model);
+    const uint64_t ms = products * gs_min_u32(config->batch * config->local_steps, 1u << 20) / products_per_ms;
+    return ms < GS_BURST_ROUND_MS_MIN    ? GS_BURST_ROUND_MS_MIN
+           : ms < GS_BURST_PERIOD_MS_MAX ? (uint32_t)ms
+                                         : GS_BURST_PERIOD_MS_MAX;
+}
+
+uint32_t gs_speed_planned_ms(const gs_config_t *config)
+{
+    return speed_round_ms(config, GS_BURST_PRODUCTS_PER_MS);
+}
+
+/* The port knows the chip. A burst since the start has also shown how much time the application leaves. */
+uint32_t gs_speed_own_ms(const gs_fleet_t *fleet)
+{
+    const uint32_t measured_ms = gs_bursts_of(fleet)->speed.training_ms;
+    const uint32_t speed = fleet->port.products_per_ms;
+    const uint32_t expected_ms = speed_round_ms(fleet->config, speed ? speed : GS_BURST_PRODUCTS_PER_MS);
+    return measured_ms > expected_ms && measured_ms < UINT16_MAX ? measured_ms : expected_ms;
+}
+
+bool gs_speed_is_slow(const gs_fleet_t *fleet)
+{
+    return gs_speed_own_ms(fleet) > SPEED_SLOW_RATIO * gs_speed_planned_ms(fleet->config);
+}
+
 void gs_speed_begin_round(gs_fleet_t *fleet, uint32_t skipped)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);

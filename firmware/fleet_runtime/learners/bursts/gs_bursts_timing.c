@@ -9,7 +9,10 @@
 #define TIMING_LEAD_MS 2000u   /* from the call to the first round */
 #define TIMING_HOPS_PLANNED 2u /* Further ones overlap in time, and a broadcast leaves part of its planned airtime. */
 #define TIMING_HOPS_FAR 6u     /* Beyond so many, much is lost and late. */
-#define TIMING_NEW_CLASS_SAMPLES 256u /* A few lessons of a new class count at least as so many. */
+#define TIMING_NEW_CLASS_SAMPLES 256u     /* A few lessons of a new class count at least as so many. */
+#define TIMING_WHOLE 1024u                /* the unit of shares */
+#define TIMING_OTHER_MESSAGES 2u          /* Other policies than Gist get the time for so many different messages. */
+#define TIMING_UNACKNOWLEDGED_PERCENT 90u /* of a packet's airtime */
 
 bool gs_timing_counts_rounds(const gs_fleet_t *fleet)
 {
@@ -48,14 +51,29 @@ static uint32_t timing_wanted_split(const gs_fleet_t *fleet, uint32_t limit)
     return gs_timing_can_split(fleet) && wanted > 1 ? gs_min_u32(wanted, GS_BURST_SPLIT_MAX) : 1;
 }
 
-static uint32_t timing_training_ms(const gs_config_t *config)
+/* Return the airtime of one teacher's turn. The image's is for addressed messages, of which a broadcast saves the copies
+   and the acknowledgements. Gist's draws are taken to be uniform, which gives the most different segments. */
+static uint32_t timing_broadcast_ms(const gs_config_t *config)
 {
-    const uint64_t products = gs_network_products(&config->model);
-    const uint64_t ms = products * gs_min_u32(config->batch * config->local_steps, 1u << 20) / GS_BURST_PRODUCTS_PER_MS;
-    return ms < GS_BURST_PERIOD_MS_MAX ? timing_at_least((uint32_t)ms, GS_BURST_ROUND_MS_MIN) : GS_BURST_PERIOD_MS_MAX;
+    uint32_t addressed =
+        config->policy == GS_POLICY_EPIDEMIC ? gs_min_u32(config->fanout, config->peers_max) : config->peers_max;
+    uint32_t different = TIMING_WHOLE * gs_min_u32(addressed, TIMING_OTHER_MESSAGES);
+    if (config->policy == GS_POLICY_GIST) {
+        const uint32_t heads = config->head > 0.0f;
+        const uint32_t drawn = timing_at_least(config->segments - heads, 1);
+        uint32_t undrawn = TIMING_WHOLE;
+        for (uint32_t draw = 0; draw < config->sends && undrawn > 0; ++draw) {
+            undrawn = undrawn * (drawn - 1) / drawn;
+        }
+        addressed = config->sends + heads * config->peers_max;
+        different = gs_min_u32(TIMING_WHOLE * heads + drawn * (TIMING_WHOLE - undrawn), TIMING_WHOLE * addressed);
+    }
+    const uint32_t share = different / timing_at_least(addressed, 1) * TIMING_UNACKNOWLEDGED_PERCENT / 100;
+    return (config->bursts.air_ms * share + TIMING_WHOLE - 1) / TIMING_WHOLE;
 }
 
-/* The speakers of a round send their messages over one radio channel, once for each hop. */
+/* The speakers of a round send their messages over one radio channel, once for each hop. A slow chip needs the time that
+   broadcasts save for its training. */
 uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
 {
     uint16_t teachers[GS_AROUND_MAX];
@@ -64,51 +82,86 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
         return 0;
     }
     uint32_t hops = 0;
+    uint32_t each_ms = fleet->config->bursts.air_ms;
     if (gs_turns_are_broadcast(fleet, 1 + others)) {
         hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TIMING_HOPS_PLANNED);
+        each_ms = gs_speed_is_slow(fleet) ? each_ms : timing_broadcast_ms(fleet->config);
     } else {
         for (uint32_t i = 0; i < others; ++i) {
             hops += gs_routes_hops(fleet, teachers[i]);
         }
         hops += hops / others;
     }
-    return gs_min_u32(hops * timing_at_least(fleet->config->bursts.air_ms, 1), GS_BURST_PERIOD_MS_MAX);
+    return gs_min_u32(hops * timing_at_least(each_ms, 1), GS_BURST_PERIOD_MS_MAX);
 }
 
-/* A burst gets twice the time along a far way, or if a teacher would otherwise get less than half of its turns. */
-static uint32_t timing_longest_ms(const gs_fleet_t *fleet, uint32_t round_ms)
+static uint32_t timing_round_ms(const gs_fleet_t *fleet)
+{
+    return timing_at_least(gs_timing_air_ms(fleet), gs_speed_planned_ms(fleet->config));
+}
+
+static uint32_t timing_steps(const gs_fleet_t *fleet)
+{
+    return fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS;
+}
+
+/* Return the most rounds that a step may have. The period is short if that gives each teacher enough turns. It may take
+   twice the long one along a far way, or if a teacher would otherwise get less than half of its fewest turns. */
+static uint32_t timing_split_max(const gs_fleet_t *fleet)
 {
     uint16_t others[GS_AROUND_MAX];
     const uint32_t teachers = 1 + gs_routes_list_teachers(fleet, others);
     const uint32_t speakers = gs_turns_speakers(fleet, teachers);
-    const uint32_t turns = speakers * fleet->config->bursts.rounds * (GS_BURST_SPLIT_MS_MAX / round_ms);
-    const bool is_short = speakers < teachers && 2 * turns < GS_BURST_TURNS_MIN * teachers;
+    const uint32_t round_ms = timing_round_ms(fleet);
+    const uint32_t turns = speakers * fleet->config->bursts.rounds; /* of all teachers, for each round of a step */
+    const bool is_short =
+        speakers < teachers && 2 * turns * (GS_BURST_SPLIT_MS_MAX / round_ms) < GS_BURST_TURNS_MIN * teachers;
     const bool is_far = gs_routes_allow_broadcasts(fleet) && gs_routes_farthest(fleet) > TIMING_HOPS_FAR;
-    return (is_short || is_far ? 2 : 1) * GS_BURST_SPLIT_MS_MAX;
+    const uint32_t longest = (is_short || is_far ? 2 : 1) * GS_BURST_SPLIT_MS_MAX / round_ms;
+    const uint32_t enough = gs_speed_is_slow(fleet) ? longest : (GS_BURST_TURNS_ENOUGH * teachers + turns - 1) / turns;
+    return timing_at_least(GS_BURST_SPLIT_MS / round_ms, gs_min_u32(enough, longest));
+}
+
+/* Return the period for a caller that has no deadline. */
+static uint32_t timing_free_period_ms(const gs_fleet_t *fleet)
+{
+    const uint32_t news = gs_bursts_of(fleet)->tallies.changed;
+    const uint32_t air_ms = gs_timing_air_ms(fleet);
+    const uint32_t split = gs_min_u32(timing_wanted_split(fleet, GS_BURST_NEWS_FACTOR * news), timing_split_max(fleet));
+    return timing_at_least(split > 1 ? split * timing_round_ms(fleet) : air_ms,
+                           air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
 }
 
 uint16_t gs_timing_period_ms(const gs_fleet_t *fleet)
 {
-    const uint32_t news = gs_bursts_of(fleet)->tallies.changed;
-    const uint32_t air_ms = gs_timing_air_ms(fleet);
-    const uint32_t round_ms = timing_at_least(air_ms, timing_training_ms(fleet->config));
-    const uint32_t split = gs_min_u32(timing_wanted_split(fleet, GS_BURST_NEWS_FACTOR * news),
-                                      timing_longest_ms(fleet, round_ms) / round_ms);
-    return (uint16_t)timing_at_least(split > 1 ? split * round_ms : air_ms,
-                                     air_ms ? GS_BURST_PERIOD_MS : GS_BURST_SOLO_MS);
+    const uint32_t time_ms = timing_at_least(gs_visits_time_ms(fleet), TIMING_LEAD_MS) - TIMING_LEAD_MS;
+    return (uint16_t)gs_min_u32(timing_free_period_ms(fleet),
+                                timing_at_least(time_ms / timing_steps(fleet), GS_BURST_SOLO_MS));
 }
 
+/* Each step needs the time for one round. Beside other teachers, a slow board can instead skip some of a step's rounds. */
+uint32_t gs_timing_shortest_ms(const gs_fleet_t *fleet)
+{
+    const uint32_t air_ms = gs_timing_air_ms(fleet);
+    const uint32_t free_ms = timing_free_period_ms(fleet);
+    const bool can_skip = air_ms > 0 && gs_timing_can_split(fleet) && free_ms >= 2 * timing_round_ms(fleet);
+    const uint32_t own_ms = gs_min_u32(gs_speed_own_ms(fleet), can_skip ? free_ms : UINT32_MAX);
+    return TIMING_LEAD_MS + timing_steps(fleet) * timing_at_least(timing_at_least(air_ms, own_ms), GS_BURST_SOLO_MS);
+}
+
+/* A board that trains alone skips no rounds, so a visitor plans only as many as it has the time for. */
 uint32_t gs_timing_split(const gs_fleet_t *fleet)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const uint32_t round_ms = timing_at_least(gs_timing_air_ms(fleet), timing_training_ms(fleet->config));
-    const uint32_t fitting = timing_at_least(bursts->call.period_ms / round_ms, 1);
-    return gs_min_u32(timing_wanted_split(fleet, UINT32_MAX), fitting);
+    uint32_t fitting = gs_bursts_of(fleet)->call.period_ms / timing_round_ms(fleet);
+    if (gs_timing_air_ms(fleet) == 0) {
+        fitting = gs_min_u32(fitting, gs_visits_time_ms(fleet) / timing_steps(fleet) / gs_speed_own_ms(fleet));
+    }
+    return gs_min_u32(timing_wanted_split(fleet, UINT32_MAX), timing_at_least(fitting, 1));
 }
 
 uint32_t gs_timing_rounds(const gs_fleet_t *fleet)
 {
-    return (fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * gs_bursts_of(fleet)->split;
+    return timing_steps(fleet) * gs_bursts_of(fleet)->split;
 }
 
 uint32_t gs_timing_training_rounds(const gs_fleet_t *fleet)
@@ -118,8 +171,13 @@ uint32_t gs_timing_training_rounds(const gs_fleet_t *fleet)
 
 uint32_t gs_timing_length_ms(const gs_fleet_t *fleet)
 {
-    const uint32_t steps = fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS;
-    return TIMING_LEAD_MS + steps * gs_bursts_of(fleet)->call.period_ms;
+    return TIMING_LEAD_MS + timing_steps(fleet) * gs_bursts_of(fleet)->call.period_ms;
+}
+
+uint32_t gs_timing_remaining_ms(const gs_fleet_t *fleet)
+{
+    const uint32_t length_ms = gs_timing_length_ms(fleet);
+    return length_ms - gs_min_u32(length_ms, gs_fleet_since(fleet, gs_bursts_of(fleet)->call.called_ms));
 }
 
 static bool timing_has_reached(const gs_fleet_t *fleet, uint32_t round, uint32_t split)
@@ -151,7 +209,8 @@ bool gs_timing_may_merge(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     /* With turns, or with rules that choose when and to whom they send, a round may well bring no message. */
     const bool expects_messages = !bursts->turns.are_taken && fleet->config->policy != GS_POLICY_RULES;
-    const bool is_waiting = timing_follows_messages(fleet) && expects_messages && fleet->node.state->fifo_count == 0;
+    const bool is_waiting = timing_follows_messages(fleet) && expects_messages && fleet->node.state->fifo_count == 0 &&
+                            gs_visits_time_ms(fleet) > 0;
     return gs_timing_has_reached_round(fleet, is_waiting ? bursts->round + bursts->split - 1 : bursts->round);
 }
 
@@ -160,8 +219,9 @@ uint32_t gs_timing_rounds_overdue(const gs_fleet_t *fleet)
     const uint32_t round = gs_bursts_of(fleet)->round;
     const uint32_t last = gs_timing_rounds(fleet) - GS_BURST_SHARING_ROUNDS;
     uint32_t overdue = 0;
-    while (round > 0 && round + overdue < last && timing_follows_messages(fleet) &&
-           gs_timing_has_reached_round(fleet, round + overdue + 1)) {
+    while (round > 0 && round + overdue < last &&
+           (gs_visits_time_ms(fleet) == 0 ||
+            (timing_follows_messages(fleet) && gs_timing_has_reached_round(fleet, round + overdue + 1)))) {
         ++overdue;
     }
     return overdue;

@@ -8,6 +8,9 @@
 #include "gs_own_rules.h"
 #include "gs_periodic.h"
 
+#define NETWORK_PRODUCTS_PER_MS 17000u /* that an ESP32-S3 trains, with its rests */
+#define NETWORK_PIECE_MS 2u            /* of work and of the rest behind it */
+
 /* --- what outlives a restart ------------------------------------------------------------------------------------ */
 
 static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t len)
@@ -302,12 +305,23 @@ uint64_t gs_network_products(const gs_model_t *model)
     return products;
 }
 
-static void take_step(gs_fleet_t *fleet)
+/* The learning task rests for at least a tick after each piece of work, which is far longer than a small network's step.
+   A burst has a deadline, so its pieces take as many steps as fit about one tick. */
+static void take_steps(gs_fleet_t *fleet)
 {
-    if (fleet->port.on_step && fleet->node.phase == GS_PHASE_TRAIN) {
-        fleet->port.on_step(fleet->port.ctx, gs_network_products(&fleet->config->model) * fleet->config->batch);
-    }
-    fleet->is_stepping = gs_node_step(&fleet->node);
+    const uint64_t products = gs_network_products(&fleet->config->model) * fleet->config->batch;
+    const uint32_t speed = fleet->port.products_per_ms ? fleet->port.products_per_ms : NETWORK_PRODUCTS_PER_MS;
+    const uint32_t most = fleet->config->bursts.rounds > 0 ? NETWORK_PIECE_MS * speed : 0;
+    uint64_t done = 0;
+    bool is_training;
+    do {
+        is_training = fleet->node.phase == GS_PHASE_TRAIN;
+        if (is_training && fleet->port.on_step) {
+            fleet->port.on_step(fleet->port.ctx, products);
+        }
+        fleet->is_stepping = gs_node_step(&fleet->node);
+        done += products;
+    } while (is_training && fleet->is_stepping && fleet->node.phase == GS_PHASE_TRAIN && done + products <= most);
 }
 
 static bool network_work(gs_fleet_t *fleet)
@@ -317,7 +331,7 @@ static bool network_work(gs_fleet_t *fleet)
     }
     const bool may_merge = gs_pacer_of(fleet->config)->tend(fleet);
     if (fleet->is_stepping) {
-        take_step(fleet);
+        take_steps(fleet);
     } else if (fleet->stage == GS_NETWORK_RESTING) {
         return work_between_rounds(fleet);
     } else if (fleet->stage == GS_NETWORK_LEARNING) {
@@ -397,6 +411,8 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .check_view = gs_bursts_check_view,
                                                .has_pending = gs_calls_is_pending,
                                                .is_finished = gs_bursts_are_finished,
+                                               .needs_ms = gs_visits_need_ms,
+                                               .end_visit = gs_visits_end,
                                                .takes_copies = true,
                                                .trains = true};
 
