@@ -179,7 +179,6 @@ class Trying:
         watcher.recorder.facts({"counts_lost": True})
         air.owner = self._follower.hear
         air.lost = watcher.rows.count_lost
-        air.radio = setup.radio
         air.unheard = setup.unheard
         air.packet_loss = self.fleet.own.trial.packet_loss
         air.meters = [Meter(over_esp_now=setup.radio is not None and setup.radio.options.is_on) for _ in self.traces]
@@ -340,6 +339,7 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
         air = _air_of(request, setup, key)
         air.is_timed = fleet.own.trial.timed and not (request.emulate or request.chip)
+        air.radio = setup.radio
         if setup.ids:
             air.set_ids(setup.ids)
             numbers = ", ".join(f"board {board} is {number}" for board, number in enumerate(setup.ids))
