@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from numpy.typing import ArrayLike
 
+from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
+
 if TYPE_CHECKING:
     from tests.arduino.room import Room
 
@@ -37,13 +39,14 @@ FILE_SYSTEMS: Final = {
 }
 PATIENCE_S: Final = 180
 NEVER: Final = 2**63 - 1
-# The times are assumptions for a small network, and an erase takes the typical time of flash data sheets.
+# The times are assumptions for a small network, and the flash is that of the twin.
 S3: Final = {
     "cores": 2,
     "boot_us": 300_000,
     "step_us": 1000,
     "window_us": 2000,
-    "erase_us": 45_000,
+    "erase_us": SECTOR_ERASE_US,
+    "page_us": PAGE_PROGRAM_US,
     "wifi_start_us": 100_000,
     "wifi_bytes": 50_000,
     "router_channel": 6,

@@ -188,7 +188,7 @@ def long_table(rows: int) -> list[str]:
 
 
 def test_a_uart_loses_no_row_of_a_long_table_while_flash_is_erased(learn: Path, room: Room) -> None:
-    board = room.plug(learn, baud=115200, erase_us=70_000)
+    board = room.plug(learn, baud=115200)
     board.wait_for("stored samples")
     assert board.send(long_table(600)) == [f"taught {line.split(',')[2]}" for line in long_table(600)]
     assert board.chip.erases > 0 and board.chip.lost_bytes == 0

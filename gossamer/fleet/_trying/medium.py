@@ -21,9 +21,6 @@ from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
 _SLOTS: Final = 32
-# The twin gives boards a whole step's frames at once, so they answer together. A packet therefore only contends from a
-# random moment within this time after its frame was sent.
-_STEP_US: Final = 50_000
 # A board between two busy rooms hardly ever finds both turns over, but a real one sends between their signals. So its
 # neighbours let it go first once it has waited this long.
 _PATIENCE_US: Final = 30_000
@@ -57,9 +54,13 @@ def audiences_of(boards: int, unheard: Iterable[tuple[int, int]]) -> tuple[int, 
 
 
 class Medium(Generic[Packet]):
-    """The turns that are under way, and those that wait for the channel."""
+    """The turns that are under way, and those that wait for the channel.
 
-    def __init__(self, seed: int) -> None:
+    A packet only contends from a random moment within `spread_us` after its frame was sent.
+    """
+
+    def __init__(self, seed: int, spread_us: int = 0) -> None:
+        self._spread_us = spread_us
         self.has_changed = False  # A turn has been requested or has ended since the last `grant`.
         self._draw = random.Random(seed).random
         self._waiting: list[Turn[Packet]] = []
@@ -68,7 +69,7 @@ class Medium(Generic[Packet]):
     def request(self, turn: Turn[Packet], now_us: int) -> None:
         """Let a turn wait for the channel."""
         turn.waits_from_us = now_us
-        turn.contends_from_us = turn.sent_us + int(self._draw() * _STEP_US)
+        turn.contends_from_us = turn.sent_us + int(self._draw() * self._spread_us)
         turn.jammed = 0
         self._waiting.append(turn)
         self.has_changed = True

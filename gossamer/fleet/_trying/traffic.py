@@ -27,6 +27,8 @@ from gossamer.spec.wire import Frame, Header, Reassembler
 REASSEMBLY: Final = "link.reassembly"
 COLLISION: Final = "collision"
 _HELLO: Final = MessageType.HELLO.value  # An attribute of an enumeration is slow to look up.
+# The twin gives boards a whole step's frames at once, so they answer together. The medium spreads them over this time.
+_SPREAD_US: Final = 50_000
 
 MessageName = tuple[int, int, int, int]  # The sender, `src`, `dst`, and the sequence number of the first frame.
 
@@ -169,7 +171,7 @@ class Traffic:
             for number, made in enumerate(receivers)
         ]
         self._places = places
-        self._medium: Medium[_Fragment] = Medium(seed)
+        self._medium: Medium[_Fragment] = Medium(seed, _SPREAD_US)
         self._audiences: tuple[int, ...] = ()
         self._running = 0
         # An event is a time, a serial number, a board, and the turn that ends for it or else None to wake it.

@@ -11,6 +11,7 @@ typedef struct {
     int64_t step_us;   /* of one training step */
     int64_t window_us; /* to compute the features of a window */
     int64_t erase_us;  /* of one sector */
+    int64_t page_us;   /* to write one page */
     int64_t wifi_start_us;
     int64_t wifi_bytes; /* of heap, while Wi-Fi is on */
     int64_t router_channel;

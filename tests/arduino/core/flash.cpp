@@ -5,10 +5,9 @@ extern "C" {
 #include "esp_partition.h"
 }
 
-// These follow the limits in ESP-IDF 4.4's performance tests for the classic chip.
+// These follow the limits in ESP-IDF 4.4's performance tests for the classic chip. The twin does not time reads.
 constexpr int64_t READ_US = 80, READ_BYTES_PER_US = 10;
-constexpr int64_t WRITE_US = 140, WRITE_US_PER_BYTE = 2;
-constexpr size_t SECTOR_BYTES = 4096;
+constexpr size_t SECTOR_BYTES = 4096, PAGE_BYTES = 256;
 
 static bool is_cut_now()
 {
@@ -43,7 +42,7 @@ esp_err_t __wrap_esp_partition_write(const esp_partition_t *partition, size_t at
     }
     require(__real_esp_partition_write(partition, at, data, len) == ESP_OK, "a write leaves its partition");
     ++chip->writes;
-    spend(WRITE_US + len * WRITE_US_PER_BYTE);
+    spend(len * chip->page_us / PAGE_BYTES);
     return ESP_OK;
 }
 
