@@ -12,7 +12,9 @@ from tests.arduino.room import EVERYBODY, Room
 PACKETS = 1000
 
 
-def heard(room: Room, monkeypatch: pytest.MonkeyPatch, channels: list[int], to: int | None = None) -> Counter[str]:
+def heard(
+    room: Room, monkeypatch: pytest.MonkeyPatch, channels: list[int], to: int | None = None, seconds: float = 60
+) -> Counter[str]:
     """Let a board on each channel send at once. Return what a further board on channel 1 and the senders are told."""
     told: Counter[str] = Counter()
 
@@ -24,7 +26,7 @@ def heard(room: Room, monkeypatch: pytest.MonkeyPatch, channels: list[int], to: 
     room.loss = 0
     for sender in senders * PACKETS:
         room.transmit(sender, to or listener.chip.mac, bytes(250))
-    room.run(60)
+    room.run(seconds)
     return +told
 
 
@@ -41,7 +43,8 @@ def test_broadcasts_collide_unnoticed(room, monkeypatch):
 
 
 def test_addressed_packets_take_turns(room, monkeypatch):
-    assert heard(room, monkeypatch, [1, 1]) == {"packet": 2 * PACKETS, "delivered": 2 * PACKETS}
+    """Espressif measured 214 kbit/s, which is 107 full packets in a second."""
+    assert heard(room, monkeypatch, [1, 1], seconds=1) == pytest.approx({"packet": 107, "delivered": 107}, abs=1)
 
 
 def test_a_packet_for_an_absent_board_is_sent_four_times(room, monkeypatch):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -49,7 +50,7 @@ def taught(tmp_path_factory: pytest.TempPathFactory) -> Taught:
     """Return boards that have finished their burst, and the time of each step."""
     steps_ms: list[int] = []
     with teachers(tmp_path_factory.mktemp("taught")) as air:
-        air.after_step = steps_ms.append
+        air.after_step, air.idle_step_ms = steps_ms.append, 1000
         list(air.run(TAUGHT_MS))
     return air, steps_ms
 
@@ -76,7 +77,8 @@ def test_steps_are_fine_only_while_boards_exchange_data(taught: Taught) -> None:
     entries = read_journal(air.boards[0].folder / JOURNAL).entries
     first_ms, *_, last_ms = (entry.ms for entry in entries if entry.kind is Note.ROUND)
     assert sum(first_ms < ms < last_ms for ms in steps_ms) == pytest.approx((last_ms - first_ms) / 25, rel=0.05)
-    assert 40_000 / 250 <= sum(ms > TAUGHT_MS - 40_000 for ms in steps_ms) < 40_000 / 200
+    later = Counter(np.diff([ms for ms in steps_ms if ms > TAUGHT_MS - 40_000]).tolist())
+    assert later[1000] > 20 and later[250] > 10 and later.total() < 120  # Greetings shorten the steps for 3 s.
 
 
 @pytest.mark.long
