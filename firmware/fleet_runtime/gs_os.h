@@ -35,8 +35,9 @@ typedef struct {
     void (*after_window)(void); /* The application's on_window has returned; may be NULL. */
     void (*on_uncropped)(void); /* A picture is refused, because gossamer_region was never called; may be NULL. */
     bool keeps_radio_off;       /* as the application has it; this is set before gs_os_open */
-    /* In the learning task, around a sync. The first may draw the start's nonce again. Without them, the radio stays on. */
-    void (*start_radio)(uint8_t nonce[GS_NONCE_BYTES]);
+    /* In the learning task, around a sync. The first may draw the start's nonce again; if it returns false, it has said why
+       and undone its work. Without them, the radio stays on. */
+    bool (*start_radio)(uint8_t nonce[GS_NONCE_BYTES]);
     void (*stop_radio)(void);
     void (*watch)(uint32_t hosts); /* It gets gs_around_count_hosts once a second; may be NULL. */
     const char *lacks_ram;         /* The port may replace this message by one with better advice. */

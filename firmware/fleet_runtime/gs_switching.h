@@ -38,6 +38,22 @@ static inline gossamer_sync_t gs_switching_request(gs_switching_t *switching, gs
     return switching->end;
 }
 
+/* As gs_visit_work, but a visit fails if the board may not share its lessons. */
+static inline bool gs_switching_visit(gs_fleet_t *fleet, bool is_busy, gossamer_sync_t *end)
+{
+    /* This is asked first, because the reason may pass at any moment. */
+    const char *reason = fleet->learner->why_unshared ? fleet->learner->why_unshared(fleet) : NULL;
+    const bool is_over = gs_visit_work(fleet, is_busy, end);
+    if (fleet->trouble & GS_TROUBLE_TWIN) {
+        reason = "a sync cannot run while another board has the same number; give each board its own";
+    } else if (!reason || !is_over || *end != GOSSAMER_SYNC_DONE) {
+        return is_over;
+    }
+    gs_fleet_log(fleet, reason);
+    *end = GOSSAMER_SYNC_FAILED;
+    return true;
+}
+
 /* In the learning task, after each gs_fleet_work and with its result. Returns whether a visit has just begun. */
 static inline bool gs_switching_work(gs_switching_t *switching, gs_fleet_t *fleet, const gs_os_board_t *board,
                                      bool is_busy)
@@ -53,10 +69,14 @@ static inline bool gs_switching_work(gs_switching_t *switching, gs_fleet_t *flee
         switching->end = GOSSAMER_SYNC_TIMEOUT;
         switching->is_requested = false;
     } else if (!fleet->visit.is_on) {
-        board->start_radio(fleet->port.nonce);
+        if (!board->start_radio(fleet->port.nonce)) {
+            switching->end = GOSSAMER_SYNC_FAILED;
+            switching->is_requested = false;
+            return false;
+        }
         gs_visit_begin(fleet);
         return true;
-    } else if (gs_visit_work(fleet, is_busy, &switching->end) || gs_os_now_us() >= switching->deadline_us) {
+    } else if (gs_switching_visit(fleet, is_busy, &switching->end) || gs_os_now_us() >= switching->deadline_us) {
         gs_visit_end(fleet);
         board->stop_radio();
         switching->is_requested = false;

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from tests.arduino.boards import C3, FILES
+from tests.arduino.boards import C3, FILES, S3
 from tests.arduino.building import build, example, needs_core
 from tests.arduino.fleets import LESSONS, QUIZ, ROWS, WAKE
 from tests.arduino.room import Room
@@ -159,6 +159,27 @@ def test_a_sync_that_cannot_start_names_the_fix(room, calls, before, fix):
     board.do(*before)
     channel = board.chip.channel
     assert board.ask("sync-within 9000") == FAILED and fix in board.said and board.chip.channel == channel
+
+
+def test_a_sync_without_heap_fails_at_once_and_the_board_goes_on(room, calls):
+    mains, board = room.plug(calls), room.plug(calls)
+    mains.do("begin")
+    board.do(*WAKE)
+    board.chip.wifi_bytes = board.ask("heap") - 2000
+    end, seconds = sync(board)
+    assert end == FAILED and seconds < 0.3 and "70 kB" in board.said
+    board.do(*ROWS)
+    board.chip.wifi_bytes = S3["wifi_bytes"]
+    assert sync(board)[0] == DONE
+    mains.do(*QUIZ)
+
+
+def test_a_sync_beside_a_board_with_the_same_number_fails_at_once(room, either):
+    mains, board = room.plug(either), room.plug(either)
+    mains.do("number 7", "begin")
+    board.do("number 7", *WAKE, *ROWS)
+    end, seconds = sync(board)
+    assert end == FAILED and seconds < 3 and "same number" in board.said
 
 
 def test_a_sync_leaves_the_sketchs_connection_alone(room, either, mains):

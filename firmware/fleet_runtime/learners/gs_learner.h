@@ -74,6 +74,8 @@ typedef struct gs_learner {
     bool (*has_pending)(gs_fleet_t *fleet);
     /* Likewise, when `work` has no more: update the digest, and tell whether nothing else keeps a visitor. May be NULL. */
     bool (*is_finished)(gs_fleet_t *fleet);
+    /* Likewise: return a message if this visit can only fetch although there may be lessons, or else NULL. May be NULL. */
+    const char *(*why_unshared)(const gs_fleet_t *fleet);
     /* Divide `bytes` into parts, which need not be adjacent in a heap. May be NULL. Otherwise `open` finds each part in
        fleet->parts, zeroed and aligned to 16, and fleet->state is only the first. Returns their sum. */
     size_t (*list_parts)(const gs_config_t *config, const gs_learning_t *learning, size_t *parts);

@@ -68,11 +68,30 @@ static uint32_t bursts_probation_ms(const gs_burst_state_t *bursts)
     return BURSTS_PROBATION_MS << gs_min_u32(bursts->stored.unfinished - BURSTS_UNFINISHED, BURSTS_PROBATION_DOUBLINGS);
 }
 
-bool gs_bursts_may_disturb(const gs_fleet_t *fleet)
+/* A visitor may never stay on for long, so some of its visits are exempt, and the longer the probation, the fewer. The
+   nonce is drawn for each visit. */
+static bool bursts_is_on_probation(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return !(fleet->trouble & GS_TROUBLE_TWIN) &&
-           gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts);
+    const uint32_t probation_ms = bursts_probation_ms(bursts);
+    if (gs_fleet_since(fleet, bursts->opened_ms) >= probation_ms) {
+        return false;
+    }
+    return !fleet->visit.is_on || gs_load_u16(fleet->port.nonce) % (2 * probation_ms / BURSTS_PROBATION_MS) != 0;
+}
+
+bool gs_bursts_may_disturb(const gs_fleet_t *fleet)
+{
+    return !(fleet->trouble & GS_TROUBLE_TWIN) && !bursts_is_on_probation(fleet);
+}
+
+const char *gs_bursts_why_unshared(const gs_fleet_t *fleet)
+{
+    if (!bursts_is_on_probation(fleet)) {
+        return NULL;
+    }
+    return "this sync has only fetched, because the board has often restarted while it was learning; check its power "
+           "supply, and a later sync will share its lessons";
 }
 
 static void bursts_open(gs_fleet_t *fleet)
@@ -214,9 +233,9 @@ bool gs_bursts_are_finished(gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_bursts_report(fleet);
-    return bursts->phase == GS_BURST_RESTING && !bursts->must_count && !bursts->is_withholding &&
-           !bursts->corrections.awaits_verdict && gs_bursts_may_disturb(fleet) && !gs_calls_awaits_result(fleet) &&
-           !gs_outlines_may_be_asked(fleet);
+    const bool has_news = bursts->must_count || bursts->is_withholding || bursts->corrections.awaits_verdict;
+    return bursts->phase == GS_BURST_RESTING && (!has_news || bursts_is_on_probation(fleet)) &&
+           !gs_calls_awaits_result(fleet) && !gs_outlines_may_be_asked(fleet);
 }
 
 /* A round merges at the end of its period, when the others' messages have come, unless it holds up a lesson. */

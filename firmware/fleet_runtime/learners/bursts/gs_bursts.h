@@ -320,8 +320,9 @@ void gs_bursts_commit(gs_fleet_t *fleet, bool has_finished);
 /* Whether this board may publish tallies and call bursts. */
 bool gs_bursts_may_disturb(const gs_fleet_t *fleet);
 
-/* These two are as in gs_learner_t. */
+/* These are as in gs_learner_t. */
 bool gs_bursts_are_finished(gs_fleet_t *fleet);
+const char *gs_bursts_why_unshared(const gs_fleet_t *fleet);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
 
 /* --- gs_bursts_calls.c ------------------------------------------------------------------------------------------ */

@@ -397,6 +397,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .check_view = gs_bursts_check_view,
                                                .has_pending = gs_calls_is_pending,
                                                .is_finished = gs_bursts_are_finished,
+                                               .why_unshared = gs_bursts_why_unshared,
                                                .takes_copies = true,
                                                .trains = true};
 

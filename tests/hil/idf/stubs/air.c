@@ -11,6 +11,7 @@
 
 #include "esp_now.h"
 #include "esp_random.h"
+#include "esp_wifi.h"
 #include "stub.h"
 
 #define LOST_EVERY 7u
@@ -56,6 +57,9 @@ esp_err_t esp_now_init(void)
 {
     struct sockaddr_un address;
     pthread_t thread;
+    if (getenv("STUB_NO_ESP_NOW")) {
+        return ESP_FAIL;
+    }
     is_open = true;
     if (radio >= 0) {
         return ESP_OK;
@@ -73,6 +77,10 @@ esp_err_t esp_now_init(void)
 
 esp_err_t esp_now_deinit(void)
 {
+    wifi_mode_t mode;
+    if (esp_wifi_get_mode(&mode) != ESP_OK) {
+        stub_fail("ESP-NOW is ended without the Wi-Fi driver");
+    }
     (void)esp_now_unregister_recv_cb();
     (void)esp_now_unregister_send_cb();
     n_peers = 0;
@@ -180,8 +188,13 @@ esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len
 {
     in_the_air_t message;
     static const uint8_t everybody[6] = {0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF};
-    if (!stub_has_radio()) {
+    wifi_mode_t mode;
+    wifi_ps_type_t saving;
+    if (!stub_has_radio() || esp_wifi_get_mode(&mode) != ESP_OK || !(mode & WIFI_MODE_STA)) {
         return ESP_ERR_ESPNOW_IF;
+    }
+    if (esp_wifi_get_ps(&saving) != ESP_OK || saving != WIFI_PS_NONE) {
+        stub_fail("a station that sleeps misses the answer");
     }
     if (find(peer_addr) == n_peers || len > sizeof message.data) {
         return ESP_ERR_ESPNOW_NOT_FOUND;

@@ -101,6 +101,8 @@ esp_err_t esp_netif_attach(esp_netif_t *esp_netif, void *driver_handle)
 static int attempts;
 static bool has_driver;
 static uint8_t channel = 1;
+static wifi_mode_t present_mode;
+static _Atomic wifi_ps_type_t saving;
 static wifi_config_t configured;
 
 esp_netif_t *esp_netif_create_default_wifi_sta(void)
@@ -114,6 +116,8 @@ esp_err_t esp_wifi_init(const wifi_init_config_t *config)
         return ESP_ERR_NO_MEM;
     }
     has_driver = true;
+    present_mode = WIFI_MODE_AP; /* as on a chip */
+    saving = WIFI_PS_MIN_MODEM;
     return config->magic == 0x1F2F3F4F ? ESP_OK : ESP_ERR_INVALID_ARG;
 }
 
@@ -134,7 +138,8 @@ esp_err_t esp_wifi_set_storage(wifi_storage_t storage)
 
 esp_err_t esp_wifi_set_mode(wifi_mode_t mode)
 {
-    return mode == WIFI_MODE_STA ? ESP_OK : ESP_FAIL;
+    present_mode = mode;
+    return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
 }
 
 esp_err_t esp_wifi_set_config(wifi_interface_t interface, wifi_config_t *conf)
@@ -146,6 +151,12 @@ esp_err_t esp_wifi_set_config(wifi_interface_t interface, wifi_config_t *conf)
 esp_err_t esp_wifi_set_max_tx_power(int8_t power)
 {
     return power >= 8 && power <= 84 ? ESP_OK : ESP_FAIL;
+}
+
+esp_err_t esp_wifi_get_max_tx_power(int8_t *power)
+{
+    *power = 80;
+    return !has_driver ? ESP_ERR_WIFI_NOT_INIT : stub_has_radio() ? ESP_OK : ESP_ERR_WIFI_NOT_STARTED;
 }
 
 esp_err_t esp_wifi_start(void)
@@ -167,7 +178,7 @@ esp_err_t esp_wifi_stop(void)
 
 esp_err_t esp_wifi_get_mode(wifi_mode_t *mode)
 {
-    *mode = WIFI_MODE_STA;
+    *mode = present_mode;
     return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
 }
 
@@ -186,8 +197,9 @@ esp_err_t esp_wifi_connect(void)
     const char *ssid = getenv("STUB_SSID") ? getenv("STUB_SSID") : "a network";
     const char *password = getenv("STUB_WIFI_PASSWORD");
     is_password_wrong = password && strcmp((const char *)configured.sta.password, password) != 0;
-    const int joined =
-        ++attempts > 1 && is_strongest && !is_password_wrong && strcmp((const char *)configured.sta.ssid, ssid) == 0;
+    const bool is_awake_station = present_mode == WIFI_MODE_STA && saving == WIFI_PS_NONE;
+    const int joined = ++attempts > 1 && is_awake_station && is_strongest && !is_password_wrong &&
+                       strcmp((const char *)configured.sta.ssid, ssid) == 0;
     if (joined) {
         post_later(IP_EVENT, IP_EVENT_STA_GOT_IP);
     } else {
@@ -198,7 +210,14 @@ esp_err_t esp_wifi_connect(void)
 
 esp_err_t esp_wifi_set_ps(wifi_ps_type_t type)
 {
-    return type == WIFI_PS_NONE ? ESP_OK : ESP_FAIL;
+    saving = type;
+    return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
+}
+
+esp_err_t esp_wifi_get_ps(wifi_ps_type_t *type)
+{
+    *type = saving;
+    return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
 }
 
 esp_err_t esp_wifi_set_channel(uint8_t primary, wifi_second_chan_t second)

@@ -2,6 +2,7 @@
 #ifndef GS_OS_RADIO_H
 #define GS_OS_RADIO_H
 
+#include "esp_log.h"
 #include "esp_random.h"
 #include "gs_espnow.h"
 #include "gs_network.h"
@@ -13,47 +14,83 @@
 #include "gs_sketch.h"
 #endif
 
+#define RADIO_AGAIN_US 10000000u
+
 static bool is_radio_off;
 
 #ifdef CONFIG_GOSSAMER_RADIO
 
-/* A sketch switches Wi-Fi itself. The chip's random numbers are truly random only while the radio is on or the ADC is lent
-   (ESP-IDF, "Random Number Generation"). A sketch may be using the ADC, so the nonce is drawn here, before any frame. */
-static inline void start_radio(uint8_t nonce[GS_NONCE_BYTES])
+static uint16_t radio_number;
+static uint32_t radio_mtu;
+static uint64_t espnow_due_us; /* when it is to be started outside a sync; UINT64_MAX: never */
+
+static inline void log_failure(gs_failure_t failure)
 {
-#ifndef GS_IN_SKETCH
-    gs_network_listen(CONFIG_GOSSAMER_RADIO_CHANNEL);
-#endif
-    esp_fill_random(nonce, GS_NONCE_BYTES);
-    gs_espnow_note_station(true);
-    is_radio_off = false;
+    ESP_LOGE("gossamer", "%s; %s", failure.what, failure.mend);
+}
+
+/* ESP-NOW answers to the task that starts it. */
+static inline bool start_espnow(void)
+{
+    gs_failure_t failure;
+    is_radio_off = !gs_espnow_start(radio_number, radio_mtu, &failure);
+    if (is_radio_off) {
+        log_failure(failure);
+    }
+    return !is_radio_off;
 }
 
 static inline void stop_radio(void)
 {
     is_radio_off = true;
 #ifndef GS_IN_SKETCH
-    gs_network_stop();
+    gs_network_give_back();
 #endif
 }
 
-/* Keep ESP-NOW running while the radio is on. Returns whether it had to be started again. */
-static inline bool tend_radio(uint16_t own, uint32_t mtu)
+/* A sketch switches Wi-Fi itself. The chip's random numbers are truly random only while the radio is on or the ADC is lent
+   (ESP-IDF, "Random Number Generation"). A sketch may be using the ADC, so the nonce is drawn here, before any frame. */
+static inline bool start_radio(uint8_t nonce[GS_NONCE_BYTES])
 {
-    static bool is_open;
-    if (!is_open && !is_radio_off) {
-        gs_espnow_open(own, mtu); /* it answers to the task that opens it */
-        is_open = true;
+#ifndef GS_IN_SKETCH
+    gs_failure_t failure;
+    if (!gs_network_borrow(CONFIG_GOSSAMER_RADIO_CHANNEL, &failure)) {
+        log_failure(failure);
+        return false;
     }
-    return !is_radio_off && gs_espnow_follow_station();
+#endif
+    if (!start_espnow()) {
+        stop_radio();
+        return false;
+    }
+    esp_fill_random(nonce, GS_NONCE_BYTES);
+    return true;
+}
+
+/* Keep ESP-NOW running on a board whose radio stays on; while it cannot start, the board learns alone. Returns whether it has
+   started late or again. */
+static inline bool tend_radio(void)
+{
+    if (espnow_due_us == UINT64_MAX) {
+        return !is_radio_off && gs_espnow_follow_station();
+    }
+    if (gs_os_now_us() < espnow_due_us) {
+        return false;
+    }
+    const bool is_late = espnow_due_us > 0;
+    espnow_due_us = start_espnow() ? UINT64_MAX : gs_os_now_us() + RADIO_AGAIN_US;
+    return is_late && !is_radio_off;
 }
 
 #endif
 
-static inline void open_radio(gs_os_board_t *board)
+static inline void open_radio(gs_os_board_t *board, uint32_t mtu)
 {
     is_radio_off = board->keeps_radio_off;
 #ifdef CONFIG_GOSSAMER_RADIO
+    radio_number = board->id;
+    radio_mtu = mtu;
+    espnow_due_us = is_radio_off ? UINT64_MAX : 0;
     board->start_radio = start_radio;
     board->stop_radio = stop_radio;
 #ifndef GS_IN_SKETCH
@@ -62,6 +99,7 @@ static inline void open_radio(gs_os_board_t *board)
     }
 #endif
 #else
+    (void)mtu;
     if (is_radio_off) {
         gs_refuse("keeps_radio_off needs ESP-NOW", "flash without --wifi and --broker, or enable GOSSAMER_RADIO");
     }

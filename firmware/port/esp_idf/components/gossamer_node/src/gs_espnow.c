@@ -130,21 +130,40 @@ bool gs_espnow_follow_station(void)
     return has_restarted && start_driver() == ESP_OK;
 }
 
-void gs_espnow_open(uint16_t node, uint32_t mtu)
+static bool take_memory(uint32_t mtu, gs_failure_t *failure)
 {
     if (!gs_radio_fragments(mtu)) {
-        gs_refuse("ESP-NOW: frames are longer than 61,710 bytes", "choose a smaller link.mtu_bytes");
+        *failure = (gs_failure_t){"ESP-NOW: frames are longer than 61,710 bytes", "choose a smaller link.mtu_bytes"};
+        return false;
     }
     uint8_t *bytes = heap_caps_malloc(CONFIG_GOSSAMER_RADIO_FRAMES * (size_t)mtu, MALLOC_CAP_8BIT);
     if (!bytes) {
-        gs_refuse("there is not enough memory for frames over ESP-NOW", "choose fewer GOSSAMER_RADIO_FRAMES");
+        *failure = (gs_failure_t){"there is not enough memory for frames over ESP-NOW",
+                                  "leave Wi-Fi 70 kB of free heap, or choose a smaller link.mtu_bytes"};
+        return false;
     }
     gs_radio_init(&radio, places, bytes, mtu, CONFIG_GOSSAMER_RADIO_FRAMES);
     heard.addresses = heard_room;
     peers.addresses = peer_room;
+    return true;
+}
+
+bool gs_espnow_start(uint16_t node, uint32_t mtu, gs_failure_t *failure)
+{
+    if (!heard.addresses && !take_memory(mtu, failure)) {
+        return false;
+    }
     own = node;
     node_task = xTaskGetCurrentTaskHandle();
-    gs_require(start_driver(), "ESP-NOW cannot be started");
+    return gs_succeeds(start_driver(), "ESP-NOW cannot be started", failure);
+}
+
+void gs_espnow_open(uint16_t node, uint32_t mtu)
+{
+    gs_failure_t failure;
+    if (!gs_espnow_start(node, mtu, &failure)) {
+        gs_refuse(failure.what, failure.mend);
+    }
 }
 
 /* Return the place of a node, or the length of the list. */

@@ -15,9 +15,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "gs_failure.h"
 #include "gs_inbox.h"
 
-/* Begin to send and to receive as node `node`; the radio is on. Refuses frames that are too long to be cut. */
+/* Begin to send and to receive as node `node`; the radio is on. Call it again after a failure or esp_now_deinit. */
+bool gs_espnow_start(uint16_t node, uint32_t mtu, gs_failure_t *failure);
+
+/* Likewise, but refuse to go on after a failure. */
 void gs_espnow_open(uint16_t node, uint32_t mtu);
 
 /* From any task: note that the application has stopped or started the Wi-Fi station. */

@@ -21,13 +21,14 @@
 
 #if defined(CONFIG_GOSSAMER_WAY_MQTT) || defined(CONFIG_GOSSAMER_RADIO)
 
-static void begin(void)
+static bool try_to_begin(gs_failure_t *failure)
 {
-    gs_require(esp_netif_init(), "the network cannot be started");
-    const esp_err_t err = esp_event_loop_create_default();
-    if (err != ESP_ERR_INVALID_STATE) { /* else the program around this node has made it already */
-        gs_require(err, "the event loop cannot be started");
+    if (!gs_succeeds(esp_netif_init(), "the network cannot be started", failure)) {
+        return false;
     }
+    const esp_err_t err = esp_event_loop_create_default();
+    /* The program around this node may have made it already. */
+    return err == ESP_ERR_INVALID_STATE || gs_succeeds(err, "the event loop cannot be started", failure);
 }
 
 #if defined(CONFIG_GOSSAMER_NETWORK_WIFI) || defined(CONFIG_GOSSAMER_NETWORK_OPENETH)
@@ -46,6 +47,14 @@ static void on_address(void *arg, esp_event_base_t base, int32_t id, void *data)
     xEventGroupSetBits(state, HAS_ADDRESS);
 }
 
+static void begin(void)
+{
+    gs_failure_t failure;
+    if (!try_to_begin(&failure)) {
+        gs_refuse(failure.what, failure.mend);
+    }
+}
+
 static void await_address(void)
 {
     (void)xEventGroupWaitBits(state, HAS_ADDRESS, pdFALSE, pdTRUE, portMAX_DELAY);
@@ -55,34 +64,103 @@ static void await_address(void)
 
 #ifndef CONFIG_GOSSAMER_NETWORK_OPENETH
 
-static void start_radio(wifi_config_t *config)
+/* The application's Wi-Fi, as gs_network_borrow has found it. */
+static struct {
+    bool has_driver;
+    bool runs;
+    wifi_mode_t mode;
+    wifi_ps_type_t saving;
+} found;
+
+static bool install_driver(gs_failure_t *failure)
 {
     const wifi_init_config_t defaults = WIFI_INIT_CONFIG_DEFAULT();
-    gs_require(esp_wifi_init(&defaults), "Wi-Fi cannot be started");
-    gs_require(esp_wifi_set_storage(WIFI_STORAGE_RAM), "Wi-Fi: storage"); /* the password is in one place only */
-    gs_require(esp_wifi_set_mode(WIFI_MODE_STA), "Wi-Fi: mode");
-    if (config) {
-        gs_require(esp_wifi_set_config(WIFI_IF_STA, config), "Wi-Fi: configuration");
-    }
-    gs_require(esp_wifi_start(), "Wi-Fi cannot be started");
-    gs_require(esp_wifi_set_ps(WIFI_PS_NONE), "Wi-Fi: power saving"); /* it would delay every frame */
-#if CONFIG_GOSSAMER_POWER_DBM < 20
-    gs_require(esp_wifi_set_max_tx_power(4 * CONFIG_GOSSAMER_POWER_DBM), "Wi-Fi: transmit power"); /* in quarters */
-#endif
+    /* With RAM as the storage, the password is in one place only. */
+    return gs_succeeds(esp_wifi_init(&defaults), "Wi-Fi cannot be started", failure) &&
+           gs_succeeds(esp_wifi_set_storage(WIFI_STORAGE_RAM), "Wi-Fi: storage", failure);
+}
+
+/* Saving power would delay every frame. */
+static bool stay_awake(gs_failure_t *failure)
+{
+    return gs_succeeds(esp_wifi_set_ps(WIFI_PS_NONE), "Wi-Fi: power saving", failure);
+}
+
+static bool start_station(wifi_config_t *config, gs_failure_t *failure)
+{
+    return gs_succeeds(esp_wifi_set_mode(WIFI_MODE_STA), "Wi-Fi: mode", failure) &&
+           (!config || gs_succeeds(esp_wifi_set_config(WIFI_IF_STA, config), "Wi-Fi: configuration", failure)) &&
+           gs_succeeds(esp_wifi_start(), "Wi-Fi cannot be started", failure) && stay_awake(failure) &&
+           (CONFIG_GOSSAMER_POWER_DBM >= 20 || /* The driver takes quarters of a dBm. */
+            gs_succeeds(esp_wifi_set_max_tx_power(4 * CONFIG_GOSSAMER_POWER_DBM), "Wi-Fi: transmit power", failure));
+}
+
+static bool listen_on(uint8_t channel, gs_failure_t *failure)
+{
+    return start_station(NULL, failure) &&
+           gs_succeeds(esp_wifi_set_channel(channel, WIFI_SECOND_CHAN_NONE), "Wi-Fi: channel", failure);
 }
 
 void gs_network_listen(uint8_t channel)
 {
-    begin();
-    start_radio(NULL);
-    gs_require(esp_wifi_set_channel(channel, WIFI_SECOND_CHAN_NONE), "Wi-Fi: channel");
+    gs_failure_t failure;
+    if (!try_to_begin(&failure) || !install_driver(&failure) || !listen_on(channel, &failure)) {
+        gs_refuse(failure.what, failure.mend);
+    }
 }
 
-void gs_network_stop(void)
+/* The channel is not set, since that is forbidden while a station connects, which cannot be seen from here. */
+static bool share_station(uint8_t channel, gs_failure_t *failure)
 {
-    (void)esp_now_deinit();
-    (void)esp_wifi_stop();
-    (void)esp_wifi_deinit();
+    static uint8_t reported;
+    uint8_t present;
+    wifi_second_chan_t second;
+    if (found.mode != WIFI_MODE_STA && found.mode != WIFI_MODE_APSTA) {
+        *failure = (gs_failure_t){"the application's Wi-Fi runs without a station, which a sync needs",
+                                  "stop it first, or use WIFI_MODE_APSTA"};
+        return false;
+    }
+    if (esp_wifi_get_channel(&present, &second) == ESP_OK && present != channel && present != reported) {
+        reported = present;
+        ESP_LOGW("gossamer",
+                 "the application's Wi-Fi is on channel %u, so a sync finds only boards on that channel; stop it "
+                 "first, or set GOSSAMER_RADIO_CHANNEL to %u on all boards",
+                 present, present);
+    }
+    return stay_awake(failure);
+}
+
+bool gs_network_borrow(uint8_t channel, gs_failure_t *failure)
+{
+    int8_t power;
+    found.has_driver = esp_wifi_get_mode(&found.mode) == ESP_OK && esp_wifi_get_ps(&found.saving) == ESP_OK;
+    found.runs = found.has_driver && esp_wifi_get_max_tx_power(&power) == ESP_OK; /* It fails in a stopped driver. */
+    const bool is_ready = found.has_driver || (try_to_begin(failure) && install_driver(failure));
+    if (is_ready && (found.runs ? share_station(channel, failure) : listen_on(channel, failure))) {
+        return true;
+    }
+    gs_network_give_back();
+    return false;
+}
+
+void gs_network_give_back(void)
+{
+    wifi_mode_t mode;
+    if (esp_wifi_get_mode(&mode) != ESP_OK) {
+        return; /* There is no driver, which ESP-NOW would need even to end. */
+    }
+    if (!found.runs) {
+        (void)esp_now_deinit();
+        (void)esp_wifi_stop();
+    }
+    if (!found.has_driver) {
+        (void)esp_wifi_deinit();
+        return;
+    }
+    (void)esp_wifi_set_ps(found.saving);
+    if (!found.runs) {
+        (void)esp_wifi_set_mode(found.mode);
+    }
 }
 
 #endif
@@ -121,7 +199,10 @@ void gs_network_join(const gs_settings_t *settings)
     (void)esp_netif_create_default_wifi_sta();
     gs_require(esp_event_handler_register(WIFI_EVENT, ESP_EVENT_ANY_ID, on_wifi, NULL), "Wi-Fi: events");
     gs_require(esp_event_handler_register(IP_EVENT, IP_EVENT_STA_GOT_IP, on_address, NULL), "Wi-Fi: address events");
-    start_radio(&config);
+    gs_failure_t failure;
+    if (!install_driver(&failure) || !start_station(&config, &failure)) {
+        gs_refuse(failure.what, failure.mend);
+    }
     await_address();
 }
 
