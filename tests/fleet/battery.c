@@ -38,6 +38,9 @@ static void sync_and_report(const char *state)
 static void sync_in_troubles(void)
 {
     const wifi_init_config_t defaults = WIFI_INIT_CONFIG_DEFAULT();
+    for (gossamer_status_t status; gossamer_status(&status) != GOSSAMER_OK;) {
+        vTaskDelay(pdMS_TO_TICKS(10)); /* The board has yet to take its memory. */
+    }
     (void)stub_take_ram(heap_caps_get_free_size(MALLOC_CAP_INTERNAL) - 20000);
     sync_and_report("no heap");
     stub_return_ram();

@@ -33,6 +33,7 @@ typedef struct {
     uint16_t offset;        /* of its number from its place among the boards */
     bool is_broken;         /* its flash */
     bool has_wrong_tags;    /* No board's cipher accepts what it seals. */
+    bool is_visitor;        /* from its next start on; each of its visits follows the last at once */
     bool lacks_broadcasts;  /* Its port says so, from its next start on. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
@@ -65,6 +66,8 @@ static uint32_t tick_ms = 10, samples_bytes = SAMPLES_BYTES, boards_count;
 static uint32_t checkpoints_bytes = 8u * GS_FLASH_SECTOR_BYTES;
 static uint32_t tapped_type;  /* Frames of this type, or of ALL_TYPES, are logged. */
 static uint32_t dropped_type; /* Those of this type are lost. */
+static uint32_t caught_type;  /* Only those of this type are mangled, unless it is 0. */
+static uint32_t opened;       /* messages, whose contents a parser then reads */
 static jmp_buf power_cut;
 
 static uint32_t draw(uint32_t n)
@@ -158,6 +161,7 @@ static bool on_aead(void *ctx, const gs_aead_t *job)
     board_t *board = ctx;
     memcpy(job->out, job->in, job->len);
     if (job->opens) {
+        opened += job->in[job->len] == 0;
         return job->in[job->len] == 0;
     }
     CHECK(gs_load_u16(job->nonce) == number_of(board) && gs_load_u32(job->nonce + 8) > board->counter);
@@ -179,10 +183,10 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
     from->sent_bytes += (uint32_t)len;
     const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
     CHECK(len <= FRAME_BYTES && (!is_data || len <= from->fleet.config->mtu));
-    if (is_data) {
+    data_frames += is_data;
+    if (is_data && (!caught_type || bytes[1] == caught_type)) {
         frame_t **copy = &caught[caught_count < CAUGHT ? caught_count++ : draw(CAUGHT)];
         *copy = copy_frame(*copy, bytes, len);
-        ++data_frames;
     }
     if (bytes[1] == tapped_type || tapped_type == ALL_TYPES) {
         printf("log %u frame ", gs_load_u16(bytes + 6));
@@ -232,6 +236,7 @@ static void start(board_t *board, const char *path)
         .aead = on_aead,
         .set_pin = on_set_pin,
         .broadcasts = !board->lacks_broadcasts,
+        .is_visitor = board->is_visitor,
         .samples = {board, on_read, on_erase, on_program, samples_bytes},
         .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, checkpoints_bytes}};
     gs_store_u32(port.nonce, board->wipes);
@@ -286,13 +291,28 @@ static void deliver(board_t *board, const uint8_t *bytes, size_t len)
     }
 }
 
+static void visit(gs_fleet_t *fleet, bool is_busy)
+{
+    gossamer_sync_t end;
+    if (fleet->visit.is_on && gs_visit_work(fleet, is_busy, &end)) {
+        gs_visit_end(fleet);
+    }
+    if (!fleet->visit.is_on) {
+        gs_visit_begin(fleet);
+    }
+}
+
 static void work(board_t *board)
 {
     if (board->is_on && !setjmp(power_cut)) {
         (void)gs_fleet_end_pulses(&board->fleet);
-        for (uint32_t piece = 0; piece < tick_ms / 2 && gs_fleet_work(&board->fleet); ++piece) {
+        uint32_t piece = 0;
+        for (; piece < tick_ms / 2 && gs_fleet_work(&board->fleet); ++piece) {
             note_fullness(board);
             gs_bursts_check(&board->fleet);
+        }
+        if (board->fleet.port.is_visitor) {
+            visit(&board->fleet, piece == tick_ms / 2);
         }
     }
 }
@@ -317,61 +337,7 @@ static void run(uint32_t for_ms)
     }
 }
 
-/* Send a board a changed copy of a frame that was sent, with a valid tag unless that is what is changed. */
-static void attack(board_t *board)
-{
-    static const uint32_t edges[] = {0, 1, 2, 0xFFFF, 0x10000, 0xFFF00000, UINT32_MAX - 1, UINT32_MAX};
-    uint8_t payload[FRAME_BYTES];
-    uint8_t bytes[GS_HEADER_BYTES + FRAME_BYTES + GS_TAG_BYTES];
-    gs_frame_t frame;
-    const frame_t *model = caught[draw(caught_count)];
-    CHECK(!gs_wire_parse(&frame, model->bytes, model->len, &board->fleet.key));
-    memcpy(memset(payload, 0, sizeof payload), frame.payload, frame.len);
-    frame.payload = payload;
-    frame.dst = board->fleet.id;
-    frame.src = (uint16_t)(draw(8) ? BOARDS : draw(0x10000));
-    for (uint32_t changes = draw(4); changes > 0; --changes) {
-        const uint32_t how = draw(10);
-        if (how < 3) {
-            payload[ENVELOPE_BYTES + draw(22)] = (uint8_t)draw(draw(2) ? 4 : 256);
-        } else if (how < 6) {
-            gs_store_u32(payload + ENVELOPE_BYTES + 4 * draw(5), edges[draw(8)]);
-        } else if (how < 8) {
-            frame.len = draw(2) ? draw(FRAME_BYTES) : GS_SEAL_BYTES + (draw(2) ? 2 + 14 * draw(70) : 4 * draw(8));
-        } else if (how == 8) {
-            payload[draw(frame.len + 1) % FRAME_BYTES] = (uint8_t)draw(256);
-        } else {
-            frame.type = (uint8_t)(GS_DATA_TYPE_MIN + draw(GS_MESSAGE_RELAYED + 1 - GS_DATA_TYPE_MIN));
-            frame.fragments = (uint16_t)draw(4);
-            frame.fragment = (uint16_t)draw(3);
-        }
-    }
-    const size_t len = gs_wire_pack(&frame, &board->fleet.key, bytes);
-    deliver(board, bytes, draw(20) ? len : draw((uint32_t)len));
-}
-
-/* Send a board changed copies of the last greeting, with valid tags. */
-static void mangle_greetings(board_t *board, uint32_t count)
-{
-    static const uint32_t edges[] = {0, 1, 63, 64, 0xFFFF, 0x10000, 60000, 60001, INT32_MAX, UINT32_MAX};
-    uint8_t payload[400];
-    uint8_t bytes[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
-    for (uint32_t i = 0; i < count; ++i) {
-        gs_frame_t frame;
-        CHECK(!gs_wire_parse(&frame, greeting->bytes, greeting->len, &board->fleet.key));
-        for (size_t at = 0; at < sizeof payload; ++at) {
-            payload[at] = at < frame.len ? frame.payload[at] : (uint8_t)draw(256);
-        }
-        for (uint32_t changes = draw(4); changes > 0; --changes) {
-            const uint32_t at = 2 * draw(frame.len / 2);
-            gs_store_u32(payload + at, draw(2) ? edges[draw(10)] : draw(UINT32_MAX));
-        }
-        frame.payload = payload;
-        frame.len = draw(3) ? frame.len : draw(sizeof payload);
-        frame.src = (uint16_t)(draw(2) ? BOARDS + draw(80) : BOARDS + draw(0x10000 - BOARDS));
-        deliver(board, bytes, gs_wire_pack(&frame, &board->fleet.key, bytes));
-    }
-}
+#include "mangling.h"
 
 /* Give a board a message of the type BURST from a board that does not exist. */
 static void inject(board_t *board, const char *hex)
@@ -550,7 +516,9 @@ static void obey(const char *verb, uint32_t a, const char *rest)
     } else if (!strcmp(verb, "number")) {
         board->offset = (uint16_t)(b - a);
     } else if (!strcmp(verb, "greet")) {
-        mangle_greetings(board, b);
+        mangle_greetings(board, b, false);
+    } else if (!strcmp(verb, "regreet")) {
+        mangle_greetings(board, b, true);
     } else if (!strcmp(verb, "samples")) {
         list_samples(board);
     } else if (!strcmp(verb, "check")) {
@@ -570,6 +538,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->has_wrong_tags = b;
     } else if (!strcmp(verb, "unicast")) {
         board->lacks_broadcasts = b;
+    } else if (!strcmp(verb, "visitor")) {
+        board->is_visitor = b;
     } else if (!strcmp(verb, "cut")) {
         board->cut_in = b;
     } else if (!strcmp(verb, "group")) {
@@ -604,6 +574,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->unheard = b;
     } else if (!strcmp(verb, "tap")) {
         tapped_type = a;
+    } else if (!strcmp(verb, "catch")) {
+        caught_type = a;
     } else if (!strcmp(verb, "drop")) {
         dropped_type = a;
     } else if (!strcmp(verb, "deliver")) {
@@ -613,10 +585,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         (void)read_hex(rest, board->flash);
     } else if (!strcmp(verb, "costs")) {
         printf("%u %u %u", fleet->round, board->sent_bytes, board->writes);
-    } else if (!strcmp(verb, "attack")) {
-        for (uint32_t i = 0; i < b; ++i) {
-            attack(board);
-        }
+    } else if (!strcmp(verb, "attack") || !strcmp(verb, "impersonate")) {
+        attack(board, b, !strcmp(verb, "impersonate"));
     } else {
         CHECK(!strcmp(verb, "ask"));
         printf("%d %u %u ", board->is_on, fleet->samples, fleet->shown.trouble);

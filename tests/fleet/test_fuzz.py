@@ -1,4 +1,4 @@
-"""Boards survive greetings, frames of outputs and records in flash that have valid checks, but any contents."""
+"""Boards survive greetings, broadcasts, frames of outputs and records in flash that have valid checks, but any contents."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from gossamer.fleet.image import data_key
@@ -18,6 +19,7 @@ from tests.builds import both_builds
 from tests.fleet.sharing import House, Record
 from tests.fleet.test_bursts import MINUTE_MS, TALLY_RECORD, assert_all_know, teach
 from tests.fleet.test_outputs import BELL, BELL_PIN, LAMP, LAMP_PIN, LASTING_LAMP, OFF, ON, OUTPUT_RECORD, RING, Home
+from tests.fleet.test_turns import run_until_training
 from tests.messages import mentions
 
 pytestmark = both_builds
@@ -169,4 +171,34 @@ def test_boards_learn_after_mangled_greetings(learner: str, sanitize: bool, tmp_
         house.teach(0, label)
     house.run(2 * MINUTE_MS)
     assert [house.show(1, house.make(label)).label for label in range(4)] == [0, 1, 2, 3]
+    house.close()
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 7))])
+@pytest.mark.parametrize("keeps_sender", [False, True], ids=["strangers", "teachers"])
+@pytest.mark.parametrize("kind", [MessageType.SEGMENT, MessageType.BURST, MessageType.HELLO], ids=lambda one: one.name)
+def test_mangled_broadcasts_cost_hosts_and_visitors_no_sample(
+    kind: MessageType, keeps_sender: bool, seed: int, sanitize: bool, tmp_path: Path
+) -> None:
+    """Board 1 repeats the broadcasts between board 0 and the others, of which board 3 is a visitor."""
+    house = House(tmp_path, "means" if seed % 3 == 0 else "bursts", sanitize=sanitize)
+    house.say("tick", 50)
+    house.say("air", 10, 0, 0, seed)
+    house.confine([{1}, {0, 2, 3}, {1, 3}, {1, 2}])
+    house.say("visitor", 3, 1)
+    house.say("catch", int(kind))
+    house.on(*range(4))
+    house.run(10_000)
+    taught = [teach(house, board, [board], 8) for board in range(4)]
+    run_until_training(house)
+    verbs = ("greet", "regreet") if kind == MessageType.HELLO else ("attack", "impersonate")
+    reached = np.zeros((2, 2), int)  # the counts of mangling.h, for the repeater and for the visitor
+    for _ in range(20):
+        house.run(500)
+        reached += np.array([house.say(verbs[keeps_sender], board, 100) for board in (1, 3)], int)
+    assert reached[0, 1] and reached[1].all() and bool(reached[0, 0]) == (kind != MessageType.HELLO), reached
+    house.run(MINUTE_MS)
+    for board, samples in enumerate(taught):
+        assert house.samples(board)[0] == sorted(samples)
+        assert np.isfinite(np.frombuffer(house.state(board).weights, np.float32)).all()
     house.close()
