@@ -18,6 +18,16 @@ def pair(room, either):
     return joined, other
 
 
+def test_a_board_learns_alone_until_esp_now_starts(room, calls):
+    teacher, pupil = room.plug(calls, lacks_esp_now=True), room.plug(calls)
+    pupil.do("begin")
+    teacher.do("begin", *ROWS, "wait 35000", *QUIZ)
+    assert teacher.said.count("ESP-NOW cannot be started") == 4 and "cannot send" not in teacher.said
+    assert pupil.ask("peers") == 0
+    teacher.chip.lacks_esp_now = False
+    room.until(lambda: pupil.send(QUIZ) == ["1"] * 3, 15)
+
+
 @pytest.mark.parametrize("pause_ms", [0, 20_000])
 @pytest.mark.parametrize(("off", "on"), [("off", "on"), ("stop", "start")])
 def test_a_board_learns_again_after_wifi_restarts(room, pair, off, on, pause_ms):

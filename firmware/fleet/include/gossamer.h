@@ -79,7 +79,7 @@ typedef enum {
     GOSSAMER_SYNC_DONE,    /* a board that stays on has the same state, which includes this board's lessons */
     GOSSAMER_SYNC_NO_PEER, /* no such board has answered within about 3 s, or it has fallen silent */
     GOSSAMER_SYNC_TIMEOUT, /* the time limit came first; the lessons are kept, and the next call tries again */
-    GOSSAMER_SYNC_FAILED,  /* the board has not started, or cannot sync; the log says why */
+    GOSSAMER_SYNC_FAILED,  /* the board cannot sync, or may not share its lessons now; the log says why */
 } gossamer_sync_t;
 
 /* What a board's LED tells its owner. */
@@ -170,7 +170,9 @@ gossamer_err_t gossamer_flush(void);
 
 /* With `keeps_radio_off`: start the radio, exchange news with a board that stays on, learn any new lessons, and stop the
    radio again. This takes about a second without lessons, and a whole burst with them, so allow a few minutes. It ends
-   with the first step of learning after `limit_ms`. A deep sleep may follow at once. Do not call it in a callback. */
+   with the first step of learning after `limit_ms`. A deep sleep may follow at once. Do not call it in a callback.
+   If your own Wi-Fi runs, it needs a station, and stays on with its mode and channel, so only boards on that channel are
+   found. The call takes ESP-NOW's callbacks. A stopped driver is used on the fleet's channel, and stopped again. */
 gossamer_sync_t gossamer_sync(uint32_t limit_ms);
 
 /* Predict the class of a row. The label is GOSSAMER_UNKNOWN after an error, until the board has learned something, and

@@ -14,6 +14,7 @@ typedef struct {
     int64_t wifi_start_us;
     int64_t wifi_bytes; /* of heap, while Wi-Fi is on */
     int64_t router_channel;
+    int64_t lacks_esp_now; /* It cannot be started. */
     int64_t cannot_send;
     int64_t baud;       /* 0: typed text arrives at once, and none is lost */
     int64_t level;      /* of every analog pin */

@@ -69,6 +69,9 @@ esp_err_t esp_now_init()
 {
     static TaskHandle_t task;
     require(wifi::has_driver(), "ESP-NOW starts without the Wi-Fi driver");
+    if (chip->lacks_esp_now) {
+        return ESP_FAIL;
+    }
     if (!task) {
         xTaskCreatePinnedToCore(call_back, "wifi", 0, nullptr, WIFI_PRIORITY, &task, 0);
     }
