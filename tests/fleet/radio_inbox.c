@@ -114,6 +114,7 @@ static void check_motion(void)
 int main(void)
 {
     mtu = MTU;
+    radio_mtu = MTU;
     CHECK(open_inbox());
     CHECK(received(0, 0) == 0);
 
