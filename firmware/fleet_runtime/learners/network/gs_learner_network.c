@@ -413,6 +413,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .is_finished = gs_bursts_are_finished,
                                                .needs_ms = gs_visits_need_ms,
                                                .end_visit = gs_visits_end,
+                                               .why_unshared = gs_bursts_why_unshared,
                                                .takes_copies = true,
                                                .trains = true};
 
