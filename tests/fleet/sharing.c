@@ -15,7 +15,7 @@
 
 #define BOARDS 200u
 #define SAMPLES_BYTES (64u * GS_FLASH_SECTOR_BYTES)
-#define FLASH_BYTES (SAMPLES_BYTES + 32u * GS_FLASH_SECTOR_BYTES) /* checkpoints follow */
+#define FLASH_BYTES (SAMPLES_BYTES + 64u * GS_FLASH_SECTOR_BYTES) /* checkpoints follow */
 #define IMAGE_BYTES_MAX 0x40000u
 #define ALL_TYPES 256u
 #define FRAME_BYTES 2200u
@@ -34,6 +34,11 @@ typedef struct {
     bool is_broken;         /* its flash */
     bool has_wrong_tags;    /* No board's cipher accepts what it seals. */
     bool is_visitor;        /* from its next start on; each of its visits follows the last at once */
+    bool sleeps;            /* Such a visitor's visits come only by `sync`. */
+    gossamer_sync_t end;    /* of its last one */
+    uint32_t journal_bytes; /* These two are the port's, from its next start on. A journal of 0 bytes is none. */
+    uint32_t products_per_ms;
+    uint32_t noted_bytes;   /* in that journal */
     bool lacks_broadcasts;  /* Its port says so, from its next start on. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
@@ -180,6 +185,9 @@ static frame_t *copy_frame(frame_t *old, const uint8_t *bytes, size_t len)
 static void on_send(void *ctx, const uint8_t *bytes, size_t len)
 {
     board_t *from = ctx;
+    if (gs_fleet_is_offline(&from->fleet)) {
+        return;
+    }
     from->sent_bytes += (uint32_t)len;
     const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
     CHECK(len <= FRAME_BYTES && (!is_data || len <= from->fleet.config->mtu));
@@ -212,6 +220,12 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
     }
 }
 
+static void on_note(void *ctx, const uint8_t *piece, size_t len)
+{
+    (void)piece;
+    ((board_t *)ctx)->noted_bytes += (uint32_t)len;
+}
+
 static void start(board_t *board, const char *path)
 {
     static const uint8_t key[GS_KEY_BYTES] = {1};
@@ -237,6 +251,9 @@ static void start(board_t *board, const char *path)
         .set_pin = on_set_pin,
         .broadcasts = !board->lacks_broadcasts,
         .is_visitor = board->is_visitor,
+        .note = board->journal_bytes ? on_note : NULL,
+        .journal_bytes = board->journal_bytes,
+        .products_per_ms = board->products_per_ms,
         .samples = {board, on_read, on_erase, on_program, samples_bytes},
         .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, checkpoints_bytes}};
     gs_store_u32(port.nonce, board->wipes);
@@ -283,7 +300,7 @@ static void deliver(board_t *board, const uint8_t *bytes, size_t len)
 {
     static uint8_t *exact;
     exact = memcpy(realloc(exact, len + !len), bytes, len);
-    if (board->is_on && !setjmp(power_cut)) {
+    if (board->is_on && !gs_fleet_is_offline(&board->fleet) && !setjmp(power_cut)) {
         if (gs_fleet_on_frame(&board->fleet, exact, len) && exact[1] >= GS_DATA_TYPE_MIN) {
             board->has_heard[gs_load_u16(exact + 4) % BOARDS] = true;
         }
@@ -291,13 +308,13 @@ static void deliver(board_t *board, const uint8_t *bytes, size_t len)
     }
 }
 
-static void visit(gs_fleet_t *fleet, bool is_busy)
+static void visit(board_t *board, bool is_busy)
 {
-    gossamer_sync_t end;
-    if (fleet->visit.is_on && gs_visit_work(fleet, is_busy, &end)) {
+    gs_fleet_t *fleet = &board->fleet;
+    if (fleet->visit.is_on && (gs_visit_work(fleet, is_busy, &board->end) || gs_visit_left_ms(fleet) == 0)) {
         gs_visit_end(fleet);
     }
-    if (!fleet->visit.is_on) {
+    if (!fleet->visit.is_on && !board->sleeps) {
         gs_visit_begin(fleet, UINT32_MAX);
     }
 }
@@ -312,7 +329,7 @@ static void work(board_t *board)
             gs_bursts_check(&board->fleet);
         }
         if (board->fleet.port.is_visitor) {
-            visit(&board->fleet, piece == tick_ms / 2);
+            visit(board, piece == tick_ms / 2);
         }
     }
 }
@@ -335,6 +352,17 @@ static void run(uint32_t for_ms)
             work(&boards[id]);
         }
     }
+}
+
+/* Print how a visit ends, and its milliseconds. */
+static void sync_within(board_t *board, uint32_t limit_ms)
+{
+    const uint32_t began_ms = now_ms;
+    gs_visit_begin(&board->fleet, limit_ms);
+    while (board->fleet.visit.is_on) {
+        run(tick_ms);
+    }
+    printf("%d %u", (int)board->end, now_ms - began_ms);
 }
 
 #include "mangling.h"
@@ -540,6 +568,17 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->lacks_broadcasts = b;
     } else if (!strcmp(verb, "visitor")) {
         board->is_visitor = b;
+    } else if (!strcmp(verb, "sleeper")) {
+        board->is_visitor = board->sleeps = b;
+    } else if (!strcmp(verb, "sync")) {
+        sync_within(board, b);
+    } else if (!strcmp(verb, "journal")) {
+        board->journal_bytes = b;
+        printf("%u", board->noted_bytes);
+    } else if (!strcmp(verb, "plan")) {
+        printf("%u %u", gs_timing_rounds(fleet), gs_bursts_of(fleet)->call.period_ms);
+    } else if (!strcmp(verb, "speed")) {
+        board->products_per_ms = b;
     } else if (!strcmp(verb, "cut")) {
         board->cut_in = b;
     } else if (!strcmp(verb, "group")) {

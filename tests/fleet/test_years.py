@@ -34,15 +34,21 @@ def teach_steadily(house: House, minutes: int) -> float:
     return (house.costs(0).rounds - rounds) / ROUNDS
 
 
-@pytest.mark.long(after=1)
-@both_modes
-def test_steady_labels_end_with_a_burst_per_hour_but_a_new_class_and_an_undo_act_at_once(house: House) -> None:
+def pace_house(house: House, sectors: int) -> None:
+    """Start two boards whose checkpoints take one of so many sectors each, and use up their 24 free bursts."""
+    house.say("checkpoints", sectors)
     house.build("fleet.keep=40")
     house.on(0, 1)
-    assert teach_steadily(house, 8) >= 14 and not any("spaced" in line for line in house.logs[0])
-    teach_steadily(house, 240)
-    assert teach_steadily(house, 180) == pytest.approx(3, abs=1)
-    assert sum("up to 60 minutes" in line for line in house.logs[0]) == 1
+    assert teach_steadily(house, 12) == 23 and not house.logs[0]  # The first label is of a single class.
+    teach_steadily(house, 8)
+
+
+@pytest.mark.long(after=1)
+@both_modes
+def test_steady_labels_keep_the_pace_of_the_flash_but_a_new_class_and_an_undo_act_at_once(house: House) -> None:
+    pace_house(house, 6)  # With two checkpoints a burst, three bursts an hour erase each sector once.
+    assert teach_steadily(house, 180) == 9
+    assert sum("up to 20 minutes" in line for line in house.logs[0]) == 1
     teach(house, 0, [3], 8)
     house.run(MINUTE_MS)
     assert_all_know(house, [0, 1])
@@ -54,15 +60,52 @@ def test_steady_labels_end_with_a_burst_per_hour_but_a_new_class_and_an_undo_act
     assert house.costs(0).rounds == rounds + ROUNDS and house.state(1).weights != weights
 
 
-def test_the_last_lessons_are_trained_on_and_a_rest_ends_the_spacing(house: House) -> None:
+def test_an_ample_flash_gets_a_burst_every_two_minutes_without_a_warning(house: House) -> None:
+    pace_house(house, 64)
+    assert teach_steadily(house, 40) == 20 and not house.logs[0]
+
+
+@pytest.mark.parametrize("minutes", [2, 7])
+def test_restarts_neither_defeat_the_pace_nor_stop_the_bursts(house: House, minutes: int) -> None:
+    pace_house(house, 6)
+    rounds = house.costs(0).rounds
+    for _ in range(140 // minutes):
+        house.on(0, 1)
+        teach_steadily(house, minutes)
+    assert 5 <= (house.costs(0).rounds - rounds) / ROUNDS <= 7  # A restart loses up to 30 s of the wait.
+
+
+def test_a_journal_is_filled_at_most_once_an_hour(house: House) -> None:
+    size = 40_000
+    house.say("journal", 0, size)
+    pace_house(house, 64)
+    [before] = house.say("journal", 0, size)
+    assert teach_steadily(house, 240) < 120 / 2
+    [after] = house.say("journal", 0, size)
+    assert 0.8 < (int(after) - int(before)) / size / 4 < 1.05
+
+
+def test_the_last_lessons_are_trained_on_and_a_rest_pays_the_debt(house: House) -> None:
     house.on(0)
-    teach_steadily(house, 90)
+    teach_steadily(house, 80)
     rounds = house.costs(0).rounds
     house.run(60 * MINUTE_MS)
     assert 2 * 64 < house.state(0).samples <= 3 * 64
     assert house.costs(0).rounds == rounds + 3 * ROUNDS  # That is one burst of so many samples.
-    house.run(24 * 60 * MINUTE_MS)
+    house.run(2 * 60 * MINUTE_MS)
     assert teach_steadily(house, 4) == 8 * 3
+
+
+def test_a_paid_debt_does_not_return_when_the_clock_wraps_around(house: House) -> None:
+    pace_house(house, 6)
+    house.run(20 * MINUTE_MS)
+    writes, now_ms = house.costs(0).flash_writes, int(house.say("run", 0)[2])
+    for days in 20, 40:
+        house.say("clock", now_ms + days * 86_400_000)
+        house.run(MINUTE_MS)
+    assert house.costs(0).flash_writes - writes < 80  # At most the last wait is saved.
+    house.say("clock", now_ms - 10 * MINUTE_MS)
+    assert teach_steadily(house, 6) == 12
 
 
 @pytest.mark.parametrize("maturity", [2**30 - 5, 2**31 - 5, 2**32 - 1])
@@ -86,7 +129,7 @@ def weight_norms(house: House, bursts: int) -> list[float]:
         house.say("add", 0, number % 2, house.make(number % 2).hex())
         house.run(30_000)
         norms.append(float(np.linalg.norm(np.frombuffer(house.state(0).weights, np.float32))))
-        house.on(0)  # A restart ends the spacing.
+        house.run(15 * MINUTE_MS if number >= 20 else 0)  # That is the pace of this flash.
     return norms
 
 

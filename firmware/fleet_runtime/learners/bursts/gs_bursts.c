@@ -116,6 +116,7 @@ static void bursts_open(gs_fleet_t *fleet)
     bursts->quiet_count = UINT32_MAX;
     bursts->opened_ms = gs_fleet_now(fleet);
     bursts->news_ms = bursts->opened_ms;
+    bursts->taught_ms = bursts->opened_ms - GS_BURST_PATIENCE_MS;
     bursts->content_ms = bursts->opened_ms;
     bursts->fresh_ms = bursts->opened_ms;
     bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = GS_BURST_SOLO_MS};

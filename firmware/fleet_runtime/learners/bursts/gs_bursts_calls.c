@@ -2,9 +2,9 @@
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
-#define CALLS_CALM_MS 8000u       /* without news, before a burst is called */
-#define CALLS_TABLE_CALM_MS 3000u /* likewise after a table, whose rows come without such a pause */
-#define CALLS_VISIT_CALM_MS 2000u /* and during a sync, in which the sketch gives no further lessons */
+#define CALLS_CALM_MS 8000u        /* without news, before a burst is called */
+#define CALLS_SPREAD_MS 2000u      /* likewise once the lessons have ended, so that only their tallies have to spread */
+#define CALLS_TABLE_PAUSE_MS 3000u /* A table has ended after so long. */
 #define CALLS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
 #define CALLS_SUBSTITUTE_MS 20000u /* after a withdrawal, within which a running teacher would have called */
 #define CALLS_REPEATS 3u           /* at most, for the same news */
@@ -71,21 +71,25 @@ void gs_calls_show_failure(gs_fleet_t *fleet)
     }
 }
 
-static uint32_t calls_calm_ms(const gs_fleet_t *fleet)
+/* Whether this board can tell that the latest lessons have ended, because they were its own. */
+static bool calls_has_ended_lessons(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool has_new_table =
-        bursts->quick_samples > GS_CORRECTIONS_RUN_MAX && bursts->inputs.lessons != bursts->lessons;
-    return fleet->visit.is_on ? CALLS_VISIT_CALM_MS : has_new_table ? CALLS_TABLE_CALM_MS : CALLS_CALM_MS;
+    const uint32_t pause_ms = gs_fleet_since(fleet, bursts->taught_ms);
+    const bool is_table = bursts->quick_samples > GS_CORRECTIONS_RUN_MAX;
+    return fleet->visit.is_on ||
+           (bursts->inputs.lessons != bursts->lessons && !bursts->is_withholding && pause_ms < GS_BURST_PATIENCE_MS &&
+            pause_ms >= (is_table ? CALLS_TABLE_PAUSE_MS : CALLS_CALM_MS));
 }
 
 /* In a crowd, news takes longer to come, so only neighbours that agree show that none is under way. */
 static bool calls_is_calm(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t quiet_ms = gs_fleet_since(fleet, bursts->news_ms);
     const bool is_settled = gs_topic_is_settled(&bursts->radio.topic);
-    return gs_fleet_since(fleet, bursts->news_ms) >=
-           (is_settled ? calls_calm_ms(fleet) : gs_gossip_stretch(fleet->gossip, calls_calm_ms(fleet)));
+    return quiet_ms >= (is_settled ? CALLS_CALM_MS : gs_gossip_stretch(fleet->gossip, CALLS_CALM_MS)) ||
+           (calls_has_ended_lessons(fleet) && quiet_ms >= gs_gossip_stretch(fleet->gossip, CALLS_SPREAD_MS));
 }
 
 static uint64_t calls_expected_members(const gs_fleet_t *fleet)
