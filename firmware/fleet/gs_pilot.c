@@ -27,6 +27,7 @@
 #include "../fleet_runtime/learners/bursts/gs_bursts_timing.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_turns.c"
 #include "../fleet_runtime/learners/bursts/gs_corrections.c"
+#include "../fleet_runtime/learners/bursts/gs_requests.c"
 #include "../fleet_runtime/learners/bursts/gs_sources.c"
 #include "../fleet_runtime/learners/bursts/gs_spacing.c"
 #include "../fleet_runtime/learners/bursts/gs_tallies.c"

@@ -557,6 +557,11 @@ gossamer_err_t gs_flush_queue(void)
     return await_stored(gs_fleet_check_queue);
 }
 
+void gs_blame_late_reading(bool is_late)
+{
+    fleet.is_read_late = is_late;
+}
+
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)
 {
     const gossamer_err_t err = await_rows();

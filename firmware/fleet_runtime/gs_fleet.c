@@ -42,6 +42,7 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
         fleet->last_number += 1u + wish.copies;
     }
     wish.lesson = fleet->lesson;
+    wish.came_ms = (uint16_t)fleet->port.now_ms(fleet->port.ctx);
     fleet->wishes[place] = wish;
     memcpy(fleet->wished + place * gs_fleet_window_bytes(&fleet->fleet), features,
            (1u + wish.copies) * fleet->config->row_bytes);

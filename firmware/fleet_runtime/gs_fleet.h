@@ -99,9 +99,10 @@ typedef struct {
     uint32_t number;
     uint8_t label;
     bool quiet;
-    bool is_answer; /* the label is a model's, not a person's */
-    uint8_t lesson; /* the same in all samples of one lesson */
-    uint8_t copies; /* whose features follow its own; each becomes a sample, and the next numbers are left for them */
+    bool is_answer;   /* the label is a model's, not a person's */
+    uint8_t lesson;   /* the same in all samples of one lesson */
+    uint8_t copies;   /* whose features follow its own; each becomes a sample, and the next numbers are left for them */
+    uint16_t came_ms; /* when it entered the queue, modulo 2^16 */
 } gs_wish_t;
 
 typedef struct gs_asking gs_asking_t;
@@ -123,6 +124,7 @@ struct gs_fleet {
 
     /* Of the task that senses. */
     bool is_silent;
+    bool is_read_late; /* The port has reported that as the cause of the gaps, so the log does not blame the sensor. */
     gs_sense_t sense;
     uint32_t silent_ms; /* the first gap or flat sound since the last good window */
 

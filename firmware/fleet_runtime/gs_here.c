@@ -74,6 +74,7 @@ static size_t send_here(void *ctx)
         len += CUE_BYTES;
     }
     gs_fleet_publish(fleet, GS_MESSAGE_HELLO, payload, len);
+    gs_around_note_own_greeting(&fleet->around);
     return GS_HEADER_BYTES + len + GS_TAG_BYTES;
 }
 

@@ -47,6 +47,9 @@ typedef struct {
 /* For a port whose application cannot feed sound while it waits: gossamer_flush, by gs_fleet_check_queue. */
 gossamer_err_t gs_flush_queue(void);
 
+/* For gs_os_read: say whether late readings are the cause of the gaps, which the port has then reported itself. */
+void gs_blame_late_reading(bool is_late);
+
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */
 bool gs_os_open(gs_os_board_t *board);
 

@@ -142,8 +142,9 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "the view is blocked or unlike every lesson, so the answer is unknown; clear it, or teach what it shows",
          "the view is no longer blocked"},
     };
+    const uint32_t explained = fleet->is_read_late ? now & GS_TROUBLE_SENSOR : 0;
     for (uint32_t i = 0; fleet->port.log && i < sizeof texts / sizeof *texts; ++i) {
-        if ((now ^ before) & texts[i].trouble) {
+        if ((now ^ before) & ~explained & texts[i].trouble) {
             fleet->port.log(fleet->port.ctx, now & texts[i].trouble ? texts[i].text : texts[i].over);
         }
     }

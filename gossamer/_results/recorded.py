@@ -280,6 +280,8 @@ class Recorded:
             found += divergence_warnings(sums["diverged"], sums["present"]) if "diverged" in sums else ()
             found += [*self._record_warnings(), *experiment_warnings(self.experiment, sums, self.rounds)]
             found += self._final_warnings() if self.info.get("finished") and self.rounds else ()
+        else:  # A board that only fetches the results of bursts has no rate, and takes no part in their messages.
+            sums = {**sums, "present": np.where(np.isnan(self.columns["lr"]).all(axis=0), 0, sums["present"])}
         settled = self.rounds >= _EARLY_ROUNDS or (self.info.get("finished") and not self.of_fleet)
         return found + (traffic_warnings(self.experiment, sums, self.of_fleet) if settled else [])
 

@@ -342,6 +342,11 @@ def forget_board(folder: Path, board: int, broker: str, name: str | None, timeou
     if not asker.withdrawn:
         raise RunError("no board answers", broker, "the broker's ACL must allow do/+ and tell/+; or raise --timeout")
     samples = counted(max(asker.withdrawn.values()), "sample")
-    print(f"forgot board {board}: {samples} withdrawn; {len(asker.withdrawn)} of {built.boards} boards confirmed")
+    confirmed = f"{len(asker.withdrawn)} of {built.boards} boards confirmed"
+    bursts = built.fleet.bursts
+    if bursts and built.boards > bursts.teachers and board not in asker.withdrawn:  # Its lessons may have no tallies.
+        print(f"told board {board} to forget: {samples} withdrawn now, and any others when it is back; {confirmed}")
+    else:
+        print(f"forgot board {board}: {samples} withdrawn; {confirmed}")
     if len(asker.withdrawn) < built.boards:
         print("the others will hear about it from their neighbours")

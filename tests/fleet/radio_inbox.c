@@ -9,6 +9,13 @@ static esp_now_recv_cb_t on_receive;
 static uint32_t sent;
 static uint32_t to_send; /* fragments */
 
+static bool blames_late_reading;
+
+void gs_blame_late_reading(bool is_late)
+{
+    blames_late_reading = is_late;
+}
+
 static void on_tick(void)
 {
     static const uint8_t frame[MTU];
@@ -104,11 +111,12 @@ static void check_motion(void)
     }
     /* A sensor that takes 40 ms for every reading never catches up. */
     CHECK(is_read_after(40000) && is_read_after(40000) && is_read_after(40000) && is_read_after(40000));
-    CHECK(!strstr(logged, "windows are lost"));
+    CHECK(!strstr(logged, "windows are lost") && !blames_late_reading);
     while (reads < 2000) {
         CHECK(!is_read_after(40000));
     }
     CHECK(strstr(logged, "86 % of the signal's windows are lost, because the sensor is read too late"));
+    CHECK(blames_late_reading);
 }
 
 int main(void)

@@ -104,18 +104,27 @@ uint32_t gs_around_count_present(const gs_around_t *around)
 
 bool gs_around_note_hearing(gs_around_t *around, uint16_t id, bool hears)
 {
-    const uint32_t conclusive = 3; /* The first greetings of two boards may cross, or be lost. */
+    const uint32_t conclusive = 6; /* The first may precede this board's own, and the second may cross it. */
     bool is_news = false;
     bool are_all_deaf = true;
     for (gs_other_t *other = around->others; other < around->others + around->count; ++other) {
         if (other->id == id && (hears || other->is_visitor)) { /* A visitor may leave before it greets again. */
             other->deaf_greetings = 0;
-        } else if (other->id == id && other->deaf_greetings < conclusive) {
+        } else if (other->id == id && other->deaf_greetings < conclusive &&
+                   (other->deaf_greetings == 0 || other->was_greeted)) {
+            other->was_greeted = false;
             is_news = ++other->deaf_greetings == conclusive;
         }
         are_all_deaf = are_all_deaf && (!other->is_here || other->deaf_greetings == conclusive);
     }
     return is_news && are_all_deaf;
+}
+
+void gs_around_note_own_greeting(gs_around_t *around)
+{
+    for (uint32_t i = 0; i < around->count; ++i) {
+        around->others[i].was_greeted = true;
+    }
 }
 
 uint64_t gs_around_roster(const gs_around_t *around)
@@ -138,6 +147,7 @@ bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start)
     around->restarted = id;
     around->former_start = other->start;
     other->start = start;
+    other->deaf_greetings = 0; /* It has had no chance to hear this board yet. */
     return true;
 }
 

@@ -17,7 +17,8 @@ typedef struct {
     uint16_t id;
     bool is_here : 1;
     bool is_visitor : 1;        /* Its radio is usually off. */
-    uint8_t deaf_greetings : 6; /* So many of its last greetings showed that it does not hear this board. */
+    bool was_greeted : 1;       /* This board has greeted since `deaf_greetings` last grew. */
+    uint8_t deaf_greetings : 5; /* So many of its last greetings showed that it does not hear this board. */
     uint8_t start;              /* a hash of the nonce in its last HERE */
     uint32_t heard_ms;
     /* The gs_window_t of its data frames, which stays when the board leaves. That type's padding would cost 256 bytes. */
@@ -70,8 +71,11 @@ uint32_t gs_around_choose_among(const uint16_t *others, uint32_t others_count, u
 uint32_t gs_around_place_of(uint16_t id);
 
 /* Note whether a board's greeting shows that it hears this one. Returns true at the greeting with which all present boards
-   have shown several times in a row that they do not. */
+   have shown that they have missed several of its greetings in a row. */
 bool gs_around_note_hearing(gs_around_t *around, uint16_t id, bool hears);
+
+/* This board has greeted. */
+void gs_around_note_own_greeting(gs_around_t *around);
 
 /* Whether a board is present. */
 bool gs_around_has(const gs_around_t *around, uint16_t id);

@@ -19,7 +19,6 @@ from gossamer.report import TRACE_ENDED
 _MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
 _SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet_runtime/gs_owner.c
 _RECOVERED: Final = "gossamer: the sensor works again"
-_BLAMES_SIZE: Final = "change SIDE in main.c"  # The starter `camera` logs this for any picture that is refused.
 
 
 class Follower:
@@ -28,6 +27,7 @@ class Follower:
     def __init__(self, fleet: Fleet, air: Air, watcher: Watcher) -> None:
         self.answers = [Answers() for _ in air.boards]
         self.ignoring_region: set[int] = set()  # The boards whose program does not crop its pictures.
+        self._refused_ms: dict[int, int] = {}  # When each of those last had a picture refused.
         self._fleet, self._air, self._watcher = fleet, air, watcher
         self._ends = self._trace_ends()
         # A note arrives before the events of its step, which may hold the label that it is about.
@@ -73,7 +73,8 @@ class Follower:
                 self._show_lessons()
             if event.kind == Line.UNCROPPED:
                 self.ignoring_region.add(event.board)
-            if event.kind == Line.TEXT and event.board in self.ignoring_region and _BLAMES_SIZE in event.text:
+                self._refused_ms[event.board] = event.ms
+            if event.kind == Line.TEXT and self._is_about_refusal(event):
                 continue
             if event.kind == Line.TEXT and self._is_about_waiting(event):
                 continue
@@ -81,6 +82,14 @@ class Follower:
             yield replace(event, values=(TRACE_ENDED,)) if misleads else event
         self._catch_up(end_ms + 1)
         yield from self._bursts_before(end_ms + 1)
+
+    def _is_about_refusal(self, event: Event) -> bool:
+        """Tell whether a log line is a program's error about a picture that was refused for want of cropping.
+
+        The program cannot know that cause, so the starter `camera` blames the picture's size.
+        """
+        is_error = event.text.startswith("E ")
+        return is_error and event.ms - self._refused_ms.pop(event.board, -_MARGIN_MS) < _MARGIN_MS
 
     def _is_about_waiting(self, event: Event) -> bool:
         """Tell whether a log line blames the sensor of a board whose trace waits for the lessons of others."""

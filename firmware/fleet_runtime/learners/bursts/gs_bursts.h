@@ -19,6 +19,7 @@
    - gs_bursts_routes.c finds the ways between teachers that are out of each other's reach.
    - gs_bursts_relays.c carries addressed frames along those ways.
    - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
+   - gs_requests.c tells a board that it is forgotten.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
    and an absence are all repaired in the same way. */
@@ -29,6 +30,7 @@
 #include "gs_bursts_turns.h"
 #include "gs_corrections.h"
 #include "gs_maturity.h"
+#include "gs_requests.h"
 #include "gs_sources.h"
 #include "gs_spacing.h"
 #include "gs_tallies.h"
@@ -220,6 +222,7 @@ typedef struct {
     gs_spacing_t spacing;
     gs_known_t known;
     gs_corrections_t corrections;
+    gs_requests_t requests;
     gs_outlines_t outlines;
     gs_sources_t *sources; /* [classes], as of the last gs_classes_count; means need only the total */
     gs_sources_t total;
@@ -576,9 +579,9 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
 void gs_heirs_expect(gs_fleet_t *fleet);
 void gs_heirs_watch(gs_fleet_t *fleet);
 
-/* Remove this board's samples of a class if its tally is marked as forgotten, and return whether it was. Call this before
-   a sample of the class is stored, which would otherwise be removed with the old ones. */
-bool gs_heirs_finish_forgetting(gs_fleet_t *fleet, uint32_t label);
+/* Remove this board's samples if it is forgotten. Call this before they are counted, and before a sample is stored, which
+   would otherwise be removed with the old ones. */
+void gs_heirs_finish_forgetting(gs_fleet_t *fleet);
 
 /* Before this board counts its samples of a class: deal with a tally under its number that another board has written.
    Returns false if that has to wait, so that the tally must stay. */

@@ -301,7 +301,8 @@ static void classes_know(gs_fleet_t *fleet, bool knows_samples)
     }
 }
 
-/* Before the weights of a burst replace the result. Random rows keep a class beside a few corrections, but no more. */
+/* Before the weights of a burst replace the result. Random rows keep a class beside a few corrections, but no more. A class
+   is named once for as long as it stays at risk. */
 static void classes_name_endangered(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -311,12 +312,18 @@ static void classes_name_endangered(const gs_fleet_t *fleet)
                               GS_BURST_NEWS_FACTOR * news >= total->present + total->outlined + total->in_weights;
     for (uint32_t label = 0; classes_has_weights(fleet) && label < fleet->config->model.classes; ++label) {
         const gs_sources_t *source = &bursts->sources[label];
-        if (source->is_tainted && !classes_recalls_given(fleet) && !classes_is_in_burst(fleet, label)) {
+        const bool is_untrained =
+            source->is_tainted && !classes_recalls_given(fleet) && !classes_is_in_burst(fleet, label);
+        const bool is_endangered = is_untrained || (source->is_fragile && changes_much);
+        gs_class_notes_t *notes = &bursts->tallies.notes[label];
+        const bool is_news = is_endangered && !notes->is_named;
+        notes->is_named = is_endangered || (notes->is_named && source->is_fragile);
+        if (is_news && is_untrained) {
             gs_owner_log(fleet,
                          "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "
                          "away; switch them on, or teach it again",
                          label + 1, 0);
-        } else if (source->is_fragile && changes_much) {
+        } else if (is_news) {
             gs_owner_log(fleet,
                          "the @ class may be lost, because others were taught without its samples or an outline of "
                          "them; switch its teachers on, or teach it again",
@@ -346,12 +353,15 @@ uint32_t gs_classes_finish_burst(gs_fleet_t *fleet, uint32_t maturity)
     return gs_maturity_with_classes(maturity, gs_min_u32(count, bursts->tallies.census.classes));
 }
 
-/* The table describes a result only if that has the present tallies. Its members have named the classes already. */
+/* The table describes a result only if that has the present tallies. A board that was off at its call also lacks the routes
+   and outlines that its members had, and those have named the classes already. */
 void gs_classes_adopt(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_result_t *result = &bursts->making;
-    if (!fleet->config->bursts.has_means && result->digest == bursts->tallies.census.digest &&
+    const bool has_witnessed = result->burst == bursts->call.number && gs_fleet_since(fleet, bursts->call.called_ms) <=
+                                                                           gs_fleet_since(fleet, bursts->opened_ms);
+    if (!fleet->config->bursts.has_means && has_witnessed && result->digest == bursts->tallies.census.digest &&
         result->burst != bursts->stored.result.burst) {
         gs_classes_count(fleet, result->roster);
         classes_name_endangered(fleet);

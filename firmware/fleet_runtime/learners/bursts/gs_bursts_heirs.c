@@ -49,47 +49,103 @@ static void heirs_inherit(gs_fleet_t *fleet, uint32_t label)
 
 /* --- forgetting a board ----------------------------------------------------------------------------------------- */
 
-/* Returns how many samples are withdrawn. */
-static uint32_t heirs_forget_tally(gs_tallies_t *tallies, uint32_t label, uint16_t board)
+/* Return a version that beats all which the other boards can have made from this one. */
+static uint32_t heirs_version_ahead_of(const gs_tally_t *tally)
 {
-    const gs_tally_t *before = gs_tallies_draft_next(tallies, label, board);
-    const uint32_t count = before->count;
-    if (count > 0) {
-        tallies->draft->mark = GS_TALLY_FORGOTTEN;
-        if (before->version < HEIRS_VERSIONS_SLOW) {
-            tallies->draft->version = before->version + HEIRS_VERSIONS_AHEAD;
-        }
-        ++tallies->draft->withdrawals;
-        gs_tallies_publish(tallies);
-    }
-    return count;
+    return tally->version + (tally->version < HEIRS_VERSIONS_SLOW ? HEIRS_VERSIONS_AHEAD : 1);
 }
 
-/* The tally goes last, so that a board finishes this after a power cut. */
-static void heirs_obey_forgetting(gs_fleet_t *fleet, uint32_t label)
+/* Empty the tallies with a board's number. Returns how many samples they had. */
+static uint32_t heirs_forget_tallies(gs_tallies_t *tallies, uint16_t board)
+{
+    uint32_t samples = 0;
+    for (uint32_t label = 0; label < tallies->fleet->config->model.classes; ++label) {
+        const gs_tally_t *before = gs_tallies_draft_next(tallies, label, board);
+        if (before->count > 0) {
+            samples += before->count;
+            tallies->draft->mark = GS_TALLY_FORGOTTEN;
+            tallies->draft->version = heirs_version_ahead_of(before);
+            ++tallies->draft->withdrawals;
+            gs_tallies_publish(tallies);
+        }
+    }
+    return samples;
+}
+
+/* Lessons without a tally have left their traces in the weights too, but only a withdrawal makes the fleet train again. So
+   one is added to a tally that has crowded them out. All boards choose the same one. */
+static void heirs_withdraw_uncounted(gs_tallies_t *tallies, uint16_t board)
+{
+    const gs_config_t *config = tallies->fleet->config;
+    for (uint32_t label = 0; label < config->model.classes; ++label) {
+        const uint32_t slots = gs_tallies_slot_for(tallies, label, board) ? 0 : config->bursts.teachers;
+        const gs_tally_t *highest = NULL;
+        for (uint32_t slot = 0; slot < slots; ++slot) {
+            const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
+            if (tally->count > 0 && tally->mark != GS_TALLY_INHERITED && (!highest || tally->board > highest->board)) {
+                highest = tally;
+            }
+        }
+        if (highest) {
+            gs_tally_t *draft = memcpy(tallies->draft, highest, tallies->tally_bytes);
+            draft->mark = GS_TALLY_REISSUED;
+            ++draft->version;
+            ++draft->withdrawals;
+            gs_tallies_publish(tallies);
+            return;
+        }
+    }
+}
+
+/* Remove all samples. The request stays open until the end, so that the board finishes this after a power cut. Its new
+   tallies beat the forgotten ones that are still on their way, which would otherwise remove later lessons. */
+static void heirs_obey_forgetting(gs_fleet_t *fleet)
 {
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
-    gs_network_remove_class(fleet, label);
-    if (gs_tallies_count(tallies, label)->version > 0) {
-        gs_tallies_publish(tallies);
+    (void)gs_requests_open(fleet, fleet->id);
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        gs_network_remove_class(fleet, label);
+        const gs_tally_t *before = gs_tallies_count(tallies, label);
+        if (before->version > 0) {
+            tallies->draft->version = heirs_version_ahead_of(before) + 1;
+            gs_tallies_publish(tallies);
+        }
     }
+    if (gs_keep_remove_aside(&fleet->keep) != GS_OK) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
+    }
+    gs_requests_close(fleet, fleet->id);
 }
 
 void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
 {
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    uint32_t words[] = {board, 0};
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        words[1] += heirs_forget_tally(&bursts->tallies, label, board);
-        words[1] += heirs_forget_tally(&bursts->tallies, label, gs_heirs_predecessors_of(board));
-        if (board == fleet->id) { /* at once, so that the next lessons stay */
-            heirs_obey_forgetting(fleet, label);
-        }
+    gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    const bool is_own = board == fleet->id;
+    const bool is_repeat = gs_requests_is_open(fleet, board);
+    const bool is_told = gs_requests_open(fleet, board);
+    const bool has_room = gs_tallies_have_room_for(tallies, board);
+    uint32_t words[] = {board, heirs_forget_tallies(tallies, board)};
+    if (words[1] == 0 && is_told && !is_repeat && (!is_own || fleet->keep.count > 0)) {
+        heirs_withdraw_uncounted(tallies, board);
     }
-    if (board == fleet->id && gs_keep_remove_aside(&fleet->keep) != GS_OK) {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
+    if (is_own) { /* at once, so that the next lessons stay */
+        words[1] = words[1] > fleet->keep.count ? words[1] : fleet->keep.count;
+        heirs_obey_forgetting(fleet);
     }
-    gs_owner_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
+    words[1] += heirs_forget_tallies(tallies, gs_heirs_predecessors_of(board));
+    if (!has_room && !is_told) {
+        gs_owner_log(fleet,
+                     "board # may keep its lessons, because # other boards have yet to forget theirs; call `forget` on "
+                     "that board",
+                     board, GS_REQUESTS_MAX);
+        return;
+    }
+    gs_owner_log(
+        fleet,
+        has_room || is_own
+            ? "board # is forgotten; samples withdrawn: #"
+            : "board # is told to forget; # samples are withdrawn now, and any others once that board has heard of it",
+        words[0], words[1]);
     gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
 }
 
@@ -112,23 +168,25 @@ void gs_heirs_watch(gs_fleet_t *fleet)
     }
 }
 
-bool gs_heirs_finish_forgetting(gs_fleet_t *fleet, uint32_t label)
+/* Older firmware makes no request, and passes none on, so a forgotten tally counts as one. */
+void gs_heirs_finish_forgetting(gs_fleet_t *fleet)
 {
-    if (gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id)->mark != GS_TALLY_FORGOTTEN) {
-        return false;
+    bool is_forgotten = gs_requests_is_open(fleet, fleet->id);
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        is_forgotten |= gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id)->mark == GS_TALLY_FORGOTTEN;
     }
-    gs_owner_log(
-        fleet, "this board's lessons were withdrawn by `forget` on another board; removing its samples of the @ class",
-        label + 1, 0);
-    heirs_obey_forgetting(fleet, label);
-    return true;
+    if (!is_forgotten) {
+        return;
+    }
+    if (fleet->keep.count > 0) {
+        gs_owner_log(fleet, "this board's lessons were withdrawn by `forget` on another board; removing its # samples",
+                     fleet->keep.count, 0);
+    }
+    heirs_obey_forgetting(fleet);
 }
 
 bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)
 {
-    if (gs_heirs_finish_forgetting(fleet, label)) {
-        return true;
-    }
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_tally_t *own = gs_tallies_of(&bursts->tallies, label, fleet->id);
     if (!own->is_local && own->count > 0 && fleet->keep.count > 0) {

@@ -27,7 +27,7 @@ bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
         if (bursts->has_removed && gs_bursts_may_disturb(fleet)) {
             gs_news_count_samples(fleet); /* The new sample would hide that a count has fallen. */
         }
-        (void)gs_heirs_finish_forgetting(fleet, wish->label);
+        gs_heirs_finish_forgetting(fleet);
     }
     bursts->must_count = true;
     return true;
@@ -75,6 +75,7 @@ void gs_news_count_samples(gs_fleet_t *fleet)
     if (!bursts->must_count && !is_overdue) {
         return;
     }
+    gs_heirs_finish_forgetting(fleet);
     bursts->must_count = false;
     bursts->has_removed = false;
     bursts->is_withholding &= !is_overdue;

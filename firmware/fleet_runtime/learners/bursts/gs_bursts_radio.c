@@ -312,6 +312,7 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
     if (len < RADIO_CALL_BYTES) {
         gs_routes_meet_older(fleet, GS_OLDER_THAN_ROUTES);
         gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS);
+        gs_requests_meet(fleet, from, false);
         return;
     }
     const uint32_t number = gs_load_u32(data);
@@ -322,6 +323,7 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         radio_take_newer_call(fleet, number, age_ms, (uint16_t)period_ms);
     }
     gs_routes_check_hearing(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
+    gs_routes_hear_requests(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
     if (number == call->number) {
         gs_routes_hear_greeting(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
     }

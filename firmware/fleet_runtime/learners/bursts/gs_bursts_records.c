@@ -80,6 +80,8 @@ void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, s
         gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
     } else if (kind == GS_RECORD_CORRECTIONS && len == sizeof bursts->corrections.stored) {
         memcpy(&bursts->corrections.stored, data, len);
+    } else if (kind == GS_RECORD_REQUESTS && len == sizeof bursts->requests.stored) {
+        memcpy(&bursts->requests.stored, data, len);
     }
 }
 
@@ -91,6 +93,9 @@ bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t
     }
     if (kind == GS_RECORD_CORRECTIONS) {
         return len == sizeof bursts->corrections.stored && memcmp(&bursts->corrections.stored, data, len) == 0;
+    }
+    if (kind == GS_RECORD_REQUESTS) {
+        return len == sizeof bursts->requests.stored && memcmp(&bursts->requests.stored, data, len) == 0;
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);

@@ -15,9 +15,13 @@
 #define ROUTES_HOPS_BITS 6u  /* Firmware up to 0.15.0 ignores an item that has a higher bit. */
 #define ROUTES_HOPS_MASK ((1u << ROUTES_HOPS_BITS) - 1)
 #define ROUTES_TAGS (UINT16_MAX >> ROUTES_HOPS_BITS)
-#define ROUTES_ASK_MS 3000u          /* between two requests for repeats, during a burst */
-#define ROUTES_NONE ROUTES_HOPS_MASK /* as hops */
-#define ROUTES_MAX_ALONG_LINKS 31u   /* as in firmware up to 0.15.0, with which boards must agree */
+#define ROUTES_ASK_MS 3000u              /* between two requests for repeats, during a burst */
+#define ROUTES_NONE ROUTES_HOPS_MASK     /* as hops */
+#define ROUTES_REQUEST (ROUTES_NONE - 1) /* as hops: the item is a request, and no route */
+#define ROUTES_TAKES_REQUESTS 2u         /* as the tag of the first item; firmware up to 0.20.0 has at most 1 there */
+#define ROUTES_MAX_ALONG_LINKS 31u       /* as in firmware up to 0.15.0, with which boards must agree */
+
+_Static_assert(GS_REQUESTS_STEPS == ROUTES_TAGS + 1, "a tag holds the step of a request");
 
 /* A route to one of these numbers tells that the fleet has a board with older firmware. */
 static uint16_t routes_older_number(gs_older_kind_t kind)
@@ -192,7 +196,8 @@ static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint32_t hops, u
     return ROUTES_ITEM_BYTES;
 }
 
-/* Write what this board knows of older firmware. The first item also shows that it takes broadcasts itself. */
+/* Write what this board knows of older firmware. The first item also shows that it takes requests, and whether it
+   takes broadcasts. */
 static size_t routes_write_older(gs_fleet_t *fleet, uint8_t *out)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -204,10 +209,26 @@ static size_t routes_write_older(gs_fleet_t *fleet, uint8_t *out)
     if (routes_takes_broadcasts(fleet)) {
         const gs_route_t *route = routes_find(&bursts->routes, GS_EVERYBODY);
         const uint32_t hops = route && route->burst == bursts->call.number ? route->hops : ROUTES_NONE;
-        len += routes_write_item(out, GS_EVERYBODY, older[GS_OLDER_THAN_TURNS].was_met ? 0 : hops, 1);
+        len +=
+            routes_write_item(out, GS_EVERYBODY, older[GS_OLDER_THAN_TURNS].was_met ? 0 : hops, ROUTES_TAKES_REQUESTS);
+    } else {
+        len += routes_write_item(out, GS_COORDINATOR, ROUTES_NONE, ROUTES_TAKES_REQUESTS);
     }
     if (older[GS_OLDER_THAN_ROUTES].was_met) {
         len += routes_write_item(out + len, GS_COORDINATOR, 0, 0);
+    }
+    return len;
+}
+
+/* A request names its board's predecessors, since older firmware would apply its tag to a route to the board itself. */
+static size_t routes_write_requests(gs_fleet_t *fleet, uint8_t *out)
+{
+    gs_request_t listed[GS_REQUESTS_LISTED_MAX];
+    const uint32_t count = gs_requests_list(fleet, listed);
+    size_t len = 0;
+    for (uint32_t i = 0; i < count; ++i) {
+        len += routes_write_item(out + len, gs_heirs_predecessors_of(listed[i].board), ROUTES_REQUEST,
+                                 listed[i].step - 1u);
     }
     return len;
 }
@@ -222,6 +243,7 @@ size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
     bool has_asked = false;
     memcpy(out, &heard, sizeof heard);
     size_t len = ROUTES_HEAD_BYTES + routes_write_older(fleet, out + ROUTES_HEAD_BYTES);
+    len += routes_write_requests(fleet, out + len);
     if (bursts->samples > 0) {
         len += routes_write_item(out + len, fleet->id, 0, 0);
     }
@@ -260,6 +282,22 @@ void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
     }
 }
 
+void gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
+{
+    bool takes_requests = false;
+    for (size_t at = ROUTES_HEAD_BYTES; at + ROUTES_ITEM_BYTES <= len; at += ROUTES_ITEM_BYTES) {
+        const uint16_t number = gs_load_u16(data + at);
+        const uint32_t word = gs_load_u16(data + at + 2);
+        const uint32_t tag = word >> ROUTES_HOPS_BITS;
+        if (at == ROUTES_HEAD_BYTES) {
+            takes_requests = number > GS_NODE_ID_MAX && tag == ROUTES_TAKES_REQUESTS;
+        } else if ((word & ROUTES_HOPS_MASK) == ROUTES_REQUEST) {
+            gs_requests_hear(fleet, (gs_request_t){gs_heirs_predecessors_of(number), (uint16_t)(tag + 1)});
+        }
+    }
+    gs_requests_meet(fleet, from, takes_requests);
+}
+
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
     gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
@@ -278,7 +316,7 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         if (teacher != fleet->id && hops < GS_ROUTES_HOPS_MAX && !is_shunned) {
             routes_consider(fleet, teacher, from, hops + 1);
         }
-        gs_route_t *route = teacher <= GS_NODE_ID_MAX ? routes_find(routes, teacher) : NULL;
+        gs_route_t *route = teacher <= GS_NODE_ID_MAX && hops != ROUTES_REQUEST ? routes_find(routes, teacher) : NULL;
         if (route) {
             routes_note_asker(fleet, route, from, asks);
         }

@@ -16,13 +16,13 @@
 typedef struct {
     uint32_t burst; /* for which it was found */
     uint16_t teacher;
-    uint16_t via; /* the next board */
+    uint16_t via;                      /* the next board */
+    uint16_t askers[GS_ROUTES_ASKERS]; /* Neighbours have asked this board to repeat its broadcasts: these, */
+    uint32_t asked_burst;              /* last in this burst, */
+    uint8_t askers_count;              /* and so many. */
     uint8_t hops;
-    uint8_t askers_count;              /* Neighbours have asked this board to repeat its broadcasts: so many, */
-    uint16_t askers[GS_ROUTES_ASKERS]; /* these, */
-    uint32_t asked_burst;              /* and last in this burst. */
-    uint32_t heard_ms;                 /* when the teacher itself was last heard, */
-    bool was_heard;                    /* if it was */
+    bool was_heard;    /* The teacher itself was heard, */
+    uint32_t heard_ms; /* and last at this time. */
 } gs_route_t;
 
 /* The end of a long frame that was passed on, which waits for the rest. */
@@ -59,6 +59,9 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 
 /* Note from the routes of any burst whether their sender hears this board, and log it if no board does. */
 void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* Take the requests of gs_requests.h, which travel among the routes of any burst. */
+void gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
 /* A board with older firmware has greeted; tell whether the fleet has one. */
 void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind);

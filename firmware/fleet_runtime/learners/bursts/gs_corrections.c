@@ -172,16 +172,19 @@ void gs_corrections_open(gs_fleet_t *fleet)
 
 /* --- new lessons ------------------------------------------------------------------------------------------------ */
 
-static bool corrections_has_paused(const gs_fleet_t *fleet)
+/* Whether no lesson came for a while. The time for which the next one has waited in the queue does not count, or a long
+   write to the flash would cut a table into pieces. */
+static bool corrections_has_paused(const gs_fleet_t *fleet, uint32_t waited_ms)
 {
-    return gs_fleet_since(fleet, corrections_of(fleet)->taught_ms) >= CORRECTIONS_PAUSE_MS;
+    return gs_fleet_since(fleet, corrections_of(fleet)->taught_ms) >= CORRECTIONS_PAUSE_MS + waited_ms;
 }
 
 /* Count a wish's lesson; returns whether its run is too long for corrections. */
 static bool corrections_is_in_table(gs_fleet_t *fleet, const gs_wish_t *wish)
 {
     gs_corrections_t *corrections = corrections_of(fleet);
-    if (corrections->run_lessons == 0 || corrections_has_paused(fleet)) {
+    const uint16_t waited_ms = (uint16_t)(gs_fleet_now(fleet) - wish->came_ms);
+    if (corrections->run_lessons == 0 || corrections_has_paused(fleet, waited_ms)) {
         corrections_tidy(fleet);
         corrections->run_lessons = 1;
         corrections->run_after = fleet->keep.newest;
@@ -280,6 +283,7 @@ static void corrections_judge(gs_fleet_t *fleet)
 {
     const gs_corrections_t *corrections = corrections_of(fleet);
     gs_correction_list_t list = corrections->stored;
+    uint8_t named[GS_CLASS_SET_BYTES] = {0};
     for (uint32_t index = corrections_count(&list); index-- > 0;) {
         gs_correction_t *entry = &list.each[index];
         gs_sample_t sample;
@@ -290,7 +294,8 @@ static void corrections_judge(gs_fleet_t *fleet)
             *entry = (gs_correction_t){.number = entry->number};
             continue;
         }
-        if (entry->failures == 0) {
+        if (entry->failures == 0 && !gs_set_has(named, sample.label)) {
+            gs_set_add(named, sample.label);
             gs_owner_log(fleet,
                          entry->is_fresh ? "the burst has not learned a correction to the @ class; teach it again, or "
                                            "look for similar lessons with another class"
@@ -309,7 +314,7 @@ void gs_corrections_watch(gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_corrections_t *corrections = corrections_of(fleet);
-    if (corrections->run_lessons > 0 && corrections_has_paused(fleet)) {
+    if (corrections->run_lessons > 0 && corrections_has_paused(fleet, 0)) {
         corrections->run_lessons = 0;
         corrections_tidy(fleet);
         corrections_review(fleet);

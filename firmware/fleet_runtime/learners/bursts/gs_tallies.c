@@ -83,6 +83,16 @@ bool gs_tallies_has_room(const gs_tallies_t *tallies)
     return gs_tallies_slot_for(tallies, gs_tallies_draft_label(tallies), tallies->fleet->id) != NULL;
 }
 
+bool gs_tallies_have_room_for(const gs_tallies_t *tallies, uint16_t board)
+{
+    for (uint32_t label = 0; label < tallies->fleet->config->model.classes; ++label) {
+        if (!gs_tallies_slot_for(tallies, label, board)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static uint32_t tally_draft_crc(const gs_tallies_t *tallies)
 {
     const size_t from = offsetof(gs_tally_t, board);
@@ -221,7 +231,7 @@ static void tally_count_claims(const gs_tallies_t *tallies, const gs_tally_t *be
     gs_fleet_t *fleet = tallies->fleet;
     const gs_tally_t *draft = tallies->draft;
     if (before->is_local && !draft->is_local && draft->board == fleet->id && draft->mark == 0) {
-        notes->claims = (uint16_t)(notes->claims + (notes->claims < TALLY_CLAIMS_OF_TWIN));
+        notes->claims = (uint8_t)(notes->claims + (notes->claims < TALLY_CLAIMS_OF_TWIN));
         if (notes->claims == TALLY_CLAIMS_OF_TWIN) {
             fleet->twin_ms = gs_fleet_now(fleet);
             gs_fleet_set_trouble(fleet, GS_TROUBLE_TWIN, true);

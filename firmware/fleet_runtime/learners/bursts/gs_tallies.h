@@ -8,7 +8,7 @@
 #include "../network/gs_learner_network.h"
 
 /* The marks of a tally. Firmware before release 0.11.0 passes them on without looking at them. */
-enum { GS_TALLY_INHERITED = 1, GS_TALLY_FORGOTTEN };
+enum { GS_TALLY_INHERITED = 1, GS_TALLY_FORGOTTEN, GS_TALLY_REISSUED };
 
 /* As it lies in memory, in flash and in messages. */
 typedef struct {
@@ -41,7 +41,8 @@ typedef struct {
 typedef struct {
     uint32_t newest;    /* This board's samples with greater numbers are not yet in its tally. */
     uint16_t withdrawn; /* samples that the result has learned from; a start counts them again from the flash */
-    uint16_t claims;    /* how often another flash has replaced this board's own tally */
+    uint8_t claims;     /* how often another flash has replaced this board's own tally */
+    bool is_named;      /* The log has said that the class may be lost, and every result since has left it at risk. */
 } gs_class_notes_t;
 
 typedef struct {
@@ -117,6 +118,9 @@ void gs_tallies_publish(gs_tallies_t *tallies);
 
 /* Whether the draft's class has room for a tally of this board. */
 bool gs_tallies_has_room(const gs_tallies_t *tallies);
+
+/* Whether every class has room for a tally of a board. */
+bool gs_tallies_have_room_for(const gs_tallies_t *tallies, uint16_t board);
 
 /* Put the draft into the table if it wins, after writing it to the flash if `stores`. Returns whether it won. */
 bool gs_tallies_accept(gs_tallies_t *tallies, bool stores);

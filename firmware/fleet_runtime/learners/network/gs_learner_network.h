@@ -13,7 +13,8 @@ enum {
     GS_RECORD_BURSTS,
     GS_RECORD_ORDER,
     GS_RECORD_OUTLINE,
-    GS_RECORD_CORRECTIONS
+    GS_RECORD_CORRECTIONS,
+    GS_RECORD_REQUESTS = 40
 };
 
 /* The values of gs_fleet_t.stage. The last two score the weights: after a round, and for the owner. */

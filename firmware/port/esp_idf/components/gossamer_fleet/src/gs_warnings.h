@@ -2,8 +2,6 @@
 #ifndef GS_WARNINGS_H
 #define GS_WARNINGS_H
 
-#include <string.h>
-
 #include "gs_heap.h"
 #include "gs_os.h"
 
@@ -40,14 +38,6 @@ typedef struct {
     uint32_t spoiled; /* These ended a window that has a gap. */
 } gs_reading_counts_t;
 
-static bool gs_is_read_late; /* In the last period, that spoiled many windows. */
-
-/* Whether a message of the runtime blames the sensor for gaps whose true cause has been reported. */
-static inline bool gs_is_misleading(const char *text)
-{
-    return gs_is_read_late && strstr(text, "or full of gaps");
-}
-
 /* Count a reading, and warn when gaps begin to spoil many windows. A sensor that gives nothing has its own message. */
 static inline void gs_warn_of_gaps(const gs_fleet_config_t *form, bool is_read, bool is_late)
 {
@@ -63,11 +53,12 @@ static inline void gs_warn_of_gaps(const gs_fleet_config_t *form, bool is_read, 
         return;
     }
     const unsigned percent = (unsigned)(100 * counts.spoiled / counts.all);
-    gs_is_read_late = percent >= GS_WARN_LOST_PERCENT && counts.late > counts.missing;
+    const bool is_read_late = percent >= GS_WARN_LOST_PERCENT && counts.late > counts.missing;
+    gs_blame_late_reading(is_read_late);
     if (percent >= GS_WARN_LOST_PERCENT && counts.missing < counts.all && !has_warned) {
         has_warned = true;
         ESP_LOGW("gossamer", "%u %% of the signal's windows are lost, because %s", percent,
-                 gs_is_read_late
+                 is_read_late
                      ? "the sensor is read too late; write to the flash less often or in smaller pieces, make the "
                        "reading function quicker, or use a faster chip"
                      : "the reading function often returns false; set the sensor to at least the fleet's rate, and "
