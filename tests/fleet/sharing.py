@@ -108,13 +108,15 @@ class Guess(NamedTuple):
 
 
 class House:
-    """Hold the running program; `logs` has what each board said."""
+    """Hold the running program; `logs` has what each board said, and `runs` the same by its starts."""
 
     def __init__(self, folder: Path, learner: str = "examples", *, sanitize: bool = True) -> None:
         self._folder, self._image, self.learner = folder, folder / "image", learner
         program = _program(sanitize)
         self._process = subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.logs: dict[int, list[str]] = defaultdict(list)
+        self.runs: list[list[str]] = []
+        self._run_of: dict[int, list[str]] = {}
         self.draw = np.random.default_rng(5)
         self.fleet = self.build()
 
@@ -135,10 +137,14 @@ class House:
 
     def say(self, *words: object) -> list[str]:
         assert self._process.stdin is not None and self._process.stdout is not None
+        if words[0] == "on":
+            self.runs.append([])
+            self._run_of[int(str(words[1]))] = self.runs[-1]
         print(*words, file=self._process.stdin, flush=True)
         while (line := self._process.stdout.readline()).startswith("log "):
             _, board, text = line.rstrip().split(" ", 2)
             self.logs[int(board)].append(text)
+            self._run_of.get(int(board), []).append(text)
         assert line.endswith(".\n"), line
         return line[:-2].split()
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.fleet.health import assert_only_warns_of
 from tests.fleet.life import Life
 from tests.fleet.sharing import BURSTS, LEARNERS
 
@@ -15,6 +16,8 @@ pytestmark = pytest.mark.long
 def live(life: Life, steps: int) -> None:
     try:
         life.live(steps)
+        if life.house.learner in BURSTS:
+            assert_only_warns_of(life.house.runs, "")  # Such a life has reasons for any warning, but not for a flood.
     except AssertionError as error:
         error.add_note(f"{len(life.boards)} boards that reach {life.reach}, keep {life.keep}: {', '.join(life.story)}")
         raise

@@ -3,11 +3,13 @@
 import numpy as np
 import pytest
 
+from tests.fleet.health import assert_only_warns_of
 from tests.fleet.school import GivenSchool, School, table_of
 
 MARGIN = 10
 BOARDS = 4
 KEEP = 160
+WARNINGS = {}
 
 
 class Life:
@@ -146,7 +148,8 @@ class Life:
             if self.school.taught_classes():
                 percents = [self.school.percent(board) for board in self.school.running()]
                 assert min(percents) >= self.school.forest_percent() - MARGIN, (percents, story)
-        assert not self.school.troubles() and not self.school.said("lack it"), story
+        assert not self.school.troubles(), story
+        assert_only_warns_of(self.school.house.runs, *(WARNINGS[event] for event in story if event in WARNINGS))
 
 
 def seeds(always, in_all):

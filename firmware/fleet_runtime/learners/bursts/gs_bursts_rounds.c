@@ -121,6 +121,7 @@ void gs_rounds_include_late_tallies(gs_fleet_t *fleet)
         maturity >= bursts->making.maturity) {
         bursts->making.maturity = maturity;
         bursts->making.digest = census->digest;
+        bursts->repeats = bursts->inputs.digest == census->digest ? bursts->repeats : 1; /* They are news. */
         bursts->inputs = gs_calls_inputs(bursts);
     }
 }
