@@ -1,5 +1,5 @@
 /* An application with 17 features. The keys 0 and 1 teach a sample of that class, w a wrong one, and u undoes a lesson.
-   The key ? logs the class of the wrong sample. */
+   The key f forgets board 2, and ? logs the class of the wrong sample. */
 #include "driver/usb_serial_jtag.h"
 #include "esp_log.h"
 #include "gossamer.h"
@@ -19,6 +19,8 @@ void app_main(void)
         }
         if (key == 'u') {
             (void)gossamer_undo();
+        } else if (key == 'f') {
+            (void)gossamer_forget(2);
         } else if (key != '?') {
             (void)gossamer_add(features, key != '0');
         } else if (gossamer_predict(features, &guess) == GOSSAMER_OK) {

@@ -148,6 +148,20 @@ def test_the_rows_of_a_table_are_no_corrections(lessons, expected, house):
     assert listed(house, 0) == [(number, 0, 1) for number in expected]
 
 
+def test_a_table_stays_whole_if_its_rows_have_to_wait_for_the_board(house):
+    teach_two_classes(house)
+    house.say("uptime", 0, 100_000)
+    for _ in range(2):
+        add(house, 0, 0, house.make(1))
+    house.run(200)
+    add(house, 0, 0, house.make(1))
+    house.say("uptime", 0, 102_200)  # The learning task has stood still, as it does while it erases flash.
+    for _ in range(6):
+        add(house, 0, 0, house.make(1))
+    house.run(2000)
+    assert listed(house, 0) == []
+
+
 def test_neither_a_right_answer_nor_a_new_class_is_corrected(house):
     teach_two_classes(house)
     for label, looks in (1, 1), (2, 2), (1, 0):
@@ -172,13 +186,14 @@ def test_a_board_says_that_a_burst_has_not_learned_its_correction(house):
     teach_two_classes(house, "train.lr=1e-4")
     features = house.make(0)
     label = 0 if house.show(0, features).likeliest else 1
-    add(house, 0, label, features)
+    for _ in range(2):  # One line names the class of both.
+        add(house, 0, label, features)
     house.run(5000)
     assert not any("correction" in line for line in house.logs[0])
     house.run(30_000)
     (line,) = (line for line in house.logs[0] if "correction" in line)
     assert NOT_LEARNED in line and ("1st class", "2nd class")[label] in line
-    assert listed(house, 0) == [(21, 1, 1)]
+    assert listed(house, 0) == [(21, 1, 1), (22, 1, 1)]
 
 
 def test_a_correction_is_never_held_out(house):

@@ -113,6 +113,20 @@ def test_one_forgotten_tally_removes_all_and_those_that_follow_it_nothing(house)
     assert house.samples(LAST)[0] == sorted(taught)
 
 
+@pytest.mark.parametrize("can_broadcast", [True, False])
+def test_lessons_that_never_reached_the_fleet_are_forgotten_too(house, can_broadcast):
+    if not can_broadcast:
+        house.build("model.teachers=1", "fleet.links=[[0, 1], [1, 2]]")
+        house.on(0, 1, LAST)
+    house.say("group", LAST, 1)
+    teach(house, LAST)
+    forget(house, 0, LAST)
+    house.run(MINUTE_MS)
+    house.say("group", LAST, 0)
+    house.run(3 * MINUTE_MS)
+    assert house.state(LAST).samples == 0
+
+
 def test_a_replacement_keeps_its_first_lessons_once_the_request_is_closed(house):
     crowd_out(house, [0, 1, 2, 3])
     forget(house, 1, LAST)

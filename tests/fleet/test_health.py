@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from gossamer.cli import main
 from gossamer.fleet import Line
 from gossamer.fleet.boards import Event
+from gossamer.record import read_run
 from tests.fleet.health import assert_only_warns_of, warnings_of
 from tests.fleet.school import School, table_of
 
@@ -72,19 +74,19 @@ def test_a_returning_board_does_not_take_teachers_with_similar_numbers_for_absen
         assert_only_warns_of(school.house.runs)
 
 
-def test_bursts_for_different_lessons_do_not_count_as_three_failures(tmp_path):
+@pytest.mark.parametrize("leaves_ms", [3000, 18_000])
+def test_bursts_for_different_lessons_do_not_count_as_three_failures(leaves_ms, tmp_path):
     """Each lesson comes during the burst for the one before, and a teacher leaves during the last."""
-    with School(tmp_path, table_of("digits"), 3) as school:
-        for board in range(3):
-            school.teach(board, school.pick(12))
-        for _ in range(4):
-            rounds = school.house.costs(0).rounds
-            while school.house.costs(0).rounds == rounds:
-                school.house.run(500)
-            school.teach(1, school.pick(12))
-            school.house.run(10_000)
+    with School(tmp_path, table_of("wine"), 4) as school:
+        school.house.say("tick", 100)
+        for board in range(4):
+            school.teach(board, school.pick(3))
+        for _ in range(6):
+            school.house.run(20_000)
+            school.teach(1, school.pick(1))
+        school.house.run(leaves_ms)
         school.stop(2)
-        school.house.run(150_000)
+        school.house.run(100_000)
         assert not school.said("could not merge")
 
 
@@ -105,3 +107,18 @@ def test_teachers_that_come_and_go_cause_no_warning(teachers, tmp_path):
             school.start(away)
         school.settle()
         assert_only_warns_of(school.house.runs)
+
+
+@pytest.mark.long
+def test_the_record_of_a_lone_teacher_has_no_warning(tmp_path):
+    (tmp_path / "traces").mkdir()
+    for name in "0", "test":
+        rows = "".join(f"-1.{n},low\n1.{n},high\n" for n in range(10))
+        (tmp_path / f"traces/{name}.csv").write_text("a,label\n" + rows)
+    (tmp_path / "fleet.toml").write_text(
+        'name = "lone"\n[model]\nbursts = true\n[fleet]\nclasses = ["low", "high"]\nfeatures = 1\nranges = [[-3, 3]]\n'
+        'traces = { test_file = "test.csv", untaught = 2 }'
+    )
+    assert main(["fleet", "try", str(tmp_path / "fleet.toml"), "-o", str(tmp_path / "run")]) == 0
+    run = read_run(tmp_path / "run")
+    assert run.rounds >= 16 and run.columns["present"].any(axis=0).all() and run.warnings == []

@@ -9,7 +9,6 @@ from tests.fleet.school import GivenSchool, School, table_of
 MARGIN = 10
 BOARDS = 4
 KEEP = 160
-WARNINGS = {}
 
 
 class Life:
@@ -149,7 +148,7 @@ class Life:
                 percents = [self.school.percent(board) for board in self.school.running()]
                 assert min(percents) >= self.school.forest_percent() - MARGIN, (percents, story)
         assert not self.school.troubles(), story
-        assert_only_warns_of(self.school.house.runs, *(WARNINGS[event] for event in story if event in WARNINGS))
+        assert_only_warns_of(self.school.house.runs)
 
 
 def seeds(always, in_all):

@@ -28,6 +28,7 @@ from tests.archives import unpack
 from tests.compatibility.releases import RELEASED, archive_of
 from tests.fleet.sensors import APP, KEY, notes_of, parts_of, write_fleet
 from tests.fleet.test_bursts_boards import MEANS
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -51,6 +52,7 @@ BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
 BEFORE_OUTLINES = "dfd4dec9"  # This is 0.11.1.
 BEFORE_SUBSTITUTES = "d831f449"  # This is 0.12.0.
 BEFORE_TURNS = "983c9448"  # This is 0.15.0.
+BEFORE_REQUESTS = "44e4f938"  # This is 0.20.0.
 
 
 @pytest.fixture(
@@ -339,6 +341,38 @@ def test_an_upgraded_board_carries_out_the_undo_of_an_older_one_from_outlines(co
     assert notes_of(air.boards[2].folder, Note.ABSENT)
     assert bool(notes_of(air.boards[1].folder, Note.ABSENT)) == (commit == BEFORE_SUBSTITUTES)
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
+
+
+def test_an_older_board_that_cannot_be_told_to_forget_is_named_and_keeps_its_later_lessons(tmp_path: Path) -> None:
+    def press(board: int, keys: bytes) -> list[str]:
+        for key in keys:
+            air.type_keys(air.boards[board], bytes([key]))
+        return [event.text for event in air.run(air.ms + 65_000) if event.kind == Line.TEXT]
+
+    app = Path(__file__).with_name("keyed_app.c")
+    older = build_released(BEFORE_REQUESTS, tmp_path, app)
+    file = write_fleet(tmp_path / "fleet", 20, (), boards=3)
+    file.write_text(file.read_text().replace('background = "quiet"', ""))
+    air = Mixed(older, {2}, file, tmp_path / "run", *MEANS, "model.teachers=1")
+    air.programs = build_board(app), older
+    with air:
+        air.wait(5)
+        press(0, b"00")
+        press(2, b"000111")
+        assert mentions(press(1, b"f"), "board 2 may keep some lessons", "older firmware")
+        assert air.heres[2].samples == 3
+        press(2, b"11")
+        air.old.clear()
+        air.restart(2)
+        air.wait(65)
+        assert air.heres[2].samples == 5
+        air.old.add(1)  # It passes on only the tallies, and must read the flash with the request.
+        air.restart(1)
+        air.fate = lambda frame: [] if {frame[4], frame[6]} == {0, 2} else [frame]
+        air.unheard.update({(0, 2), (2, 0)})
+        press(0, b"f")
+        assert [air.heres[board].samples for board in range(3)] == [2, 0, 0] and len(air.solutions()) == 1
+        assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
 
 
 def test_a_board_that_trains_harder_learns_with_one_of_0_12_0(tmp_path: Path) -> None:

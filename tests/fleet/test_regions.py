@@ -13,6 +13,7 @@ from gossamer.fleet.image import build_fleet_image
 from gossamer.spec import UNKNOWN
 from tests.builds import both_builds
 from tests.fleet.sharing import House
+from tests.fleet.test_bursts import TALLY_RECORD
 
 MODELS = {
     "bursts": "",
@@ -283,11 +284,15 @@ def test_a_full_store_says_once_how_to_remove_outdated_rows(site):
 
 
 def test_a_lesson_that_forget_has_missed_keeps_its_place(site):
+    """The board obeys its forgotten tally, and is taught again before its forgotten region comes."""
     site.begin()
     site.add(1, CELLAR)
     site.settle()
     site.say("group", 1, 1)
     site.say("forget", 2, 1)
+    site.run(100)
+    (tally,) = (record.data for record in site.records(2) if record.kind == TALLY_RECORD and record.data[9] == 2)
+    site.say("inject", 1, (b"\3\0" + tally).hex())
     site.add(1, ATTIC, label=1)
     site.settle()
     site.say("group", 1, 0)
