@@ -1,4 +1,5 @@
 /* What becomes of the lessons of a board that is replaced or forgotten (SPEC.md 16.9). */
+#include "../../regions/gs_regions.h"
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 
@@ -113,6 +114,9 @@ static void heirs_obey_forgetting(gs_fleet_t *fleet)
     }
     if (gs_keep_remove_aside(&fleet->keep) != GS_OK) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
+    }
+    if (fleet->regions) { /* The next lesson would hide that the store has shrunk. */
+        gs_regions_review(fleet);
     }
     gs_requests_close(fleet, fleet->id);
 }
