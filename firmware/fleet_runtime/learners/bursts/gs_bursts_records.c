@@ -82,6 +82,8 @@ void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, s
         memcpy(&bursts->corrections.stored, data, len);
     } else if (kind == GS_RECORD_SPACING && len == sizeof bursts->spacing.stored) {
         memcpy(&bursts->spacing.stored, data, len);
+    } else if (kind == GS_RECORD_REQUESTS && len == sizeof bursts->requests.stored) {
+        memcpy(&bursts->requests.stored, data, len);
     }
 }
 
@@ -96,6 +98,9 @@ bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t
     }
     if (kind == GS_RECORD_SPACING) {
         return len == sizeof bursts->spacing.stored && memcmp(&bursts->spacing.stored, data, len) == 0;
+    }
+    if (kind == GS_RECORD_REQUESTS) {
+        return len == sizeof bursts->requests.stored && memcmp(&bursts->requests.stored, data, len) == 0;
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);
