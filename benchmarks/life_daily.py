@@ -32,6 +32,7 @@ def _at_once(setting: Setting, project: Project, shares: Mapping[int, Rows], is_
             "seconds": max(boards.results_s(), default=np.nan) - taught_s,
             "airtime": _airtime_s(boards),
             "erases": max(erases.total() for erases in boards.erases()),
+            "messages": len(boards.logged),
         }
 
 
@@ -91,6 +92,7 @@ def labeller(setting: Setting) -> Figures:
             "bursts an hour": sum(at_s > half_s for at_s in boards.results_s()) / hours,
             "airtime an hour": (_airtime_s(boards) - airtime_s) / hours,
             "years of flash": boards.flash_years(erases, half_s),
+            "messages": len(boards.logged),
         }
 
 
@@ -114,6 +116,7 @@ def _singles(setting: Setting, project: Project) -> Figures:
             "bursts": len(boards.results_s()),
             "channel": 100 * _airtime_s(boards) / boards.now_s,
             "erases": max(erases.total() for erases in boards.erases()),
+            "messages": len(boards.logged),
         }
     together = _at_once(setting, project, {board: rows.at(taught_on == board) for board in range(SINGLE_BOARDS)})
     return figures | {"at once": together["right"], "behind": together["right"] - figures["right"]}

@@ -24,7 +24,7 @@ from gossamer._new.tables.writing import write_table
 from gossamer._util.flash_chip import SECTOR_ERASES_MAX
 from gossamer.cli import main
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import image_of
+from gossamer.fleet import Line, image_of
 from gossamer.fleet._numbers import derived_ids
 from gossamer.fleet.boards import STEP_MS, build_board
 from gossamer.fleet.folder import JOURNAL
@@ -113,6 +113,7 @@ class Boards:
     def __init__(self, project: Project, teachers: int, seed: int, work: Path) -> None:
         count = teachers + 1
         self.project = project
+        self.logged: list[str] = []  # The runtime's messages, of which a healthy fleet has none.
         self.air = ScriptedAir.over_esp_now(
             project.fleet, project.image, count, work, derived_ids(count * (seed + 1))[-count:]
         )
@@ -129,8 +130,8 @@ class Boards:
 
     def wait(self, seconds: float) -> None:
         """Let time pass."""
-        for _ in self.air.run(self.air.ms + round(1000 * seconds)):
-            pass
+        events = self.air.run(self.air.ms + round(1000 * seconds))
+        self.logged += (event.text for event in events if event.kind == Line.TEXT and "gossamer: " in event.text)
 
     def switch(self, board: int, is_on: bool) -> None:
         """Give a board power, or cut it."""

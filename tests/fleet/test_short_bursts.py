@@ -63,8 +63,8 @@ def test_a_burst_follows_a_table_soon_and_is_longer_only_for_the_turns_that_teac
         seconds, rounds, period_ms = burst_of(school, teachers, 900 // teachers)
         fleet = school.house.fleet
     planned = burst_length(fleet, air_ms(fleet), 900, teachers)
-    assert (rounds, 20 * period_ms) == planned[1:] and 5 <= seconds - planned.duration_ms / 1000 < 8
-    assert options or (seconds < 33 and rounds == 6 * 20 if teachers == 3 else rounds == 8 * 20)
+    assert (rounds, 20 * period_ms) == planned[1:] and 4 <= seconds - planned.duration_ms / 1000 < 7
+    assert options or (seconds < 31 and rounds == 6 * 20 if teachers == 3 else rounds == 8 * 20)
 
 
 def test_single_lessons_share_one_burst_whose_result_comes_within_30_s(tmp_path):
@@ -76,7 +76,7 @@ def test_single_lessons_share_one_burst_whose_result_comes_within_30_s(tmp_path)
             school.house.run(5000)
             school.teach(1, school.pick(1))
         assert school.house.costs(0).rounds == rounds
-        assert 8 + 2 + 18 <= 0.5 + seconds_to_result(school.house, 0) < 30
+        assert 8 + 2 + 17 <= 0.5 + seconds_to_result(school.house, 0) < 30
 
 
 @pytest.mark.parametrize("slow", [[0, 1, 2], [2]], ids=["all", "one"])

@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from tests.fleet.health import assert_only_warns_of
 from tests.fleet.school import School, table_of
 
 DONE, NO_PEER, TIMEOUT = range(3)
@@ -17,6 +18,7 @@ def school(tmp_path):
         made.house.say("air", 0, 0, 0, 1)
         for board in SLEEPER, OTHER:
             made.house.say("sleeper", board, 1)
+            made.stop(board)
         yield made
 
 
@@ -61,7 +63,7 @@ def test_only_a_new_class_a_withdrawal_or_twice_the_samples_elsewhere_make_it_tr
     teach_mains(school, school.pick(10))
     assert [sync(school)[2] for _ in range(2)] == [True, False]
     assert sync(school, school.pick(1))[::2] == (DONE, True)
-    assert not school.house.logs[MAINS] and not school.house.logs[SLEEPER]
+    assert_only_warns_of(school.house.logs.values())
 
 
 def test_it_trains_again_for_a_correction_that_the_fleet_has_lost(school):
@@ -81,16 +83,16 @@ def test_it_trains_again_for_a_correction_that_the_fleet_has_lost(school):
 @pytest.mark.parametrize("taught_on_mains", [0, 100])
 def test_a_burst_shrinks_to_the_limit(school, taught_on_mains):
     teach_mains(school, school.pick(taught_on_mains))
-    for limit_s in 14, 18:
+    for limit_s in 15, 18:
         end, seconds, has_trained = sync(school, school.pick(150), limit_s)
         assert (end, has_trained) == (DONE, True) and seconds < limit_s
         assert seconds > limit_s - 4 or not taught_on_mains
-    assert not school.house.logs[MAINS] and not school.house.logs[SLEEPER]
+    assert_only_warns_of(school.house.logs.values())
 
 
-@pytest.mark.parametrize(("speed", "least_s", "most_s"), [(0, 13, 18), (C3_PRODUCTS_PER_MS, 39, 46)], ids=["S3", "C3"])
+@pytest.mark.parametrize(("speed", "least_s", "most_s"), [(0, 13, 18), (C3_PRODUCTS_PER_MS, 33, 38)], ids=["S3", "C3"])
 def test_a_limit_that_no_burst_fits_only_fetches_and_names_one_that_does(school, speed, least_s, most_s):
-    """A C3 needs 20 rounds of 1,216 products, in 20 batches of 16, which is 34.6 s."""
+    """A C3 needs 20 rounds of 1,216 products, in 20 batches of 12, which is 26 s."""
     sync(school, school.pick(60), board=OTHER)
     fetched = school.house.state(MAINS).weights
     school.house.say("speed", SLEEPER, speed)

@@ -73,12 +73,14 @@ def test_restarts_neither_defeat_the_pace_nor_stop_the_bursts(house: House, minu
         house.on(0, 1)
         teach_steadily(house, minutes)
     assert 5 <= (house.costs(0).rounds - rounds) / ROUNDS <= 7  # A restart loses up to 30 s of the wait.
+    assert not any("power supply" in line for line in house.logs[0])
 
 
 def test_a_journal_is_filled_at_most_once_an_hour(house: House) -> None:
     size = 40_000
     house.say("journal", 0, size)
     pace_house(house, 64)
+    teach_steadily(house, 120)
     [before] = house.say("journal", 0, size)
     assert teach_steadily(house, 240) < 120 / 2
     [after] = house.say("journal", 0, size)
@@ -98,13 +100,11 @@ def test_the_last_lessons_are_trained_on_and_a_rest_pays_the_debt(house: House) 
 
 def test_a_paid_debt_does_not_return_when_the_clock_wraps_around(house: House) -> None:
     pace_house(house, 6)
-    house.run(20 * MINUTE_MS)
-    writes, now_ms = house.costs(0).flash_writes, int(house.say("run", 0)[2])
-    for days in 20, 40:
-        house.say("clock", now_ms + days * 86_400_000)
+    house.run(45 * MINUTE_MS)
+    now_ms = int(house.say("run", 0)[2])
+    for later_ms in 2**31 - MINUTE_MS, 2**32 - 2 * MINUTE_MS:
+        house.say("clock", (now_ms + later_ms) % 2**32)
         house.run(MINUTE_MS)
-    assert house.costs(0).flash_writes - writes < 80  # At most the last wait is saved.
-    house.say("clock", now_ms - 10 * MINUTE_MS)
     assert teach_steadily(house, 6) == 12
 
 

@@ -175,6 +175,12 @@ void gs_around_note_visitor(gs_around_t *around, uint16_t id, bool is_visitor)
     }
 }
 
+bool gs_around_is_visitor_away(const gs_around_t *around, uint16_t id)
+{
+    const gs_other_t *other = find(around, id);
+    return other && other->is_visitor && !other->is_here;
+}
+
 void gs_around_lose_silent_visitors(gs_around_t *around, uint32_t now_ms, uint32_t silent_ms)
 {
     for (gs_other_t *other = around->others; other < around->others + around->count; ++other) {

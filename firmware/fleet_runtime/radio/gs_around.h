@@ -57,6 +57,7 @@ void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent
 /* Note whether a board's greeting is that of a visitor, whose radio is usually off. All other boards are hosts. */
 void gs_around_note_visitor(gs_around_t *around, uint16_t id, bool is_visitor);
 void gs_around_lose_silent_visitors(gs_around_t *around, uint32_t now_ms, uint32_t silent_ms);
+bool gs_around_is_visitor_away(const gs_around_t *around, uint16_t id);
 uint32_t gs_around_count_hosts(const gs_around_t *around);
 
 /* Write the neighbours of board `own`, ascending, `most` at most; returns how many. Up to GS_AROUND_ALL boards are all

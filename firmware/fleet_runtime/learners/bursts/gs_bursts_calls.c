@@ -126,13 +126,16 @@ void gs_calls_consider_calling(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_call_t *call = &bursts->call;
     const bool is_calm = calls_is_calm(fleet);
-    if (!calls_is_wanted(fleet)) {
+    const bool is_wanted = calls_is_wanted(fleet);
+    /* A board that has to wait for the pace has come to rest too, so its restarts are no sign of a fault. */
+    if (is_calm && !gs_bursts_is_member(bursts) && bursts->stored.unfinished > 0 &&
+        (!is_wanted || !calls_may_call(fleet))) {
+        gs_bursts_record_t record = bursts->stored;
+        record.unfinished = 0;
+        gs_bursts_store(fleet, &record);
+    }
+    if (!is_wanted) {
         bursts->content_ms = gs_fleet_now(fleet);
-        if (is_calm && !gs_bursts_is_member(bursts) && bursts->stored.unfinished > 0) {
-            gs_bursts_record_t record = bursts->stored;
-            record.unfinished = 0;
-            gs_bursts_store(fleet, &record);
-        }
         return;
     }
     /* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. */

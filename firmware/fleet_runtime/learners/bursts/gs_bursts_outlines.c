@@ -9,6 +9,7 @@
 #define OUTLINES_PROBES_PER_DOUBLING 8u /* of the pause */
 #define OUTLINES_DOUBLINGS_MAX 9u       /* Then a probe comes every 13 minutes. */
 #define OUTLINES_PAUSE_MS 1500u         /* between two requests, and after news, of which more may be coming */
+#define OUTLINES_VISIT_PAUSE_MS 500u    /* likewise for a visitor, whose burst waits for them */
 #define OUTLINES_TRIES 4u
 #define OUTLINES_ITEMS_MAX 20u      /* in a request, which then fits one ESP-NOW packet */
 #define OUTLINES_ANSWERS 3u         /* messages in answer to one request */
@@ -291,8 +292,9 @@ void gs_outlines_work(gs_fleet_t *fleet)
         }
         (void)outlines_survey(fleet);
     }
-    const bool is_calm = bursts->call.is_on || gs_fleet_since(fleet, bursts->news_ms) >= OUTLINES_PAUSE_MS;
-    const uint32_t pause_ms = gs_gossip_stretch(fleet->gossip, OUTLINES_PAUSE_MS);
+    const uint32_t least_ms = fleet->visit.is_on && !bursts->call.is_on ? OUTLINES_VISIT_PAUSE_MS : OUTLINES_PAUSE_MS;
+    const bool is_calm = bursts->call.is_on || gs_fleet_since(fleet, bursts->news_ms) >= least_ms;
+    const uint32_t pause_ms = gs_gossip_stretch(fleet->gossip, least_ms);
     if (!is_calm || outlines_are_in_use(fleet) || gs_fleet_since(fleet, outlines->asked_ms) < pause_ms) {
         return;
     }

@@ -54,6 +54,12 @@ static gs_route_t *routes_find_place(gs_routes_t *routes, uint32_t burst)
     return oldest;
 }
 
+/* A visitor that has left is not counted on, and not passed on. Otherwise the next burst would be planned for it. */
+static bool routes_has_left(const gs_fleet_t *fleet, const gs_route_t *route)
+{
+    return route->hops == 1 && gs_around_is_visitor_away(&fleet->around, route->teacher);
+}
+
 /* Among ways of equal length, all boards prefer the same one, so that few have to repeat. */
 static bool routes_is_better(const gs_route_t *route, uint32_t burst, uint16_t via, uint32_t hops)
 {
@@ -249,7 +255,7 @@ size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
     }
     for (uint32_t i = 0; i < routes->count && len < GS_ROUTES_GREETING_BYTES; ++i) {
         const gs_route_t *route = &routes->each[routes->next_listed++ % routes->count];
-        if (route->burst == bursts->call.number && route->teacher != GS_EVERYBODY) {
+        if (route->burst == bursts->call.number && route->teacher != GS_EVERYBODY && !routes_has_left(fleet, route)) {
             const bool needs = bursts->samples > 0 || routes_count_askers(fleet, route) > 0;
             const bool asks = may_ask && needs && routes_is_distant(fleet, route);
             len += routes_write_item(out + len, route->teacher, route->hops, asks ? routes_tag_of(route->via) : 0);
@@ -358,7 +364,8 @@ uint32_t gs_routes_farthest(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     uint32_t hops = 1;
     for (const gs_route_t *route = bursts->routes.each; route < bursts->routes.each + bursts->routes.count; ++route) {
-        if (route->hops > hops && routes_is_to_teacher(bursts, route) && routes_is_distant(fleet, route)) {
+        if (route->hops > hops && routes_is_to_teacher(bursts, route) && !routes_has_left(fleet, route) &&
+            routes_is_distant(fleet, route)) {
             hops = route->hops;
         }
     }
