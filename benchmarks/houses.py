@@ -41,7 +41,7 @@ from gossamer.spec.constants import BurstEvent, Note
 
 YEAR_S = 365 * 86_400
 STEADY_S = 30  # A program gives each teacher a label at this interval.
-RESTART_S = 570
+PACED_S = 3600  # At this interval on each teacher, each lesson gets its own burst, even with a journal.
 SETTLE_S = 600  # So long after its last lesson, a fleet counts as idle.
 
 
@@ -361,7 +361,7 @@ def wrong_labels(setting: Setting) -> Iterator[str]:
     """With 10 % random labels, 300 bursts cost at most 5 points beside the same lessons in quick succession."""
     for learner in setting.learners:
         outcomes = []
-        for every_s in 1, STEADY_S:
+        for every_s in 1, PACED_S:
             results = [_learn_noisily(setting, learner, draw, every_s) for draw in range(setting.draws)]
             percent, bursts = np.mean(results, axis=0)
             outcomes.append(f"{percent:.1f} % after {bursts:.0f} bursts")
@@ -369,20 +369,13 @@ def wrong_labels(setting: Setting) -> Iterator[str]:
 
 
 def _learn_noisily(setting: Setting, learner: str, draw: int, every_s: int) -> tuple[float, int]:
-    """Return the untaught board's accuracy, and the bursts. Restarts end the spacing, or 300 bursts would take days."""
+    """Return the untaught board's accuracy, and the bursts."""
     made = _steady(setting, draw, 0.1, every_s, setting.labels)
     made.test(made.last_s + 120, [3])
     end_s = made.steps[-1].at_s + 10
     with open_house(made, learner, setting.overrides) as house:
         house.air.radio = None  # Only the number of bursts matters here, so frames and erases take no time.
         house.air.is_timed = False
-        for at_s in range(RESTART_S, made.last_s, RESTART_S):
-            house.run_until(at_s)
-            for board in house.air.boards:
-                house.air.stop(board)
-            house.air.write_scripts([step._replace(at_s=step.at_s - at_s) for step in made.steps if step.at_s > at_s])
-            for board in house.air.boards:
-                house.air.start(board)
         house.run_until(end_s)
         return house.percent()[3][0], len(house.burst_times_s(BurstEvent.FINISHED)[0])
 
@@ -401,7 +394,7 @@ def main() -> None:
     parser.add_argument("--houses", type=int, default=200)
     parser.add_argument("--draws", type=int, default=3)
     parser.add_argument("--hours", type=int, default=8, help="of flash-life")
-    parser.add_argument("--labels", type=int, default=430, help="per teacher in wrong-labels, for about 300 bursts")
+    parser.add_argument("--labels", type=int, default=100, help="per teacher in wrong-labels, for about 300 bursts")
     parser.add_argument("--learners", nargs="+", choices=LEARNERS, default=["means", "hidden"], help="of some cases")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
     parser.add_argument("--features", type=Path, help="a folder that keeps the features between runs")

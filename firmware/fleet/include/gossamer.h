@@ -78,7 +78,7 @@ typedef enum {
 typedef enum {
     GOSSAMER_SYNC_DONE,    /* a board that stays on has the same state, which includes this board's lessons */
     GOSSAMER_SYNC_NO_PEER, /* no such board has answered within about 3 s, or it has fallen silent */
-    GOSSAMER_SYNC_TIMEOUT, /* the time limit came first; the lessons are kept, and the next call tries again */
+    GOSSAMER_SYNC_TIMEOUT, /* the time limit is too short; the lessons are kept, and the next call tries again */
     GOSSAMER_SYNC_FAILED,  /* the board cannot sync, or may not share its lessons now; the log says why */
 } gossamer_sync_t;
 
@@ -169,8 +169,9 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
 gossamer_err_t gossamer_flush(void);
 
 /* With `keeps_radio_off`: start the radio, exchange news with a board that stays on, learn any new lessons, and stop the
-   radio again. This takes about a second without lessons, and a whole burst with them, so allow a few minutes. It ends
-   with the first step of learning after `limit_ms`. A deep sleep may follow at once. Do not call it in a callback.
+   radio again. This takes about a second without lessons, and a burst with them, which shrinks to fit `limit_ms`. If
+   none fits, the call only fetches, and logs the limit that it needs. It ends with the first step of learning after the
+   limit at the latest. A deep sleep may follow at once. Do not call it in a callback.
    If your own Wi-Fi runs, it needs a station, and stays on with its mode and channel, so only boards on that channel are
    found. The call takes ESP-NOW's callbacks. A stopped driver is used on the fleet's channel, and stopped again. */
 gossamer_sync_t gossamer_sync(uint32_t limit_ms);

@@ -131,7 +131,7 @@ class GossamerClass
     void keepRadioOff();
 
     // Start the radio, exchange news with a board that stays on, learn any new lessons, and leave Wi-Fi as it was. This takes
-    // about a second without lessons, and a whole burst with them. A deep sleep may follow at once.
+    // about a second without lessons, and a burst with them, which shrinks to fit the limit. A deep sleep may follow at once.
     GossamerSync sync(uint32_t limit_ms = 300000);
 
     // Receive the ESP-NOW packets of other programs; use this instead of esp_now_register_recv_cb(). The Wi-Fi task calls
