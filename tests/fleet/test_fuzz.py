@@ -1,4 +1,4 @@
-"""Boards survive greetings, broadcasts, frames of outputs and records in flash that have valid checks, but any contents."""
+"""Boards survive messages, frames of outputs and records in flash that have valid checks, but any contents."""
 
 from __future__ import annotations
 
