@@ -37,7 +37,7 @@ from tables import chosen_tables, print_means, table_parser
 from gossamer import cli
 from gossamer.experiment import RadioSection, load_fleet
 from gossamer.timing import Currents
-from tests.arduino.boards import C3, S3, Board
+from tests.arduino.boards import C3, DEFAULT_SCHEME, S3, Board
 from tests.arduino.building import build
 from tests.arduino.fleets import WAKE
 from tests.arduino.room import Room
@@ -105,7 +105,8 @@ class Home:
 
     def plug(self, chip: str = "S3") -> Board:
         """Add a board, which sleeps. The room's seed decides its number."""
-        board = self.room.plug(_program(self._file, chip), mac=self.room.random.getrandbits(40), **CHIPS[chip])
+        mac = self.room.random.getrandbits(40)
+        board = self.room.plug(_program(self._file, chip), DEFAULT_SCHEME, mac=mac, **CHIPS[chip])
         board.do("sleep")
         return board
 
