@@ -9,6 +9,7 @@ from tests.fleet.school import GivenSchool, School, table_of
 MARGIN = 10
 BOARDS = 4
 KEEP = 160
+CORRECTING = {"correct", "correct_once", "learn_elsewhere"}  # Later bursts can wear a correction away.
 
 
 class Life:
@@ -148,7 +149,8 @@ class Life:
                 percents = [self.school.percent(board) for board in self.school.running()]
                 assert min(percents) >= self.school.forest_percent() - MARGIN, (percents, story)
         assert not self.school.troubles(), story
-        assert_only_warns_of(self.school.house.runs)
+        expected = ["is no longer obeyed"] if CORRECTING.intersection(story) else []
+        assert_only_warns_of(self.school.house.runs, *expected)
 
 
 def seeds(always, in_all):
