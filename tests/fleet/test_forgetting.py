@@ -101,6 +101,7 @@ def test_one_forgotten_tally_removes_all_and_those_that_follow_it_nothing(house)
     """Older firmware passes on only the tallies, and each may come at another time."""
     crowd_out(house, [0, 1])
     house.say("group", LAST, 1)
+    teach(house, LAST, [2, 3])  # The asked board does not know these versions.
     forget(house, 1, LAST)
     first, second = (one.data for one in house.records(1) if one.kind == TALLY_RECORD and one.data[9] == 2)
     house.say("inject", LAST, (b"\3\0" + first).hex())
@@ -113,11 +114,10 @@ def test_one_forgotten_tally_removes_all_and_those_that_follow_it_nothing(house)
     assert house.samples(LAST)[0] == sorted(taught)
 
 
-@pytest.mark.parametrize("can_broadcast", [True, False])
-def test_lessons_that_never_reached_the_fleet_are_forgotten_too(house, can_broadcast):
-    if not can_broadcast:
-        house.build("model.teachers=1", "fleet.links=[[0, 1], [1, 2]]")
-        house.on(0, 1, LAST)
+@pytest.mark.parametrize("option", ["link.mtu_bytes=200", "fleet.links=[[0, 1], [1, 2]]"])
+def test_lessons_that_never_reached_the_fleet_are_forgotten_too(house, option):
+    house.build("model.teachers=1", option)
+    house.on(0, 1, LAST)
     house.say("group", LAST, 1)
     teach(house, LAST)
     forget(house, 0, LAST)
