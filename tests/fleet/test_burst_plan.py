@@ -210,7 +210,7 @@ def test_what_an_experiment_states_stays():
 def test_boards_train_hard_from_65_samples_on_and_longer_from_given_weights():
     write_project([3] * 2)
     fleet = load_fleet("fleet.toml")
-    assert [effort(fleet, 500, samples, 3)[:2] for samples in (64, 65)] == [(20, 1), (50, 1)]
+    assert [effort(fleet, 500, samples, 2)[:2] for samples in (64, 65)] == [(20, 1), (50, 1)]
     given = naming_weights(fleet)
     assert [burst_length(one, 30, 10, 2).all_rounds for one in (fleet, given)] == [20, 100]  # 266 samples make five.
 

@@ -71,7 +71,7 @@ def test_frames_are_passed_on_along_links_and_nowhere_else(house: House) -> None
 def test_a_burst_is_repeated_if_an_outage_kept_its_weights_apart(house: House) -> None:
     house.on(0, 1)
     teach_halves(house, 0, 1)
-    house.run(13_000)
+    house.run(9500)
     assert 0 < house.costs(0).rounds < 4
     house.say("group", 1, 1)
     house.run(17_000)
@@ -129,7 +129,7 @@ def test_a_newcomer_gets_the_last_result_while_its_teachers_are_in_the_next_burs
     assert house.state(2).weights == before
 
 
-@pytest.mark.parametrize(("after_ms", "bursts"), [(14_000, 1), (24_000, 2)])
+@pytest.mark.parametrize(("after_ms", "bursts"), [(10_000, 1), (20_000, 2)])
 def test_another_boards_tally_repeats_a_burst_only_if_it_comes_in_the_second_half(
     house: House, after_ms: int, bursts: int
 ) -> None:

@@ -256,9 +256,9 @@ def test_the_build_warns_of_too_many_teachers(house, boards, options, words):
 
 
 def test_the_predicted_burst_has_the_airtime_of_three_teachers_and_eight_turns_for_each(house):
-    assert burst_length(house.fleet, 50, 48, 12)[1:] == (40, 20_000)
-    assert burst_length(house.fleet, 50, 1500, 64)[1:] == (240, 20 * 12 * 3 * 50)
-    assert [burst_length(house.fleet, 300, 1500, teachers).all_rounds for teachers in (24, 25)] == [2 * 20, 4 * 20]
+    assert burst_length(house.fleet, 50, 48, 12)[1:] == (40, 18_000)
+    assert burst_length(house.fleet, 50, 1500, 64)[1:] == (240, 20 * 12 * 3 * 31)  # A broadcast takes 61 %.
+    assert [burst_length(house.fleet, 300, 1500, teachers).all_rounds for teachers in (36, 37)] == [3 * 20, 6 * 20]
     assert speakers(house.build("model.burst_rounds=10"), 64) == 7
     assert [speakers(house.build("policy.name=dpsgd"), teachers) for teachers in (5, 6)] == [5, 3]
 
@@ -312,7 +312,7 @@ def test_a_rule_broadcasts_each_message_once_unless_it_tells_its_peers_apart(nam
 @pytest.mark.long(after=1)
 @pytest.mark.parametrize(("teachers", "rounds"), [(12, 20), (13, 60)])
 def test_a_burst_with_long_rounds_grows_if_a_teacher_would_get_fewer_than_four_turns(house, teachers, rounds):
-    assert 925 < 3 * air_ms(house.build("model.layers=[12, 270, 4]")) <= 3700 / 3
+    assert 925 < 3 * 0.615 * air_ms(house.build("model.layers=[12, 240, 4]", "policy.bits=16")) <= 3700 / 3
     start(house, teachers)
     teach(house, 0, count=35)
     house.run(100_000)

@@ -152,3 +152,16 @@ def test_the_classes_of_a_lost_teacher_do_not_fade(house: House) -> None:
     house.say("off", 1)
     weight_norms(house, 60)
     assert known(house, 0) == set(CLASSES)
+
+
+def test_steady_labels_that_contradict_each_other_are_reported_three_times_until_they_pause(house: House) -> None:
+    house.say("checkpoints", 64)
+    house.build("train.lr=1e-9")  # No correction can be learned.
+    house.on(0)
+    teach(house, 0, CLASSES, 5)
+    for reports in 3, 6:
+        house.run(11 * MINUTE_MS)
+        for number in range(24):
+            house.say("add", 0, number % 4, house.make(number // 4).hex())
+            house.run(MINUTE_MS)
+        assert sum("a correction" in line for line in house.logs[0]) == reports

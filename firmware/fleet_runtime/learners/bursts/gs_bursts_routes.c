@@ -226,14 +226,20 @@ static size_t routes_write_older(gs_fleet_t *fleet, uint8_t *out)
     return len;
 }
 
-/* A request names its board's predecessors, since older firmware would apply its tag to a route to the board itself. */
+/* An item has a request's board xor this, since older firmware would apply the tag to a route to the board itself. It also
+   keeps a word that is wrong in any part from naming a board of the fleet. */
+static uint16_t routes_request_mask(uint32_t step)
+{
+    return (uint16_t)(step * GS_GOLDEN_RATIO >> 16);
+}
+
 static size_t routes_write_requests(gs_fleet_t *fleet, uint8_t *out)
 {
     gs_request_t listed[GS_REQUESTS_LISTED_MAX];
     const uint32_t count = gs_requests_list(fleet, listed);
     size_t len = 0;
     for (uint32_t i = 0; i < count; ++i) {
-        len += routes_write_item(out + len, gs_heirs_predecessors_of(listed[i].board), ROUTES_REQUEST,
+        len += routes_write_item(out + len, listed[i].board ^ routes_request_mask(listed[i].step), ROUTES_REQUEST,
                                  listed[i].step - 1u);
     }
     return len;
@@ -298,7 +304,7 @@ void gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         if (at == ROUTES_HEAD_BYTES) {
             takes_requests = number > GS_NODE_ID_MAX && tag == ROUTES_TAKES_REQUESTS;
         } else if ((word & ROUTES_HOPS_MASK) == ROUTES_REQUEST) {
-            gs_requests_hear(fleet, (gs_request_t){gs_heirs_predecessors_of(number), (uint16_t)(tag + 1)});
+            gs_requests_hear(fleet, (gs_request_t){number ^ routes_request_mask(tag + 1), (uint16_t)(tag + 1)});
         }
     }
     gs_requests_meet(fleet, from, takes_requests);

@@ -6,6 +6,8 @@
 #define CORRECTIONS_FRESH_PRESSURE 0.5f
 #define CORRECTIONS_OLD_PRESSURE 0.2f /* It is less, so that another board's newer label for the same row wins. */
 #define CORRECTIONS_FAILURES_MAX 3u
+#define CORRECTIONS_REPORTS_MAX 3u     /* Where classes overlap, steady lessons would flood the log. */
+#define CORRECTIONS_SESSION_MS 600000u /* After such a pause, failures are reported again. */
 
 static gs_corrections_t *corrections_of(const gs_fleet_t *fleet)
 {
@@ -191,6 +193,9 @@ static bool corrections_is_in_table(gs_fleet_t *fleet, const gs_wish_t *wish)
     } else if (wish->lesson != corrections->lesson) {
         ++corrections->run_lessons;
     }
+    if (gs_fleet_since(fleet, corrections->taught_ms) >= CORRECTIONS_SESSION_MS) {
+        corrections->reports = 0;
+    }
     corrections->lesson = wish->lesson;
     corrections->taught_ms = gs_fleet_now(fleet);
     return corrections->run_lessons > GS_CORRECTIONS_RUN_MAX;
@@ -281,7 +286,7 @@ void gs_corrections_see_result(gs_fleet_t *fleet, bool has_finished)
    probably contradicted by another board. */
 static void corrections_judge(gs_fleet_t *fleet)
 {
-    const gs_corrections_t *corrections = corrections_of(fleet);
+    gs_corrections_t *corrections = corrections_of(fleet);
     gs_correction_list_t list = corrections->stored;
     uint8_t named[GS_CLASS_SET_BYTES] = {0};
     for (uint32_t index = corrections_count(&list); index-- > 0;) {
@@ -294,7 +299,9 @@ static void corrections_judge(gs_fleet_t *fleet)
             *entry = (gs_correction_t){.number = entry->number};
             continue;
         }
-        if (entry->failures == 0 && !gs_set_has(named, sample.label)) {
+        if (entry->failures == 0 && !gs_set_has(named, sample.label) &&
+            corrections->reports < CORRECTIONS_REPORTS_MAX) {
+            ++corrections->reports;
             gs_set_add(named, sample.label);
             gs_owner_log(fleet,
                          entry->is_fresh ? "the burst has not learned a correction to the @ class; teach it again, or "

@@ -36,6 +36,7 @@ typedef struct {
     uint32_t taught_ms;
     uint8_t lesson; /* the mark of its last one, as gs_wish_t has it */
 
+    uint8_t reports; /* of failures, since the lessons last paused for long */
     bool is_pending;
     bool awaits_verdict; /* This board has finished a burst, whose result it has not checked yet. */
     uint32_t trained;    /* the newest sample at the start of that burst */
