@@ -34,7 +34,7 @@ from gossamer.codegen import (
 from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given, network_with
 from gossamer.fleet.fetch import calibration, read_fetched
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import scaling_of
@@ -245,12 +245,17 @@ def _of_board(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
         listener.say(f"{run.folder}: board {board} after {counted(own.rounds, 'round')}, computed from its journal")
         flat, ranges = own.weights, calibration(run, board, Counter(own.labels).values(), own.ranges)
     interface = None
+    network = Network(run.experiment.network)
     if folder is not None:
         interface = _of_features(scaling_of(folder.image), folder.fleet.own.classes)
+        network = folder.network
     elif (run.folder / WEIGHTS_FILE).is_file():
         given = Given.read(run.folder / WEIGHTS_FILE)
         interface = _of_features(given.scaling, given.classes)
-    network = Network(run.experiment.network)
+        network = network_with(network.model, given.weights)
+    elif network.model.frozen:
+        fix = "fetch the boards again after a lesson"
+        raise RunError(f"has no {WEIGHTS_FILE} with the values of its frozen layers", str(run.folder), fix)
     quantized = quantize_by_ranges(network, flat, ranges, name)
     return _Learned(network, flat, quantized, interface, interface.classes if interface else ())
 

@@ -55,6 +55,8 @@ class _Loader(FleetLoader):
             self.declines_outlines = model.get("outlines") is False
             pacing: dict[str, Any] = {name: model[name] for name in ("bursts", "burst_rounds") if name in model}
             tables["model"] = {"layers": [own.front.features, len(own.classes)], **pacing}
+            if isinstance(tables["train"], dict):
+                tables["train"].pop("trainable", None)
 
 
 @dataclass(frozen=True, eq=False)

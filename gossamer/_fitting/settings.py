@@ -21,7 +21,7 @@ from gossamer.fleet.otherwise import History
 from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
 from gossamer.spec.image import pack_block, parse_image
-from gossamer.spec.nn import Network, activations
+from gossamer.spec.nn import activations
 
 Settings = Mapping[str, float]  # by dotted key
 F64 = NDArray[np.float64]
@@ -145,7 +145,7 @@ def _trial(history: History, fleet: Fleet, seed: int) -> tuple[F64, F64]:
     The Brier score varies less than accuracy. Unlike the cross-entropy it is bounded, so one wrong label cannot decide.
     """
     weights, _ = history.train(fleet, seed)
-    network, inputs = Network(fleet.rules.network), history.features.T[:, :, None]
+    network, inputs = history.network_of(fleet), history.features.T[:, :, None]
     with np.errstate(all="ignore"):  # a rate that is too high may overflow
         logits = np.stack([activations(network, own[:, None], inputs)[-1][0, 0, :, :, 0].T for own in weights])
     logits = np.nan_to_num(logits).astype(np.float64)  # [boards, samples, classes]

@@ -24,6 +24,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of, fingerprints_by_folder
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit
     from gossamer.fleet._building.front import front_sources, runnable_front
+    from gossamer.fleet._building.frozen import describe_frozen, freezing_hint, network_with
     from gossamer.fleet._building.given import (
         check_output,
         describe_start,

@@ -84,7 +84,9 @@ class Fetcher:
 def given_of(built: FleetFolder, answers: Sequence[Learned]) -> Given:
     """Return the mean of the boards' weights. A class keeps the outline in the image, or gets one from its samples."""
     fleet = built.fleet
-    given = Given.of_fleet(fleet, scaling_of(built.image), mean_of([answer.weights for answer in answers]))
+    network = built.network
+    weights = network.model.joined(mean_of([answer.weights for answer in answers]), network.frozen)
+    given = Given.of_fleet(fleet, scaling_of(built.image), weights)
     if fleet.bursts and fleet.bursts.declines_outlines:
         return given
     labels = np.frombuffer(b"".join(answer.labels for answer in answers if answer.features), np.uint8)

@@ -23,11 +23,13 @@ from gossamer._util.formats import check_format
 from gossamer._util.keys import read_key
 from gossamer.errors import RunError
 from gossamer.experiment import STORED_BACKBONE, Fleet, load_stored_fleet
+from gossamer.fleet._building.frozen import network_with
 from gossamer.fleet._building.project import OUT
 from gossamer.fleet._building.sample_privacy import ignore_samples
 from gossamer.fleet.image import data_key, fleet_words
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import parse_image
+from gossamer.spec.nn import Network
 
 FORMAT: Final = 2  # in format 1, a section [policy] without `bits` meant 32 bits
 KEY, JOURNAL = "fleet.key", "journal.bin"
@@ -62,6 +64,11 @@ class FleetFolder:
     image: bytes
     boards: int
     ids: tuple[int, ...] = ()  # The boards' numbers in frames and journals, if those are not their positions.
+
+    @property
+    def network(self) -> Network:
+        """The boards' layers, with the values of the frozen ones."""
+        return network_with(self.fleet.rules.network, parse_image(self.image).given)
 
     @classmethod
     def write(cls, path: Path, fleet: Fleet, image: bytes, boards: int, ids: Sequence[int] = ()) -> Self:

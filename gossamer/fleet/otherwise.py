@@ -16,6 +16,7 @@ import numpy as np
 from gossamer._util.outcome import Outcome
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.frozen import network_with
 from gossamer.fleet._building.given import given_for
 from gossamer.fleet._building.rules import rules_sources
 from gossamer.fleet._numbers import by_position
@@ -145,8 +146,12 @@ class History:
             raise RunError("no journal has a complete round", str(self._folder.path), "record for longer")
         return [twins[board].weights() for board in rounds], sent_bytes
 
+    def network_of(self, fleet: Fleet) -> Network:
+        """Return the layers that boards would have with other settings, with their frozen values. Raises RunError."""
+        return network_with(fleet.rules.network, given_for(self._folder, fleet))
+
     def _judge(self, fleet: Fleet, weights: Sequence[F32], sent_bytes: int) -> Outcome:
-        network = Network(fleet.rules.network)
+        network = self.network_of(fleet)
         x, labels, count = self.features.T[:, :, None], self.labels[:, None].astype(np.int64), len(self.labels)
         counts = np.full(len(weights), count)
         loss, correct = evaluate(network, np.stack(weights, axis=1), lambda at: (x[:, at], labels[at]), counts)

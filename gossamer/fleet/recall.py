@@ -27,7 +27,7 @@ def recall(
     if differences := [board.difference for board in found if board.difference]:
         what = f"replaying a journal gives different weights from those that its board had: {min(differences)}"
         raise RunError(what, str(folder.path), "ask the board with `gossamer fleet fetch --broker`")
-    network = Network(folder.fleet.rules.network)
+    network = folder.network
     learned = {board.node: _learned(network, board) for board in found if board.weights is not None}
     if not learned and not boards:
         what = "its journals have no complete round with its newest image"

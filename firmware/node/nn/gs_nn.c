@@ -199,6 +199,22 @@ const float *gs_nn_logits(const gs_model_t *model, const float *w, const gs_samp
     return logits;
 }
 
+const float *gs_nn_given_logits(const gs_model_t *model, const gs_samples_t *samples, float *scratch)
+{
+    if (model->given_count == model->parameters) {
+        return gs_nn_logits(model, model->given, samples, scratch);
+    }
+    pass_t pass = {model, model->given, NULL, scratch, scratch + shared_at(model), NULL};
+    gs_samples_read(samples, 0, model->inputs, input_of(&pass, 0));
+    for (uint32_t l = 0; l < model->layers; ++l) {
+        forward_layer(&pass, l);
+        if (gs_layer_is_frozen(&model->layer[l])) { /* The places of the layers that learn do not count this one. */
+            pass.w += gs_layer_parameters(&model->layer[l]);
+        }
+    }
+    return scratch + model->layer[model->layers - 1].value;
+}
+
 void gs_nn_widen(const gs_model_t *model, const float *w, const gs_samples_t *samples, float *ranges, float *scratch)
 {
     const pass_t pass = {model, w, NULL, scratch, scratch + shared_at(model), NULL};

@@ -50,6 +50,9 @@ uint32_t gs_nn_guess(const gs_model_t *model, const float *w, const gs_samples_t
 /* The outputs [classes] for the first of some samples; they lie in the scratch. */
 const float *gs_nn_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, float *scratch);
 
+/* The same with the starting weights of an image that holds those of all layers (GS_INIT_GIVEN). */
+const float *gs_nn_given_logits(const gs_model_t *model, const gs_samples_t *samples, float *scratch);
+
 /* Widen ranges[layers][2], the least and the greatest output of each layer, by the first of some samples. The scratch
    has model->values floats at least, which may be more than a perceptron needs otherwise. */
 void gs_nn_widen(const gs_model_t *model, const float *w, const gs_samples_t *samples, float *ranges, float *scratch);

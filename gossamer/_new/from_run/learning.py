@@ -9,7 +9,18 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._results.recorded import Recorded
-from gossamer.experiment import TAGS, WORKED_OUT, Experiment, FleetConfig, Section, names_rules, split
+from gossamer.errors import RunError
+from gossamer.experiment import (
+    TAGS,
+    WORKED_OUT,
+    Experiment,
+    FleetConfig,
+    Rewriter,
+    Section,
+    layer_options,
+    names_rules,
+    split,
+)
 from gossamer.rules.methods import METHODS, source_of
 
 _RATE_MAX: Final = 0.05  # Higher rates let a few lessons undo trained weights.
@@ -32,7 +43,7 @@ class Learning:
 
 
 def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bool) -> Learning:
-    """Copy a run's rule files into a project, and return the settings that name them. Raises OSError."""
+    """Copy a run's rule files into a project, and return the settings that name them. Raises RunError, OSError."""
     experiment, notes = run.experiment, []
     tables = {name: _changed(getattr(experiment, name)) for name in ("train", "policy", "schedule")}
     for name, tag in TAGS.items():
@@ -51,11 +62,28 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     elif train["lr"] > rate_max and not is_blank:
         notes.append(f"train.lr is {rate_max:g} instead of {train['lr']:g}, at which lessons can undo trained weights")
         train["lr"] = rate_max
+    train.pop("trainable", None)
+    if experiment.network.frozen and is_blank:
+        notes.append("blank boards train all layers, because the run's frozen ones would stay random")
+    elif experiment.network.frozen:
+        train["trainable"] = _trainable(run)
     if left := list(_left_behind(experiment)):
-        notes.append(f"left behind, as boards find their own neighbours and train all layers: {', '.join(left)}")
+        notes.append(f"left behind, as boards find their own neighbours: {', '.join(left)}")
     is_validated = experiment.policy.name == "gist" or bool(experiment.own_classes)
     held_out = _HELD_OUT if experiment.data.common_validation else experiment.data.validation
     return Learning(tables, held_out if is_validated else 0.0, tuple(notes))
+
+
+def _trainable(run: Recorded) -> int | list[str | None]:
+    """Return `train.trainable` for the layers of boards, into which normalizations are folded. Raises RunError."""
+    experiment = run.experiment
+    rewriter = Rewriter(layer_options(experiment.values()["model"]))
+    rewriter.fold()
+    names = rewriter.names_of({block.layer for block in experiment.network.trainable})
+    if not names:
+        what = "trained only batch normalizations, which boards fold into the frozen layers"
+        raise RunError(what, str(run.folder), "repeat it with the last layer in train.trainable")
+    return len(names) if isinstance(experiment.train.trainable, int) else names
 
 
 def _hardly_trained(train: dict[str, Any], rounds: int) -> bool:
@@ -94,7 +122,5 @@ def _left_behind(experiment: Experiment) -> Iterator[str]:
         if getattr(experiment, name).model_dump() != Experiment.model_fields[name].default.model_dump():
             yield f"[{name}]"
     yield from (f"link.{key}" for key in _LINK_ERRORS if getattr(experiment.link, key))
-    if experiment.train.trainable != "all":
-        yield "train.trainable"
     if experiment.data.common_validation:
         yield "data.common_validation"

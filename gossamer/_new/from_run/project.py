@@ -33,6 +33,8 @@ from gossamer.fleet import (
     by_class,
     check_fit,
     choose_samples,
+    describe_frozen,
+    freezing_hint,
     image_with_given,
     read_given,
     samples_that_fit,
@@ -237,10 +239,12 @@ class _Draft:
         """Write the file, and return what boards need of their RAM. Raises GossamerError if they lack that."""
         fleet, image = self._build(given, is_blank)
         try:
-            return check_fit(fleet, image).report()
+            report = check_fit(fleet, image).report()
         except RunError as error:
             fewer_bits = " or policy.bits = 8" if fleet.rules.policy.bits > 8 else ""
-            raise RunError(error.what, error.where, f"repeat the run with a smaller model{fewer_bits}") from error
+            fix = f"repeat the run with a smaller model{fewer_bits}{freezing_hint(fleet)}"
+            raise RunError(error.what, error.where, fix) from error
+        return f"{describe_frozen(fleet.rules.network)}\n{report}" if fleet.rules.network.frozen else report
 
     def _fits(self, given: Given, is_blank: bool) -> bool:
         try:

@@ -71,7 +71,10 @@ def find_run(paths: Sequence[Path]) -> Recorded | None:
     experiment = run.experiment
     if experiment.network.task is not Task.CLASSIFICATION:
         what = f"was trained for the task {experiment.train.task}, but the boards of a fleet only classify"
-        raise RunError(what, where, "export its model with `gossamer codegen`, or run it on boards with --on hil")
+        fix = "export its model with `gossamer codegen`, or run it on boards with --on hil"
+        if experiment.network.task is Task.AUTOENCODER:
+            fix = f"for boards that learn what is normal, use the anomaly learner (fleet.learn_normal_s); or {fix}"
+        raise RunError(what, where, fix)
     if experiment.train.is_private:
         what = "was trained privately, but fleets add no noise, and a project would hold the nodes' samples in clear"
         raise RunError(what, where, OWN_FLEET)

@@ -27,7 +27,7 @@ from gossamer.experiment._fleets.named_boards import missing_part, named_boards
 from gossamer.experiment._fleets.pins import PinProblem, check_board_pins, check_pins
 from gossamer.experiment._fleets.traces import Texts, TracesSection
 from gossamer.experiment._fleets.trial import TrialSection, check_trial
-from gossamer.experiment._layers import Layers
+from gossamer.experiment._layers import Layers, Trainable
 from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._section import (
     U32_MAX,
@@ -323,7 +323,7 @@ class FleetModel(Section):
 
 
 class FleetTrain(Section):
-    """Local training of all layers. Only for `model.kind = "network"`."""
+    """Local training. Only for `model.kind = "network"`."""
 
     batch: Count16 = 12
     local_steps: Count16 = 20
@@ -334,6 +334,9 @@ class FleetTrain(Section):
     beta2: Beta = 0.999
     epsilon: Positive = 1e-8
     weight_decay: NonNegative = 0.0
+    trainable: Trainable = "all"
+    """The layers to train: `"all"`, a number n for the last n layers with parameters, or a list of layer names. The
+    others keep `model.weights`, stay in flash, and are not sent."""
 
 
 class FleetSchedule(Section):

@@ -6,7 +6,7 @@ Boards have no batch normalization, read bytes, and get a window channel after c
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -38,6 +38,7 @@ class _Step:
     table: dict[str, Any]
     weights: F64  # [outputs, kernel height, kernel width, inputs]; empty for a layer without parameters
     bias: F64
+    origin: int | None = None  # The number of the given layer that it stands for.
 
     @property
     def kind(self) -> str:
@@ -55,7 +56,7 @@ class Rewriter:
         self._steps = []
         for number, table in enumerate(_tables(model)):
             w, b = parameters.get(number, (np.zeros((0, 1)), np.zeros((0, 1))))
-            self._steps.append(_Step(table, w[..., 0].astype(np.float64), b[:, 0].astype(np.float64)))
+            self._steps.append(_Step(table, w[..., 0].astype(np.float64), b[:, 0].astype(np.float64), number))
         self._as_given = dict(model) if "layers" in model else None
         self._first = self._as_tables()
 
@@ -69,6 +70,10 @@ class Rewriter:
     def weights(self) -> F32:
         """All parameters, [P]. `fold` must have given every layer its bias."""
         return np.concatenate([part.ravel() for step in self._steps for part in (step.weights, step.bias)], dtype="f4")
+
+    def names_of(self, layers: Container[int]) -> list[str | None]:
+        """Return the present names of some given layers, by their numbers. Folded normalizations are left out."""
+        return [step.table.get("name") for step in self._steps if step.origin in layers]
 
     def _as_tables(self) -> dict[str, Any]:
         model: dict[str, Any] = json.loads(json.dumps({"input": self._input, "layers": [s.table for s in self._steps]}))
@@ -94,7 +99,7 @@ class Rewriter:
             last = steps[-1] if steps else step
             if last.kind not in _LINEAR or last.table.get("activation") == "relu" or self._is_source(last):
                 ones = np.ones((len(factor), 1, 1, 1))
-                last = _Step({"kind": "depthwise", "kernel": (1, 1)}, ones, np.zeros(len(factor)))
+                last = _Step({"kind": "depthwise", "kernel": (1, 1)}, ones, np.zeros(len(factor)), step.origin)
                 steps.append(last)
             last.weights = last.weights * factor[:, None, None, None]
             last.bias = (last.bias - mean) * factor + step.bias

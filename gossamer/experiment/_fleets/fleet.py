@@ -351,6 +351,9 @@ class FleetLoader(OtherLoader):
             self._note(*finding)
         self._check_all(sections)
         settings = Experiment.model_validate(sections)
+        if config.model.weights is None and not self._problems and settings.network.frozen:
+            what = "freezes layers, which would stay random without model.weights"
+            self._note(("train", "trainable"), what, "name trained weights, or remove it")
         # In a burst, a sender without held-out samples weighs as much as its share of all samples.
         if isinstance(config.policy, GistPolicy) and not (config.model.bursts and config.policy.success == "sender"):
             for finding in check_success(config.policy, settings.data):
@@ -375,10 +378,10 @@ class FleetLoader(OtherLoader):
                 continue
             table, allowed = tables.get(section), list(kind.model_fields)
             for key in [key for key in table if key not in allowed] if isinstance(table, dict) else []:
-                value = tables[section].pop(key)
+                del tables[section][key]
                 if section == "fleet" or key not in _keys(section):
                     self._note(*explain_unknown((section, key), allowed, self._all_keys(), "key"))
-                elif (key, value) != ("trainable", "all"):  # which is what boards do
+                else:
                     self._note(
                         (section, key), "does not apply to fleets", f"remove it; [{section}] has {', '.join(allowed)}"
                     )

@@ -27,7 +27,9 @@ def added_block(fleet: Fleet, added: Sequence[str], weights: F32, model_word: Mo
     if not added or not fleet.bursts or fleet.bursts.has_means:
         return b""
     classes, network = fleet.own.classes, fleet.rules.network
-    (_, matrix), (_, biases) = network.tensors[-2:]
+    last = network.blocks[-1]
+    matrix = slice(last.at, last.at + last.weights)
+    biases = slice(matrix.stop, None)
     rows = weights[matrix].reshape(len(classes), -1)
     # The previous image may have lacked one of the added classes, or the last few.
     gaps = dict.fromkeys(gap for at in range(len(added)) for gap in (tuple(added[at:]), (added[at],)))

@@ -11,6 +11,7 @@ from gossamer._network import Channel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, RadioSection
 from gossamer.fleet._building.burst_plan import air_ms_of_round, obstacle_to_turns
+from gossamer.fleet._building.frozen import freezing_hint
 from gossamer.fleet._building.outlines import lacks_room_for_outlines
 from gossamer.fleet._building.splits import has_rules_sized_by_rounds, splits_block
 from gossamer.fleet._building.wear import round_messages
@@ -48,7 +49,7 @@ def bursts_block(fleet: Fleet) -> bytes:
         return b""
     if (needed_ms := air_ms(fleet)) > _PERIOD_MS_MAX // 2:
         what = f"a board's messages of one round would occupy the radio for {needed_ms / 1000:.0f} s"
-        raise RunError(what, str(fleet.path), _SEND_LESS)
+        raise RunError(what, str(fleet.path), _SEND_LESS + freezing_hint(fleet))
     words = struct.pack("<4I", bursts.rounds, needed_ms, bursts.teachers, bursts.has_means)
     return pack_block(Block.BURSTS, words) + splits_block(fleet)
 
@@ -89,7 +90,7 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
     if (burst_s := (bursts.rounds + BURST_SHARING_ROUNDS) * round_s) > _SLOW_S:
         yield (
             f"warning: if all {boards} boards are taught, a burst takes {burst_s / 60:.0f} minutes, because its rounds "
-            f"wait for ESP-NOW's airtime; {_SEND_LESS}"
+            f"wait for ESP-NOW's airtime; {_SEND_LESS}{freezing_hint(fleet)}"
         )
     if not (bursts.states_rounds or bursts.has_means) and has_rules_sized_by_rounds(fleet):
         yield (

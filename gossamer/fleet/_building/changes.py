@@ -206,6 +206,9 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
     elif Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
         sentence = "firmware without learners and unknown_below refuses the new image: flash the program too"
         yield Cost(Harm.OLD_FIRMWARE, sentence)
+    if fleet.bursts and fleet.rules.network.frozen and not before.rules.network.frozen:
+        sentence = "with frozen layers, firmware before 0.21.0 forgets the given classes sooner: flash the program too"
+        yield Cost(Harm.OLD_FIRMWARE, sentence)
 
 
 def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool) -> Iterator[str]:

@@ -9,6 +9,7 @@ from typing import Final
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, Fleet, load_fleet
 from gossamer.fleet._building.fit import board_parts, check_backbone
+from gossamer.fleet._building.frozen import freezing_hint
 from gossamer.fleet._building.given import image_of, image_with_given, read_given
 from gossamer.fleet.image import scaling_of
 from gossamer.native import BuildError
@@ -87,7 +88,7 @@ class ChipMemory:
             fits = f"fits {' and '.join(fitting)}, but " if fitting else ""
             yield (
                 f"note: a board needs {needed_bytes:,} bytes of RAM, which {fits}is too much for {' or '.join(others)} "
-                f"beside Wi-Fi; use a board with PSRAM, or {self._remedy()}"
+                f"beside Wi-Fi; use a board with PSRAM, or {self._remedy()}{freezing_hint(self.fleet)}"
             )
 
     @property

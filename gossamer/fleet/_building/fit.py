@@ -25,6 +25,7 @@ from gossamer.experiment import (
     describe_untrained,
     fleet_room,
 )
+from gossamer.fleet._building.frozen import freezing_hint
 from gossamer.fleet._building.profiles import Finding, Needs, check_group
 from gossamer.fleet._building.sdkconfig import enables_psram
 from gossamer.native import FIRMWARE, SIZES_ONLY, BuildError, core_sources, fleet_sources, shared_library
@@ -177,6 +178,7 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
     is_external = spills and heap_bytes <= _LEAST_PSRAM_BYTES and enables_psram(fleet.path.parent)
     if spills and not is_external and heap_bytes <= _LEAST_PSRAM_BYTES:
         smaller += ", or enable PSRAM with CONFIG_SPIRAM=y in sdkconfig.defaults"
+    smaller += freezing_hint(fleet)
     if heap_bytes > FREE_RAM_BYTES and not is_external:
         raise RunError(f"{needs}, but an ESP32-S3 has at most {FREE_RAM_BYTES:,} free", where, smaller)
     if fleet.learner.trains and checkpoint_bytes > _CHECKPOINT_BYTES_MAX:  # only a network writes any
@@ -184,7 +186,8 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
             f"a checkpoint has {checkpoint_bytes:,} bytes, but a board's flash holds at most {_CHECKPOINT_BYTES_MAX:,}"
         )
         kept = f"; the rules keep {kept_bytes:,} of them" if kept_bytes >= 4 * parameters else ""
-        raise RunError(what + kept, where, "choose a smaller model, or lower policy.bits or fleet.peers")
+        fix = "choose a smaller model, or lower policy.bits or fleet.peers"
+        raise RunError(what + kept, where, fix + freezing_hint(fleet))
     if is_external:
         return Finding(f"{needs}{note}; all but the backbone goes into the PSRAM that the project enables")
     if heap_bytes > room_bytes:

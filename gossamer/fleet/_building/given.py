@@ -15,6 +15,7 @@ from gossamer._results.recorded import MODEL, is_run, recorded_reading, way_to_w
 from gossamer.errors import RunError
 from gossamer.experiment import MODEL_FILE_WAYS, SOURCES, Fleet, as_toml_line, is_model_file
 from gossamer.fleet._building.adapting import INPUT_RMS, adapted, root_mean_square
+from gossamer.fleet._building.frozen import describe_frozen
 from gossamer.fleet._building.given_classes import for_classes
 from gossamer.fleet._building.outlines import outlines_in
 from gossamer.fleet._building.recorded_lessons import with_lessons
@@ -122,6 +123,8 @@ def describe_start(fleet: Fleet) -> Iterator[str]:
     if (weights := fleet.rules.model.weights) is None:
         return
     yield f"boards start from the weights of {weights}, and use their scaling"
+    if fleet.rules.network.frozen:
+        yield describe_frozen(fleet.rules.network)
     if (rate := fleet.rules.train.lr) > _RATE_MAX:
         yield f"warning: train.lr is {rate}, which can destroy given weights; 0.05 or less is safer"
 
@@ -176,6 +179,9 @@ def check_given(fleet: Fleet, given: Given) -> None:
         raise _refusal(fleet, what, f"write classes = {as_toml_line(given.classes)}, or train again")
     if _shape(given.network) != _shape(fleet.rules.network):
         raise _refusal(fleet, "was trained with other layers", "remove model.layers and model.input to use its own")
+    if given.added and fleet.rules.network.layers[-1].frozen:
+        what = f"lacks the class {given.added[0]!r}, which boards cannot learn while the last layer is frozen"
+        raise _refusal(fleet, what, "add that layer to train.trainable")
 
 
 def _shape(model: Model) -> object:

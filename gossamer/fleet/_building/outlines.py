@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.frozen import count_all
 from gossamer.spec.constants import (
     HEADER_BYTES,
     OUTLINE_AXES,
@@ -75,7 +76,7 @@ def lacks_room_for_outlines(fleet: Fleet) -> bool:
     outline_bytes = OUTLINE_HEAD_BYTES + OUTLINE_ROWS * features
     return (
         classes * outline_bytes > OUTLINES_BYTES_MAX
-        or classes * features > fleet.rules.network.parameters
+        or classes * features > count_all(fleet.rules.network)
         or HEADER_BYTES + SEAL_BYTES + 2 + outline_bytes + TAG_BYTES > fleet.rules.link.mtu_bytes
     )
 

@@ -17,6 +17,7 @@ from gossamer.experiment import (
     remedies,
     shortage,
 )
+from gossamer.fleet._building.frozen import freezing_hint
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.toolchain import build_options, module_files
 
@@ -78,8 +79,9 @@ def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> Finding
     profile = fleet.rules.boards.groups[at].profile
     group = f"boards[{at}]"
     what = f"a board needs {needs.ram_bytes:,} bytes of RAM"
+    smaller = _SMALLER + freezing_hint(fleet)
     if not needs.fits(profile):
-        mend = ", or ".join([*remedies(profile, needs.ram_bytes, needs.fits), _SMALLER])
+        mend = ", or ".join([*remedies(profile, needs.ram_bytes, needs.fits), smaller])
         if not needs.fits_memory(profile):
             raise RunError(f"{group}: {what}, but {shortage(profile)}", str(fleet.path), mend)
         flash_bytes = fleet_partitions(profile)["checkpoints"][1]
@@ -92,7 +94,7 @@ def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> Finding
     if profile.psram_bytes and needs.ram_bytes > min(profile.ram_bytes, room_bytes):
         return Finding(f"{group}: {what}, which {profile} takes from its PSRAM")
     if needs.ram_bytes > room_bytes:
-        mend = ", or ".join([*remedies(replace(profile, stated_ram_bytes=room_bytes), 0, needs.fits), _SMALLER])
+        mend = ", or ".join([*remedies(replace(profile, stated_ram_bytes=room_bytes), 0, needs.fits), smaller])
         return Finding(f"{group}: {what}, and {tight}", mend, warns=True, lacks_ram=True)
     return Finding(f"{group}: {what}, of {profile.ram_bytes:,} on {profile}")
 

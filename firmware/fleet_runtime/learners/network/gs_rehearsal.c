@@ -31,7 +31,7 @@ static bool rehearsal_is_possible(const gs_config_t *config)
     return config->bursts.rounds && !config->bursts.has_means && !config->model.batchwise;
 }
 
-/* The outlines' rows take no more memory than the weights, and each outline fits a message behind its kind. */
+/* The outlines' rows take no more memory than the weights of all layers, and each outline fits a message behind its kind. */
 uint32_t gs_rehearsal_places(const gs_config_t *config)
 {
     const uint32_t outline_bytes = (uint32_t)gs_outline_bytes(config);
@@ -40,7 +40,8 @@ uint32_t gs_rehearsal_places(const gs_config_t *config)
         2 + outline_bytes > gs_wire_room(gs_config_frame_bytes(config), true)) {
         return 0;
     }
-    const uint32_t beside_weights = config->model.parameters / (config->model.classes * config->row_bytes);
+    const uint32_t weights = gs_rehearsal_has_given(config) ? config->model.given_count : config->model.parameters;
+    const uint32_t beside_weights = weights / (config->model.classes * config->row_bytes);
     const uint32_t in_flash = GS_OUTLINES_BYTES_MAX / (config->model.classes * outline_bytes);
     return gs_min_u32(gs_min_u32(beside_weights, in_flash), GS_REHEARSAL_PLACES_MAX);
 }
@@ -147,7 +148,11 @@ static const float *rehearsal_logits(gs_node_t *node, const float *weights, cons
 {
     gs_samples_t sample = node->samples;
     sample.features = row;
-    return gs_nn_logits(&node->config.model, weights, &sample, node->scratch);
+    const gs_model_t *model = &node->config.model;
+    if (weights == model->given) { /* Unlike the other weights, these include the frozen layers. */
+        return gs_nn_given_logits(model, &sample, node->scratch);
+    }
+    return gs_nn_logits(model, weights, &sample, node->scratch);
 }
 
 static void rehearsal_softmax(float *values, uint32_t classes)

@@ -61,10 +61,10 @@ static inline bool gs_rehearsal_is_planned(const gs_plan_t *plan)
     return gs_plan_has(plan, GS_PLAN_REHEARSES | GS_PLAN_BALANCES);
 }
 
-/* Whether the image holds all first weights as one vector, so that a plan can have RECALLS_GIVEN. */
+/* Whether the image has starting weights, so that a plan can have RECALLS_GIVEN. */
 static inline bool gs_rehearsal_has_given(const gs_config_t *config)
 {
-    return config->init == GS_INIT_GIVEN && config->model.given_count == config->model.parameters;
+    return config->init == GS_INIT_GIVEN;
 }
 
 /* Whether the image has an outline of a class. */
