@@ -74,7 +74,7 @@ def _merge(step: Step, read: Value, readers: Counter[Value]) -> bool:
             read.step.options["activation"] = "relu"
             return True
     elif step.folded and is_private and (into := read.step) and (into.w or into.folded):
-        if "activation" not in into.options:
+        if "activation" not in into.options and not into.is_constant:
             into.folded += step.folded
             into.options.pop("bias", None)
             return True

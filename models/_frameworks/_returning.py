@@ -79,8 +79,12 @@ def _returned(taken: Taken, values: F32) -> list[tuple[Any, F32]]:
     for block in taken.model().blocks:
         place = slice(block.at, block.at + block.size)
         if not np.array_equal(values[place], taken.weights[place]):
+            step = taken.steps[block.layer]
+            if step.is_constant:
+                what = f"its layer {step.name!r} has constants, which differ from the run's"
+                raise GossamerError(what, "model", "use the same ones, and leave that layer out of train.trainable")
             w, b = np.split(values[place], [block.weights])
-            own = _of_step(taken.steps[block.layer], w.reshape(block.outputs, -1), b)
+            own = _of_step(step, w.reshape(block.outputs, -1), b)
             found += [(held.tensor, held.restored(array)) for held, array in own if held is not None]
     return found
 

@@ -107,6 +107,8 @@ def _layer(layer: Any, size: Shape) -> Iterator[Step | BatchNorm]:
             yield _weighted(layer, kind, options, axes)
         case "BatchNormalization":
             yield _batch_norm(layer, options)
+        case "Rescaling":
+            yield _rescaling(name, options, size.channels)
         case "MaxPooling" | "AveragePooling":
             window = options["pool_size"]
             own = {"size": pair(window, axes), "stride": pair(options["strides"] or window, axes)}
@@ -145,6 +147,15 @@ def _relu(options: dict[str, Any]) -> dict[str, Any]:
         require({"max_value": (options["max_value"], 6.0), "negative_slope": (slope, 0.0)})
         return {"kind": "relu6"}
     return {"kind": "relu", "slope": slope} if slope else {"kind": "relu"}
+
+
+def _rescaling(name: str, options: dict[str, Any], channels: int) -> Step:
+    """Return a frozen depthwise layer of 1 x 1. Its constants belong to no variable of the model."""
+    scale, offset = options["scale"], options["offset"]
+    if not all(isinstance(value, int | float) for value in (scale, offset)):
+        raise UnsupportedLayerError("has more than one scale or offset")
+    w, b = Held.of(None, np.full((channels, 1), scale)), Held.of(None, np.full(channels, offset))
+    return weighted(name, {"kind": "depthwise", "kernel": [1, 1]}, w, b, trainable=False)
 
 
 def _held(layer: Any) -> list[Held]:

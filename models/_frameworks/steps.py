@@ -69,6 +69,11 @@ class Step:
         return str(self.options["kind"])
 
     @property
+    def is_constant(self) -> bool:
+        """Whether its weights are options of the framework's layer, which no tensor holds."""
+        return self.w is not None and self.w.tensor is None
+
+    @property
     def learned(self) -> tuple[Held | None, Held | None]:
         """Return the tensors that the gradients by W and b belong to."""
         return (self.norm.gamma, self.norm.beta) if self.norm else (self.w, self.b)

@@ -41,6 +41,7 @@ from gossamer.fleet import (
 )
 from gossamer.fleet.image import build_fleet_image
 from gossamer.models import dump_kept
+from gossamer.spec import ROW_FEATURES_MAX
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import Network, blocks, forward
 
@@ -116,6 +117,13 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     """Write the project of a run on tables or arrays, and return the lines of the report."""
     samples = read_samples(run)
     form = choose_form(run.experiment, samples, request)
+    if isinstance(form, Rows) and (width := samples.interface.width) > ROW_FEATURES_MAX:
+        what = f"cannot become a fleet: its samples have {width:,} values, and a row at most {ROW_FEATURES_MAX:,}"
+        fix = (
+            "repeat it with smaller samples; or let a frozen backbone compute the features, as the front end 'model' "
+            "of a fleet file (docs/fleets/front-ends.md)"
+        )
+        raise RunError(what, str(run.folder), fix)
     classes = samples.interface.classes or tuple(map(str, range(run.experiment.network.classes)))
     shard_size = round(np.mean([len(places) for places in samples.boards]) * (1 - run.experiment.data.validation))
     learning = take_learning(run, fleet_file.parent, shard_size, is_blank=is_blank)

@@ -126,6 +126,9 @@ def stated_training(tables: Tables, names_policy: bool) -> list[str]:
     for section in "train", "schedule":
         if isinstance(tables[section], dict):
             options += [f"{section}.{key}" for key in tables[section]]
+    # Freezing says what boards train, not how hard. A stated "all" has always counted, and its boards keep their bits.
+    if "train.trainable" in options and tables["train"]["trainable"] != "all":
+        options.remove("train.trainable")
     return options
 
 

@@ -35,4 +35,5 @@ def freezing_hint(fleet: Fleet) -> str:
     last = model.blocks[-1].size
     if fleet.rules.model.weights is None or last > _SHARE_WORTH_A_HINT * model.parameters:
         return ""
-    return f"; or freeze layers: with train.trainable = 1, boards train {last:,} parameters instead of {model.parameters:,}"
+    counts = f"{last:,} parameters instead of {model.parameters:,}"
+    return f"; or freeze layers: with train.trainable = 1, boards train and send {counts}"
