@@ -63,7 +63,7 @@ def test_mistakes_in_the_file_are_told_with_their_lines(tmp_path: Path) -> None:
         (["fleet.front.stepp=8"], "did you mean 'step'"),
         (["fleet.keep.x=8"], "--set fleet.keep.x=8: fleet.keep.x: "),
         (["link.delay_ms=20"], "link.delay_ms: does not apply to fleets"),
-        (["train.trainable=1"], "does not apply to fleets"),
+        (["train.local_epochs=1"], "does not apply to fleets"),
     ],
 )
 def test_wrong_settings_build_nothing(

@@ -107,6 +107,17 @@ def test_signals_and_batch_normalization(keras: Any) -> None:
     assert_same(keras, keras.Sequential([layers.Input((21, 3)), body, *head]))
 
 
+def test_a_rescaling_is_a_frozen_layer_that_absorbs_no_normalization(keras: Any) -> None:
+    layers = keras.layers
+    front = [layers.Input((4, 3, 2)), layers.Rescaling(0.25, offset=-1), layers.BatchNormalization(name="norm")]
+    model = keras.Sequential([*front, layers.Conv2D(2, 3, padding="same", name="conv"), layers.Flatten()])
+    model.add(layers.Dense(3, name="head"))
+    assert_same(keras, model)
+    data = {"x": np.zeros((12, 4, 3, 2), np.float32), "y": np.arange(12) % 3}
+    experiment = {**OTHERS, "data": data, "model": {"layers": model, "batch_norm": "fold"}}
+    assert gs.check(experiment).train.trainable == ("norm", "conv", "head")
+
+
 def test_residual_blocks_with_a_layer_that_is_called_twice(keras: Any) -> None:
     layers = keras.layers
     given, relu = keras.Input((6, 5, 2)), layers.ReLU()

@@ -215,7 +215,7 @@ def test_a_built_in_set_without_units_is_taken_as_it_is_and_thinned_to_fit(capsy
 @pytest.mark.parametrize(
     ("tables", "options", "reason"),
     [
-        ({"train": {"batch": 8, "local_steps": 1, "lr": 0.1, "task": "autoencoder"}, "model": [2, 2]}, (), "classify"),
+        ({"model": [2, 200, 200, 3]}, (), "train.trainable = 1, boards train and send 603"),
         ({"model": [2, 80, 80, 3]}, (), "smaller model or policy.bits = 8"),
         ({"data": {"scaling": "sample"}}, (), "data.scaling"),
         ({"policy": {"name": "choco"}}, (), "model.weights"),
@@ -227,6 +227,75 @@ def test_a_built_in_set_without_units_is_taken_as_it_is_and_thinned_to_fit(capsy
 def test_what_boards_cannot_do_is_refused_and_leaves_no_folder(tables, options, reason, capsys):
     run_on_table(**tables)
     assert reason in new(capsys, *options, status=2)
+
+
+def test_an_autoencoder_gets_the_ways_that_work(capsys):
+    run_on_table(train={"batch": 8, "local_steps": 1, "lr": 0.1, "task": "autoencoder"}, model=[2, 2])
+    assert mentions(new(capsys, status=2), "classify", "anomaly learner", "learn_normal_s", "gossamer codegen")
+
+
+def test_samples_that_are_wider_than_a_row_get_the_ways_that_work(capsys):
+    run(np.random.default_rng(1).normal(size=(40, 1025)), np.arange(40) % 2, [1025, 2])
+    assert mentions(new(capsys, status=2), "1,025", "1,024", "smaller samples", "backbone")
+
+
+def run_with_normalizations(trainable):
+    """Boards fold the second normalization into the convolution, which takes its name. The first stays a layer."""
+    layers = [
+        {"kind": "batch_norm", "name": "first"},
+        {"kind": "conv", "name": "conv", "filters": 4, "kernel": [1, 3]},
+        {"kind": "batch_norm", "name": "second", "activation": "relu"},
+        {"kind": "global_average_pool"},
+        {"kind": "dense", "name": "hidden", "width": 5},
+        {"kind": "dense", "name": "head", "width": 3},
+    ]
+    x, y = shakes(90)
+    train = {"batch": 8, "local_steps": 10, "lr": 0.05, "trainable": trainable}
+    return run(x / 1000, y, {"input": [1, 16, 3], "layers": layers}, train=train)
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("of_run", "of_fleet", "trained"),
+    [
+        (3, 2, 25 + 18),
+        (4, 3, 40 + 25 + 18),
+        (["conv", "head"], ["second", "head"], 40 + 18),
+        (["first", "second", "hidden"], ["first", "hidden"], 6 + 25),
+    ],
+)
+def test_frozen_layers_stay_frozen_when_normalizations_are_folded(of_run, of_fleet, trained, capsys):
+    run_with_normalizations(of_run)
+    # A frozen convolution of 12 parameters comes first, and puts the channels of a board's window last.
+    assert f"train and send {trained} of the {12 + 6 + 40 + 25 + 18} parameters" in new(capsys)
+    assert written()["train"]["trainable"] == of_fleet
+
+
+@pytest.mark.long
+def test_a_run_that_trained_only_a_folded_normalization_is_refused_and_blank_boards_train_all_layers(capsys):
+    run_with_normalizations(["second"])
+    assert mentions(new(capsys, status=2), "only batch normalizations", "train.trainable")
+    assert "train all layers" in new(capsys, "--blank") and "trainable" not in written()["train"]
+
+
+@pytest.mark.long
+def test_a_frozen_convolution_goes_from_a_run_through_boards_into_a_fetched_model(capsys):
+    x, y = shakes(90)
+    np.save("given.npy", start := run(x / 1000, y, CONVOLUTION).weights(0))
+    shutil.rmtree("run")
+    train = {"batch": 8, "local_steps": 1, "lr": 0.01, "trainable": 1}
+    run(x / 1000, y, CONVOLUTION | {"weights": "given.npy"}, train=train)
+    assert mentions(new(capsys), "hardly trained", "27 of the 107") and written()["train"] == {"trainable": 1}
+    tried = gs.try_fleet("p/fleet.toml", show=False)
+    assert tried.scores[-1].rounds and (tried.scores[-1].right, tried.scores[-1].windows) == (18, 18)
+    assert main(["fleet", "fetch", str(tried.folder), "-o", "fetched"]) == 0  # It replays the journals.
+    given, fetched = (Given.read(Path(folder, "weights.npz")).weights for folder in ("p", "fetched"))
+    assert np.array_equal(fetched[:80], given[:80]) and not np.array_equal(fetched[80:], given[80:])
+    np.testing.assert_allclose(np.sort(fetched[:80]), np.sort(start[:80]))  # Boards read windows in another order.
+    assert main(["quantize-run", str(tried.folder), "-o", "int8"]) == 0
+    assert main(["fleet", "build", "p/fleet.toml", "--out", "out", "--set", "train.trainable=all"]) == 0
+    assert main(["fleet", "build", "p/fleet.toml", "--out", "out", "--replace"]) == 0
+    assert mentions(capsys.readouterr().out, "train.trainable", "lose their weights", "before 0.21.0")
 
 
 @pytest.mark.long
