@@ -42,6 +42,7 @@ from gossamer.fleet import (
     emptied,
     explain_troubles,
     fits_radio,
+    freezing_hint,
     front_sources,
     idle_trace,
     image_of,
@@ -236,7 +237,8 @@ class Trying:
         """Return the load of the channel and the gaps in the readings so far."""
         radio = self.air.radio
         load = radio.report(self.air.ms).load if radio is not None and radio.options.is_on else None
-        return Strain(self.air.is_timed, load, tuple(board.gaps for board in self.air.boards))
+        gaps = tuple(board.gaps for board in self.air.boards)
+        return Strain(self.air.is_timed, load, gaps, freezing_hint(self.fleet))
 
     def _follow_drivers(self, ms: int) -> None:
         for audit in self._audits:

@@ -10,10 +10,11 @@ from sklearn.linear_model import LogisticRegression
 
 from gossamer._exporting.common import Listener
 from gossamer._exporting.runs import _of_board
+from gossamer._fitting.from_fleet import _Loader as SearchLoader
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import ChipMemory, Given, board_sizes, cautions, check_fit, image_of
+from gossamer.fleet import ChipMemory, Given, Strain, board_sizes, cautions, check_fit, freezing_hint, image_of
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet.fetch import Fetcher, write_fetched
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
@@ -64,9 +65,8 @@ def write_four_layers(folder):
     weights = [random.normal(0, 0.3, size) for size in (7 * (WIDTH + 1), 4 * (7 + 1), 3 * (4 + 1))]
     tables = (f'{{kind = "dense", name = "{name}", width = {width}}}' for name, width in zip("def", "743", strict=True))
     outlines = {name: np.uint8([[90 + 30 * at], [140], [128], [20]]).repeat(32, 1) for at, name in enumerate("abc")}
-    return write_given(
-        folder, f"{CONVOLUTION}{', '.join(tables)}]", np.concatenate([BODY, *weights]), outlines
-    ), weights
+    file = write_given(folder, f"{CONVOLUTION}{', '.join(tables)}]", np.concatenate([BODY, *weights]), outlines)
+    return file, weights
 
 
 @pytest.mark.parametrize("trainable", ["1", '["d", "f"]', '["c", "e"]'])
@@ -95,6 +95,11 @@ def test_frozen_layers_need_weights_and_an_added_class_needs_the_last_layer(tmp_
     assert not load_fleet(file, ["train.trainable=all"]).adapts_training, "as in the releases up to 0.20.0"
 
 
+def test_a_search_for_other_layers_ignores_the_names_of_the_trained_ones(tmp_path):
+    file, _ = write_four_layers(tmp_path)
+    assert SearchLoader(file).load(['train.trainable=["f"]']).rules.network.parameters == 33 * 3
+
+
 def wide_fleet(folder, hidden, *overrides):
     count = 33 * hidden + (hidden + 1) * 20 + 21 * 3
     return load_fleet(write_given(folder, f"layers = [32, {hidden}, 20, 3]", np.zeros(count)), overrides)
@@ -121,6 +126,7 @@ def test_frozen_layers_take_no_ram_and_are_advised_where_they_help(tmp_path):
     with pytest.raises(GossamerError, match=f"radio.*{hint}"):
         image_of(wide_fleet(tmp_path, 2000, "policy.name=dpsgd", "policy.bits=32"), {})
     assert hint in "".join(ChipMemory.of(wide_fleet(tmp_path, 200)).notes())
+    assert hint in "".join(Strain(True, 0.99, (), freezing_hint(thawed)).warnings())
 
     full = wide_fleet(tmp_path, 10, "fleet.keep=2500", "train.batch=9000", "train.trainable=1")
     with pytest.raises(GossamerError, match="RAM") as caught:

@@ -118,6 +118,19 @@ def test_a_rescaling_is_a_frozen_layer_that_absorbs_no_normalization(keras: Any)
     assert gs.check(experiment).train.trainable == ("norm", "conv", "head")
 
 
+@pytest.mark.long
+def test_learned_weights_return_only_to_a_model_with_the_same_rescaling(keras: Any, tmp_path: Any) -> None:
+    def model(scale: float) -> Any:
+        return keras.Sequential([keras.Input((6,)), keras.layers.Rescaling(scale), keras.layers.Dense(3)])
+
+    data = {"x": RANDOM.normal(size=(24, 6)).astype(np.float32), "y": np.arange(24) % 3}
+    run = gs.run({**OTHERS, "data": data, "model": model(0.5)}, out=tmp_path / "run", engine="numpy", show=False)
+    found = keras.ops.convert_to_numpy(run.load_into(model(0.5), 0)(data["x"]))
+    assert found == pytest.approx(run.predict(data["x"], 0, outputs=True), abs=1e-5)
+    with pytest.raises(gs.GossamerError, match="constants"):
+        run.load_into(model(0.25), 0)
+
+
 def test_residual_blocks_with_a_layer_that_is_called_twice(keras: Any) -> None:
     layers = keras.layers
     given, relu = keras.Input((6, 5, 2)), layers.ReLU()

@@ -157,6 +157,8 @@ def fleet_like(
     assert isinstance(data, DataSection)
     if changed:
         tables["fleet"] = written["fleet"] | {"held_out": data.validation}
+    elif "weights" not in tables["model"] and read_fleet(path).rules.network.frozen:  # Frozen layers need weights.
+        tables["train"] = {key: value for key, value in written["train"].items() if key != "trainable"}
     return _Loader(path, tables, may_run=may_run).load(())
 
 

@@ -19,6 +19,7 @@ class Strain:
     is_timed: bool
     channel_load: float | None  # The busy share of the busiest minute; None if the boards do not use ESP-NOW.
     gaps: tuple[int, ...]  # How often each board has lost readings while it wrote flash.
+    freezing_hint: str = ""
 
     def describe_load(self) -> str:
         """Say how busy the channel was."""
@@ -35,7 +36,7 @@ class Strain:
         """Yield what would trouble real boards, with its remedy."""
         hint = "" if self.is_timed else f"; {_USE_TIMING}"
         if self.channel_load is not None and self.channel_load >= OVERLOAD:
-            fix = "choose a smaller model, fewer policy.bits or fewer fleet.peers, or use a broker"
+            fix = f"choose a smaller model, fewer policy.bits or fewer fleet.peers, or use a broker{self.freezing_hint}"
             yield f"the radio is overloaded: {self.describe_load()}, so frames are late; {fix}{hint}"
         if any(self.gaps):
             fix = "read the sensor's FIFO through read_block, or enlarge the driver's buffers"
