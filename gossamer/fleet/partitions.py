@@ -177,9 +177,6 @@ def _write(
 ) -> Iterator[str]:
     out, fleet, image, boards = new.path, new.fleet, new.image, new.boards
     places = places_of(TABLES[flash_mb])
-    if len(image) > places["experiment"][1]:
-        what = f"the image has {len(image):,} bytes; boards have room for {places['experiment'][1]:,}"
-        raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
     check_ignorable(fleet, image, out)
     estimates = check_fit(fleet, image, boards).report()

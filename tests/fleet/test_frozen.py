@@ -134,6 +134,13 @@ def test_frozen_layers_take_no_ram_and_are_advised_where_they_help(tmp_path):
     assert "trainable" not in str(caught.value)
 
 
+def test_frozen_layers_must_fit_the_flash(tmp_path):
+    fleet = wide_fleet(tmp_path, 5000, "train.trainable=1")  # Its 265,083 parameters take more than 1 MiB.
+    with pytest.raises(GossamerError, match="flash has room for 1,048,576"):
+        check_fit(fleet, image_of(fleet, {}))
+    assert not freezing_hint(wide_fleet(tmp_path, 5000))
+
+
 class FrozenSchool(GivenSchool):
     """Its boards train only a dense layer, which scikit-learn has fitted to the outputs of the convolution."""
 

@@ -28,6 +28,7 @@ from gossamer.experiment import (
 from gossamer.fleet._building.frozen import freezing_hint
 from gossamer.fleet._building.profiles import Finding, Needs, check_group
 from gossamer.fleet._building.sdkconfig import enables_psram
+from gossamer.fleet._building.tables import image_room_bytes
 from gossamer.native import FIRMWARE, SIZES_ONLY, BuildError, core_sources, fleet_sources, shared_library
 from gossamer.spec import roles_of
 from gossamer.spec.constants import COORDINATOR
@@ -123,6 +124,9 @@ def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOC
 
     A board that needs more internal RAM than `room_bytes` gets a finding with `lacks_ram`.
     """
+    if len(image) > image_room_bytes():
+        what = f"the image has {len(image):,} bytes, but a board's flash has room for {image_room_bytes():,}"
+        raise RunError(what, str(fleet.path), "choose a smaller model or window")
     arena_bytes, flash_bytes = check_backbone(fleet)
     findings = list(_check_groups(fleet, image, arena_bytes, count, room_bytes))
     if not arena_bytes:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.tables import image_room_bytes
 from gossamer.spec.nn import F32, Model, Network
 
 _SHARE_WORTH_A_HINT: Final = 0.5  # Freezing is advised if it leaves at most this share of the trained parameters.
@@ -33,7 +34,8 @@ def freezing_hint(fleet: Fleet) -> str:
     """Return a clause to append to the remedies for too large a model, or nothing if freezing would not help."""
     model = fleet.rules.network
     last = model.blocks[-1].size
-    if fleet.rules.model.weights is None or last > _SHARE_WORTH_A_HINT * model.parameters:
+    fits_flash = 4 * count_all(model) < image_room_bytes()
+    if fleet.rules.model.weights is None or not fits_flash or last > _SHARE_WORTH_A_HINT * model.parameters:
         return ""
     counts = f"{last:,} parameters instead of {model.parameters:,}"
     return f"; or freeze layers: with train.trainable = 1, boards train and send {counts}"

@@ -22,7 +22,7 @@ from gossamer.fleet._building.recorded_lessons import with_lessons
 from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
 from gossamer.fleet._building.sample_privacy import samples_block_of
 from gossamer.fleet._building.samples_file import read_samples
-from gossamer.fleet._building.tables import TABLES, places_of
+from gossamer.fleet._building.tables import image_room_bytes
 from gossamer.fleet._building.trained_on import U8, TrainedOn, choose_samples, samples_that_fit
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of
 from gossamer.fleet._traces.sample_files import wanted_columns
@@ -70,7 +70,7 @@ def image_with_given(fleet: Fleet, given: Given, say: Say = lambda note: None) -
             fleet, {}, kept.scaling, kept.weights, added=kept.added, outlines=kept.outlines, trained_on=kept.trained_on
         )
 
-    room_bytes = min(places_of(table)["experiment"][1] for table in TABLES.values())
+    room_bytes = image_room_bytes()
     image = build(given)
     fitting = samples_that_fit(fleet.own.front.features, room_bytes - len(image) + len(samples_block_of(image)))
     if fitting < (wanted := given.trained_on.sample_count):

@@ -16,3 +16,8 @@ def places_of(table: Path) -> dict[str, tuple[int, int]]:
     with table.open(newline="", encoding="utf-8") as file:
         rows = [[cell.strip() for cell in row] for row in csv.reader(file) if row and not row[0].startswith("#")]
     return {row[0]: (int(row[3], 0), int(row[4], 0)) for row in rows}
+
+
+def image_room_bytes() -> int:
+    """Return the size of the largest image that all tables have room for."""
+    return min(places_of(table)["experiment"][1] for table in TABLES.values())
