@@ -1,6 +1,7 @@
 """Fleets with frozen layers. Their convolution is computed here by scipy, and the other layers by numpy."""
 
 import json
+from contextlib import closing
 
 import numpy as np
 import pytest
@@ -15,6 +16,7 @@ from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet import ChipMemory, Given, Strain, board_sizes, cautions, check_fit, freezing_hint, image_of
+from gossamer.fleet._building.burst_plan import burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet.fetch import Fetcher, write_fetched
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
@@ -26,6 +28,7 @@ from gossamer.record import read_run
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.school import FLEET, GIVEN, GivenSchool
 from tests.fleet.sensors import write_fleet
+from tests.fleet.sharing import House
 from tests.fleet.test_rehearsal import REHEARSES, TRUSTS_GIVEN, library
 from tests.messages import mentions
 
@@ -132,6 +135,23 @@ def test_frozen_layers_take_no_ram_and_are_advised_where_they_help(tmp_path):
     with pytest.raises(GossamerError, match="RAM") as caught:
         check_fit(full, image_of(full, {}))
     assert "trainable" not in str(caught.value)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("trainable", "split"), [(1, 5), (2, 4)])
+def test_a_burst_is_planned_without_the_backward_pass_of_frozen_layers(trainable, split, tmp_path):
+    """A round has 240 samples of 10,460 or 14,460 products. At 7,500 per ms, 1,850 ms fit five or four."""
+    fleet = wide_fleet(tmp_path, 400, f"train.trainable={trainable}", "train.batch=12")
+    assert burst_length(fleet, air_ms(fleet), 100, 1).all_rounds == 20 * split
+    with closing(House(tmp_path, "bursts", sanitize=False)) as house:
+        house.say("checkpoints", 32)
+        house.install(image_of(fleet, {}))
+        house.on(0)
+        for number in range(100):
+            while house.say("add", 0, number % 3, bytes([number] * 32).hex()) != ["0"]:
+                house.run(20)
+        house.run(60_000)
+        assert house.costs(0).rounds == 20 * split
 
 
 def test_frozen_layers_must_fit_the_flash(tmp_path):

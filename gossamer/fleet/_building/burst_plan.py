@@ -120,9 +120,14 @@ def air_ms_of_round(fleet: Fleet, air_ms: int, teachers: int) -> int:
 
 
 def _products_of_step(fleet: Fleet) -> int:
+    """Count as gs_network_products does."""
     network = fleet.rules.network
-    outputs = ((block.weights, network.shapes[block.layer + 1]) for block in network.blocks)
-    return fleet.rules.train.batch * sum(weights * shape.height * shape.width for weights, shape in outputs)
+    products = 0
+    for block in network.blocks:
+        shape = network.shapes[block.layer + 1]
+        forward = block.weights * shape.height * shape.width
+        products += forward if block.layer >= network.trainable[0].layer else forward // 2
+    return fleet.rules.train.batch * products
 
 
 def _wanted_split(fleet: Fleet, samples: int, teachers: int, limit: float = math.inf) -> int:

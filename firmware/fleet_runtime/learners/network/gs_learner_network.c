@@ -296,11 +296,15 @@ static void stop_for_rules(gs_fleet_t *fleet)
     fleet->stage = gs_network_is_in_round(fleet) ? GS_NETWORK_RESTING : fleet->stage;
 }
 
+/* Frozen layers below all that learn count half: they need no backward pass, but a second forward one for a stand-in. */
 uint64_t gs_network_products(const gs_model_t *model)
 {
     uint64_t products = 0;
+    bool has_gradient = false;
     for (const gs_layer_t *layer = model->layer; layer < model->layer + model->layers; ++layer) {
-        products += (uint64_t)layer->weights * layer->y.out * layer->x.out;
+        const uint64_t forward = (uint64_t)layer->weights * layer->y.out * layer->x.out;
+        has_gradient |= gs_layer_learns(layer);
+        products += has_gradient ? forward : forward / 2;
     }
     return products;
 }
