@@ -16,7 +16,7 @@ from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet import ChipMemory, Given, Strain, board_sizes, cautions, check_fit, freezing_hint, image_of
-from gossamer.fleet._building.burst_plan import burst_length
+from gossamer.fleet._building.burst_plan import _products_of_step, burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet.fetch import Fetcher, write_fetched
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
@@ -152,6 +152,12 @@ def test_a_burst_is_planned_without_the_backward_pass_of_frozen_layers(trainable
                 house.run(20)
         house.run(60_000)
         assert house.costs(0).rounds == 20 * split
+
+
+@pytest.mark.parametrize(("trainable", "products"), [("1", (540 + 420 + 28) // 2 + 12), ('["c", "e"]', 1000)])
+def test_only_frozen_layers_below_all_trained_ones_count_half(trainable, products, tmp_path):
+    file, _ = write_four_layers(tmp_path)
+    assert _products_of_step(load_fleet(file, [f"train.trainable={trainable}", "train.batch=1"])) == products
 
 
 def test_frozen_layers_must_fit_the_flash(tmp_path):
