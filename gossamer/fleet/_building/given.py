@@ -15,13 +15,14 @@ from gossamer._results.recorded import MODEL, is_run, recorded_reading, way_to_w
 from gossamer.errors import RunError
 from gossamer.experiment import MODEL_FILE_WAYS, SOURCES, Fleet, as_toml_line, is_model_file
 from gossamer.fleet._building.adapting import INPUT_RMS, adapted, root_mean_square
+from gossamer.fleet._building.frozen import describe_frozen
 from gossamer.fleet._building.given_classes import for_classes
 from gossamer.fleet._building.outlines import outlines_in
 from gossamer.fleet._building.recorded_lessons import with_lessons
 from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
 from gossamer.fleet._building.sample_privacy import samples_block_of
 from gossamer.fleet._building.samples_file import read_samples
-from gossamer.fleet._building.tables import TABLES, places_of
+from gossamer.fleet._building.tables import image_room_bytes
 from gossamer.fleet._building.trained_on import U8, TrainedOn, choose_samples, samples_that_fit
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of
 from gossamer.fleet._traces.sample_files import wanted_columns
@@ -69,7 +70,7 @@ def image_with_given(fleet: Fleet, given: Given, say: Say = lambda note: None) -
             fleet, {}, kept.scaling, kept.weights, added=kept.added, outlines=kept.outlines, trained_on=kept.trained_on
         )
 
-    room_bytes = min(places_of(table)["experiment"][1] for table in TABLES.values())
+    room_bytes = image_room_bytes()
     image = build(given)
     fitting = samples_that_fit(fleet.own.front.features, room_bytes - len(image) + len(samples_block_of(image)))
     if fitting < (wanted := given.trained_on.sample_count):
@@ -122,6 +123,8 @@ def describe_start(fleet: Fleet) -> Iterator[str]:
     if (weights := fleet.rules.model.weights) is None:
         return
     yield f"boards start from the weights of {weights}, and use their scaling"
+    if fleet.rules.network.frozen:
+        yield describe_frozen(fleet.rules.network)
     if (rate := fleet.rules.train.lr) > _RATE_MAX:
         yield f"warning: train.lr is {rate}, which can destroy given weights; 0.05 or less is safer"
 
@@ -176,6 +179,9 @@ def check_given(fleet: Fleet, given: Given) -> None:
         raise _refusal(fleet, what, f"write classes = {as_toml_line(given.classes)}, or train again")
     if _shape(given.network) != _shape(fleet.rules.network):
         raise _refusal(fleet, "was trained with other layers", "remove model.layers and model.input to use its own")
+    if given.added and fleet.rules.network.layers[-1].frozen:
+        what = f"lacks the class {given.added[0]!r}, which boards cannot learn while the last layer is frozen"
+        raise _refusal(fleet, what, "add that layer to train.trainable")
 
 
 def _shape(model: Model) -> object:
