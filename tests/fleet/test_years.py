@@ -156,7 +156,7 @@ def test_the_classes_of_a_lost_teacher_do_not_fade(house: House) -> None:
 
 def test_steady_labels_that_contradict_each_other_are_reported_three_times_until_they_pause(house: House) -> None:
     house.say("checkpoints", 64)
-    house.build("train.lr=1e-9")  # No correction can be learned.
+    house.build("train.lr=1e-9", "schedule.policy=constant")  # No correction can be learned.
     house.on(0)
     teach(house, 0, CLASSES, 5)
     for reports in 3, 6:
