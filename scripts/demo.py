@@ -110,7 +110,7 @@ def train() -> list[str]:
     # The toolchain downloads during the first runs. The second call below reports any error.
     with subprocess.Popen(install, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
         say("[1/6] Simulating nodes that learn handwritten digits from each other")
-        gossamer(f"run {EXPERIMENT} --engine numpy --out {SIMULATED}")
+        gossamer(f"run {EXPERIMENT} --engine numpy --references --out {SIMULATED}")
         say("[2/6] Compiling their firmware, and running it on this PC")
         gossamer(f"run {EXPERIMENT} {'--on host' if HAS_PROCESSES else '--engine native'} --out {ON_HOST}")
         say("[3/6] Running it on emulated chips; the first time downloads their compiler and QEMU")
@@ -128,13 +128,16 @@ def compare(runs: list[str]) -> list[str]:
 
 
 def table_of(result: dict[str, Any]) -> list[str]:
-    """Return a heading, and a row for each run in the result of `gossamer compare --json`."""
+    """Return a heading, a row for each run in the result of `gossamer compare --json`, and the first's references."""
     equal = ["-", *(f"{pair['equal_rounds']} of {pair['rounds']}" for pair in result["comparisons"])]
     rows = ["run in          nodes  accuracy  rounds with the same bits as numpy"]
     for run, rounds in zip(result["runs"], equal, strict=True):
         place = PLACES[run["engine"] if run["place"] == "sim" else run["place"]]
         rows.append(f"{place:<16}{run['nodes']:>5}{run['accuracy']:>10.1%}  {rounds}")
-    return rows
+    first = result["runs"][0]
+    alone, pooled = first["references"]["alone"], first["references"]["pooled"]
+    gain = f"together {first['accuracy']:.1%}, each alone {alone:.1%}, and with all samples in one place {pooled:.1%}"
+    return [*rows, "", f"the nodes score:  {gain}"]
 
 
 def export(has_emulator: bool) -> str:
@@ -167,7 +170,7 @@ def main() -> int:
     try:
         remove_earlier_results()
         runs = train()
-        summary = [*compare(runs), "", export(EMULATED in runs), make_library(), f"report:           {REPORT}"]
+        summary = [*compare(runs), export(EMULATED in runs), make_library(), f"report:           {REPORT}"]
     except (CommandError, OSError) as error:
         print(f"{error}\ndemo: failed; see {LOG}", file=sys.stderr)
         return 1

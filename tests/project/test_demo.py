@@ -16,6 +16,7 @@ if os.environ["FAILING"] in " ".join(words):
 if words[0] == "compare":
     places = [("sim", "numpy", 0.5), ("host", "native", 0.25), ("emu", "native", 0.125)][: len(words) - 4]
     runs = [dict(place=place, engine=engine, nodes=3, accuracy=score) for place, engine, score in places]
+    runs[0]["references"] = dict(alone=0.375, pooled=0.75)
     print(json.dumps(dict(runs=runs, comparisons=[dict(equal_rounds=6, rounds=7)] * (len(runs) - 1))))
 if words[0] == "codegen":
     print("detail\\nwarning: too coarse\\naccuracy on 9 test samples: float 2%, int8 1%")
@@ -48,6 +49,7 @@ def test_results_and_warnings_are_shown_and_details_logged(demo, capsys):
     assert demo.main() == 0
     shown = " ".join(capsys.readouterr().out.split())
     assert "numpy 3 50.0% - C processes 3 25.0% 6 of 7 emulated chips 3 12.5% 6 of 7" in shown
+    assert "together 50.0%, each alone 37.5%, and with all samples in one place 75.0%" in shown
     assert "(float 2%, int8 1%)" in shown and "--check" in shown and "--on host" in shown
     assert shown.count("warning: too coarse") == 1
     assert "detail" not in shown and "detail" in Path("runs/demo.log").read_text()
