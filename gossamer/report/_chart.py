@@ -289,12 +289,20 @@ def _curves(series: Sequence[Series], places: Sequence[NDArray[np.int32]], steps
     means = []
     for group in _coinciding([own[0] for own in places]):
         for turn, number in enumerate(group):
-            color, (mean, least, greatest, low, high) = series[number].color, places[number]
+            color = series[number].color
+            mean, least, greatest, low, high = _stepped(places[number]) if steps else places[number]
             tint = "shared" if len(group) > 1 else f"c{color}"
             bands |= dict.fromkeys([_band(f"outer {tint}", least, greatest), _band(f"inner {tint}", low, high)])
             is_repeated = any(earlier.color == color for earlier in series[:number])
-            means.append(_line(color, mean, steps, turn, len(group), is_repeated))
+            means.append(_line(color, mean, turn, len(group), is_repeated))
     return "".join([*bands, *means])
+
+
+def _stepped(places: NDArray[np.int32]) -> NDArray[np.int32]:
+    """Return curves [curves, points, 2] that keep each value up to the next point."""
+    doubled = places.repeat(2, axis=1)
+    doubled[:, :-1, 0] = doubled[:, 1:, 0]
+    return doubled
 
 
 def _coinciding(curves: Sequence[NDArray[np.int32]]) -> list[list[int]]:
@@ -318,15 +326,12 @@ def _band(kind: str, low: NDArray[np.int32], high: NDArray[np.int32]) -> str:
     return f'<polygon class="band {kind}" points="{points(high)},{points(low[::-1])}"/>'
 
 
-def _line(color: int, places: NDArray[np.int32], steps: bool, turn: int, turns: int, is_repeated: bool) -> str:
+def _line(color: int, places: NDArray[np.int32], turn: int, turns: int, is_repeated: bool) -> str:
     """Draw a mean. Of `turns` lines that coincide, each has its own dashes and its own ring of the end mark."""
     style = f'class="mean c{color}"' + ' stroke-dasharray="22 33"' * is_repeated
     if turns > 1:
         dashes = f"0 {_DASH * turn} {_DASH} {_DASH * (turns - 1 - turn)}"
         style = f'class="mean shared c{color}" stroke-dasharray="{dashes}"'
-    if steps:
-        places = places.repeat(2, axis=0)
-        places[:-1, 0] = places[1:, 0]
     radius = 30 + min(20, 50 // turns) * (turns - 1 - turn)
     end = f'<circle class="c{color}" cx="{places[-1, 0]}" cy="{places[-1, 1]}" r="{radius}"/>'
     return f'<polyline {style} points="{points(places)}"/>{end}'

@@ -93,9 +93,12 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
     if too_large := [tally.name for _, tally, cost in priced if not cost.fits_a_module]:
         note += f" In {escape(', '.join(too_large))}, {_NO_MODULE}."
     tables = _table(note, "run", runs)
+    names_by_note: dict[str, list[str]] = {}
     for _, tally, cost in priced:
-        name = f"{tally.name}: " if len(tallies) > 1 else ""
-        tables += f'<p class="card note">{escape(name + ". ".join([time_line(cost), *cost.notes]))}.</p>'
+        names_by_note.setdefault(". ".join([time_line(cost), *cost.notes]), []).append(tally.name)
+    for text, names in names_by_note.items():
+        name = f"{', '.join(names)}: " if len(tallies) > 1 else ""
+        tables += f'<p class="card note">{escape(name + text)}.</p>'
     if len(tallies) == 1:
         cost = priced[0][2]
         listed = np.sort(np.argsort(-cost.spent_j[-1], kind="stable")[:_NODES_LISTED]).tolist()

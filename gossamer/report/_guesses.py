@@ -42,7 +42,7 @@ class FleetGuesses:
 
     classes: list[str]
     quiet: int  # the class of a time when nothing happens, or NO_CLASS
-    unit: str  # what `confusion` counts: "event", "window" or "picture"
+    unit: str  # what `confusion` counts: "event", "window", "row" or "picture"
     confusion: list[tuple[int, int, int]]  # true class, guess and count, over all boards
     end_ms: int
     boards: int

@@ -135,7 +135,11 @@ def _compared(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> st
         verdicts(names, comparisons),
     ]
     if any(tally.run.rounds for tally in tallies):
-        parts += [_figures(tallies, comparisons), _legend(tallies), grid(_charts(tallies))]
+        headline, cards = "", _charts(tallies)
+        if all(comparison.agrees and not comparison.keys for comparison in comparisons):  # The first stands for all.
+            headline = tiles(_scores(tallies[0]))
+            cards.insert(0, Nodes(tallies[0], read_events(first.folder)).graph())
+        parts += [headline, _figures(tallies, comparisons), _legend(tallies), grid(cards)]
         parts.append(stages_section([tally.run for tally in tallies], names))
         parts += [cost_section(tallies, _POINTS_LEAST), agreement(names, comparisons)]
     return "".join(parts)
@@ -172,15 +176,23 @@ def _facts(run: Recorded) -> list[str]:
     ]
 
 
-def _tiles(tally: Tally) -> str:
+def _scores(tally: Tally) -> dict[str, str]:
+    """Return a run's scores and their references, by their names."""
     run, show = tally.run, score_writer(tally.run.metric)
     score = f"{'final' if run.info.get('finished') else 'latest'} {run.metric.label}"
     guarantee = recorded_guarantee(run.info)
-    figures = {
+    return {
         f"{'held-out accuracy' if run.of_fleet else score}, mean": show(tally.mean),
         f"worst {noun(run)}": show(tally.ranked[0]),
         **({GUARANTEE_HEADING: guarantee_cell(guarantee)} if guarantee else {}),
         **{label: show(score) for label, score in labelled(run.references, guarantee is not None).items()},
+    }
+
+
+def _tiles(tally: Tally) -> str:
+    run = tally.run
+    figures = {
+        **_scores(tally),
         f"sent per {noun(run)}": size(tally.total("bytes_sent") / run.nodes),
         "frames lost": _lost(tally),
         "duration" if run.of_fleet else "time on the PC": f"{run.info['seconds']:,.1f} s",

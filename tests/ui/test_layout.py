@@ -9,6 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._results.comparison import compare
 from gossamer.experiment import load_experiment
 from gossamer.live import LiveRun
 from gossamer.record import RunReader, read_run
@@ -34,6 +35,22 @@ def test_the_graph_comes_first_and_no_card_is_empty(tmp_path: Path) -> None:
     assert re.findall("<h3>(.*?)</h3>", page)[:3] == ["Network graph", "Training loss", "Bytes sent"]
     for absent in ("Learning rate", "need attention", "Events", "<strong>-<", "None"):
         assert absent not in page
+
+
+def test_a_comparison_shows_the_graph_and_the_references_if_one_run_stands_for_all(tmp_path: Path) -> None:
+    first, same = (record_run(tmp_path / name, load_experiment(EXAMPLE, SMALL)) for name in "ab")
+    other = record_run(tmp_path / "c", load_experiment(EXAMPLE, [*SMALL, "topology.kind=ring"]))
+    first.info["references"] = {"pooled": 0.975, "alone": 0.705}
+    shown = "<h3>Network graph</h3>", "<span>nodes alone</span><strong>70.5", "<span>pooled samples</span><strong>97.5"
+    assert all(part in body([first, same], compare([first, same])) for part in shown)
+    assert not any(part in body([first, same, other], compare([first, same, other])) for part in shown)
+
+
+def test_the_bands_of_a_chart_of_steps_have_steps_too() -> None:
+    drawn = chart("", "", [Series.of("", 0, np.array([[8.0, 9.0], [4.0, 6.0], [1.0, 2.0]]), 3)], size, steps=True)
+    shapes = re.findall(r'<poly(?:gon|line) class="(?:band|mean)[^>]* points="([\d,]+)"', drawn)
+    corners = [np.array(shape.split(","), int).reshape(-1, 2) for shape in shapes]
+    assert len(corners) == 3 and not any(np.diff(own, axis=0).all(axis=1).any() for own in corners)
 
 
 def test_equal_curves_take_turns_and_share_one_band() -> None:
