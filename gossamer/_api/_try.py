@@ -16,7 +16,7 @@ from gossamer.fleet import Narrator, score_notes, score_rows
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs import fleet_figures
-from gossamer.runs.trying import SURE, TryRequest, try_boards
+from gossamer.runs.trying import SURE, TryRequest, try_boards, write_trial_report
 
 FleetPlace = Literal["here", "emu", "chip"]
 
@@ -26,7 +26,7 @@ class FleetResult:
     """The scores of all boards together. A figure that was not measured is None. Printing it gives the table."""
 
     folder: Path
-    """The run folder, for `gossamer report` and `gossamer fleet replay`."""
+    """The run folder, which has `report.html`, and which `gossamer fleet replay` reads."""
     accuracy: float | None
     """The figure that `--min-accuracy` judges, from 0 to 1."""
     found: float | None
@@ -86,6 +86,7 @@ def try_fleet(
         say(str(tried.lessons))
     for warning in *narrator.warnings(tried.fleet), *tried.strain.warnings():
         say(f"warning: {warning}")
+    say(f"report: {write_trial_report(tried)}")
     figures = fleet_figures(tried.fleet, tried.scores)
     return FleetResult(tried.folder, **figures, scores=tried.scores, fleet=tried.fleet, traces=tried.traces)
 

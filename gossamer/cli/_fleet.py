@@ -35,7 +35,7 @@ from gossamer.fleet import (
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs import Asked, Thresholds, Verdict, fleet_figures, judge_fleet
-from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.runs.trying import TryRequest, try_boards, write_trial_report
 
 if TYPE_CHECKING:
     from gossamer.fleet import Margins
@@ -90,6 +90,7 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
         row["gaps"] = gaps
     for warning in *narrator.warnings(tried.fleet), *tried.strain.warnings():
         print(f"warning: {warning}")
+    print(f"report: {write_trial_report(tried)}")
     found["timed"] = tried.strain.is_timed
     return judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain), found | fleet_figures(
         tried.fleet, tried.scores

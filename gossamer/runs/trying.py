@@ -72,6 +72,8 @@ from gossamer.fleet.trace import Trace
 from gossamer.fleet.watch import Watcher, watching
 from gossamer.link.processes import files_for
 from gossamer.native import BuildError
+from gossamer.record import read_run
+from gossamer.report import write_report
 from gossamer.runs._asking import Asked, Questions, load_teacher
 
 if TYPE_CHECKING:  # Only the runs that use emulators import them.
@@ -310,6 +312,14 @@ def try_boards(
         for board in trying.air.boards:
             board.await_callbacks(trying.air.ms)
         return tried
+
+
+def write_trial_report(tried: Tried) -> Path:
+    """Write the page of a finished trial into its folder, and return the file. Raises RunError."""
+    assert tried.folder is not None
+    path = tried.folder / "report.html"
+    write_report([read_run(tried.folder)], path)
+    return path
 
 
 def _run_to_end(trying: Trying, end_ms: int, on_start: Callable[[int], None]) -> Iterator[Event]:

@@ -191,6 +191,10 @@ def test_wrong_lessons_bring_a_warning_and_right_ones_do_not(capsys) -> None:
     }
     assert (found["lessons"]["count"], found["lessons"]["boards"], found["lessons"]["worse"]) == (30, [1], False)
     assert mentions(said, "30 lessons", "66.7%", "100.0%", "old classes") and "worse" not in said
+    assert "report: run/report.html" in said and "say nothing" not in said
+    page = Path("run/report.html").read_text()
+    assert mentions(page, "got 30 of 30 rows right, 10 more than the 20 of the starting weights", "60 scored rows")
+    assert read_review(Path("run")).groups == [] and "<h2>Lessons</h2>" not in page
     assert "do not tune" not in said and "Warning" not in answers_section(read_review(Path("run")))
 
     write_table_project(low=(41, 51), high=(-51, -41))
@@ -199,6 +203,8 @@ def test_wrong_lessons_bring_a_warning_and_right_ones_do_not(capsys) -> None:
     assert mentions(said, "note: boards do not tune", "train.lr", "warning", "worse", "old classes", "--with-samples")
     page = answers_section(read_review(Path("run")))
     assert mentions(page, "Warning", "<code>gossamer new --with-samples</code>", "Before and after", "20 of 30")
+    right = found["lessons"]["total"]["after"]["right"]
+    assert f"{20 - right} fewer than the 20 of the starting weights" in page
 
     stored = json.loads(Path("run/review.json").read_text())
     del stored["lessons"], stored["harm"]
@@ -214,8 +220,18 @@ def test_nothing_is_compared_unasked_with_an_application_or_without_lessons(caps
     assert try_boards(request, lambda line: None, lambda event, fleet: None).lessons is None
     shutil.copytree(IDLE_APP, "app")
     assert try_command(capsys, "--app=app")[0]["lessons"] is None
+    assert "including what the starting weights already knew" in read_review(Path("run")).spread.result
     Path("data/mine.csv").unlink()
     assert try_command(capsys)[0]["lessons"] is None
+
+
+def test_an_added_class_without_tests_is_named_and_the_headline_counts_every_untaught_board(capsys) -> None:
+    write_table_project(low=(-51, -41), high=(41, 51))
+    write_rows("test", low=(-50, -40), high=(40, 50))
+    gs.try_fleet("f.toml", set={"fleet.traces.untaught": 2}, out="run")
+    assert mentions(capsys.readouterr().err, "note: the tests have no rows of the added class 'new'", "test.csv")
+    page = Path("run/report.html").read_text()
+    assert mentions(page, "40 of 40 rows right, as many as with the starting weights alone", "of the added class")
 
 
 def write_signal(name: str, *stretches: tuple[int, int, str, str]) -> None:

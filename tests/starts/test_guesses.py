@@ -163,9 +163,13 @@ def test_a_trial_names_the_boards_that_gain_nothing_over_the_constant_answer():
 
     Path("fleet.toml").write_text('name = "f"\n[fleet]\nclasses = ["x", "y"]\nfeatures = 1\nranges = [[0, 1]]\n')
     # The standard error of 80 % on 100 rows is 4 points, so chance reaches 86.6 %.
-    scores = [score(80, 20, 87), score(80, 20, 86), score(80, 20, 50), score(9, 0, 5), score(9, 1, 10), Score()]
-    (warning,) = score_notes(load_fleet("fleet.toml"), scores)
-    assert mentions(warning, "boards 1, 2 did", "constant answer", "80.0%")
+    scores = [score(80, 20, 87), score(80, 20, 86), score(80, 20, 30), score(9, 0, 5), score(9, 1, 10), Score()]
+    # Answering `y` to 90 of 100 rows by chance gives a balanced accuracy of up to 56.2 %, and to 91 one of 55.9 %.
+    constant = Counter({(0, 0): 8, (1, 0): 2})
+    scores += [score(80, 20, 29), Score(told=1, windows=10, right=8, confusion=Confusion(windows=constant))]
+    warning, note = score_notes(load_fleet("fleet.toml"), scores)
+    assert mentions(warning, "warning: boards 6, 7 got 33.6%", "constant answer", "80.0%")
+    assert mentions(note, "note: boards 1, 2 got 58.0%", "constant answer", "80.0%", "73.8%")  # Of 91.25 and 56.25.
 
 
 @pytest.mark.long

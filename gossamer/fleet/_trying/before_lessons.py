@@ -17,8 +17,9 @@ from gossamer.fleet._building.given import read_given
 from gossamer.fleet._devices.setup import pack_device
 from gossamer.fleet._traces.by_row import SETTLE_MS
 from gossamer.fleet._traces.rows import NOBODY, RELEASED, spans
+from gossamer.fleet._trying.guess_file import confusion_of
 from gossamer.fleet._trying.lesson_effect import Judged, compare_answers
-from gossamer.fleet._trying.lesson_summary import LessonSummary, summarize_lessons
+from gossamer.fleet._trying.lesson_summary import LessonSummary, describe_untested, summarize_lessons
 from gossamer.fleet._trying.scoring import Answers, count_lessons, judge_board
 from gossamer.fleet.boards import Air
 from gossamer.fleet.score import Score
@@ -41,11 +42,11 @@ def weigh_lessons(
     Returns None without lessons, or if nothing can be compared. A board that was scored too early gets a note.
     """
     lessons = count_lessons(answers for _, answers, _ in boards)
-    has_rules = fleet.rule_file is not None or fleet.schedule_file is not None
-    if not lessons or has_rules or fleet.own.ask is not None or (given := read_given(fleet)) is None:
+    if not lessons or fleet.own.ask is not None or (given := read_given(fleet)) is None:
         return None
     chosen = []
-    for number in _witnesses(boards):
+    witnesses = _witnesses(boards)
+    for number in sorted(set(witnesses.values())):
         _, answers, score = boards[number]
         if score.lacks_result or not score.rounds:
             continue  # Its notes say so already.
@@ -60,20 +61,32 @@ def weigh_lessons(
         alone = _play_alone(fleet, program, image, trace, end_ms)
         before.append(Judged(alone, judge_board(fleet, trace, alone, (score.confusion.from_ms, end_ms), sure)))
         after.append(Judged(answers, score))
-    effect = compare_answers(fleet, chosen, before, after, [fleet.own.classes.index(name) for name in given.added])
+    added = [fleet.own.classes.index(name) for name in given.added]
+    effect = compare_answers(fleet, chosen, before, after, added)
     if effect.total is None and effect.alarms is None:
         return None
-    return summarize_lessons(fleet, effect, lessons, Block.SAMPLES in parse_image(image).blocks)
+    tested = {truth for *_, score in boards for truth, _ in +confusion_of(fleet, score)}
+    untested = [fleet.own.classes[label] for label in added if lessons[label] and label not in tested]
+    played = {number: one.score for number, one in zip(chosen, before, strict=True)}
+    return replace(
+        summarize_lessons(fleet, effect, lessons, Block.SAMPLES in parse_image(image).blocks),
+        untested=describe_untested(fleet, untested),
+        before={number: played[witness] for number, witness in witnesses.items() if witness in played},
+    )
 
 
-def _witnesses(boards: Boards) -> list[int]:
-    """Choose one board for each different test, if possible an untaught one. A repeated test is no further evidence."""
-    by_test: dict[bytes, int] = {}
+def _witnesses(boards: Boards) -> dict[int, int]:
+    """Map each scored board to the one that stands for all with its tests, which is untaught if possible.
+
+    A repeated test is no further evidence.
+    """
+    tests: dict[int, bytes] = {}
     for number in sorted(range(len(boards)), key=lambda number: not boards[number][2].told):
         trace, _, score = boards[number]
         if score.windows or score.events or score.quiet_h:
-            by_test[_digest(trace, score.confusion.from_ms)] = number
-    return sorted(by_test.values())
+            tests[number] = _digest(trace, score.confusion.from_ms)
+    last_with = {test: number for number, test in tests.items()}
+    return {number: last_with[test] for number, test in tests.items()}
 
 
 def _digest(trace: Trace, from_ms: int) -> bytes:

@@ -42,6 +42,8 @@ class _Moment:
 
 def choose_clips(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]]) -> list[ClipGroup]:
     """Return a group per kind and class. They take turns, so that many false alarms do not crowd out the lessons."""
+    if fleet.own.features:  # The trace of a row holds the bits of its values, which are no signal.
+        return []
     moments: dict[tuple[ClipKind, int], list[_Moment]] = defaultdict(list)
     for board, (trace, answers, score) in enumerate(boards):
         for moment in *_lessons(fleet, board, answers), *_mistakes(fleet, board, trace, answers, score):

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.files import write_whole
 from gossamer.experiment import Fleet
+from gossamer.fleet._trying.score_table import unit_of
 from gossamer.fleet._trying.scoring import Answers, follows_reports, has_events
 from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace
@@ -41,7 +42,7 @@ def write_guesses(
         )
         for trace, answers, score in boards[:_TIMELINES]
     ]
-    unit = "event" if has_events(fleet) else "picture" if own.front.picture else "window"
+    unit = "event" if has_events(fleet) else unit_of(fleet).removesuffix("s")
     confusion = sorted((truth, guess, count) for (truth, guess), count in counts.items())
     remark = "Windows that span a gap or a change in the truth are not scored." * fleet.learner.learns_normal
     content = FleetGuesses(list(own.truths), quiet, unit, confusion, end_ms, len(boards), timelines, remark)

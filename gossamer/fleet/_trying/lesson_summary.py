@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from gossamer._util.text import aligned, counted
@@ -13,6 +13,7 @@ from gossamer.fleet._trying.lesson_effect import AlarmChange, Alarms, LessonEffe
 from gossamer.fleet._trying.limits import duration_text
 from gossamer.fleet._trying.score_table import share_text, unit_of
 from gossamer.fleet._trying.scoring import has_events
+from gossamer.fleet.score import Score
 
 _STRICT_LIMIT: Final = 0.75
 _CLASSES_NAMED: Final = 6
@@ -28,10 +29,13 @@ class LessonSummary:
     warning: str
     figures: dict[str, Any]
     may_be_worse: bool = False  # The score fell, but perhaps by chance.
+    untested: str = ""  # Which added classes were taught but not tested, and how to test them.
+    before: Mapping[int, Score] = field(default_factory=dict)  # By board, what the starting weights score on its tests.
 
     def __str__(self) -> str:
         warnings = [f"warning: {self.warning}"] if self.warning else []
         notes = [_TOO_FEW] if self.may_be_worse and not self.warning else []
+        notes += [f"note: {self.untested}"] if self.untested else []
         return "\n".join([f"{self.title}:", *aligned(self.rows, left=(0,)), *warnings, *notes])
 
 
@@ -60,6 +64,18 @@ def summarize_lessons(fleet: Fleet, effect: LessonEffect, lessons: Counter[int],
     has_fallen = any(change and change.has_fallen for change in (effect.total, effect.old))
     title = f"what {counted(lessons.total(), 'lesson')} did to {boards}"
     return LessonSummary(title, rows, warning, figures, has_fallen)
+
+
+def describe_untested(fleet: Fleet, names: Sequence[str]) -> str:
+    """Say that the scores show nothing of these added classes. Returns an empty text if there are none."""
+    if not names:
+        return ""
+    which = f"the added class{'es' if len(names) > 1 else ''} {', '.join(map(repr, names))}"
+    if fleet.own.features:
+        fix = f"add such rows to {fleet.own.traces.test_file or 'the tables'} in {fleet.own.scaling}"
+    else:
+        fix = "add a trace that has it in its column truth"
+    return f"the tests have no {unit_of(fleet)} of {which}, so these scores say nothing about it; {fix}"
 
 
 def _share_cell(share: Share) -> str:

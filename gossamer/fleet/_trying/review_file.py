@@ -61,10 +61,10 @@ def write_review(
         None if limits is None else _limit_table(limits),
         choose_clips(fleet, boards),
         _notice_table(fleet, notices),
-        _spread(fleet, scores),
+        _spread(fleet, scores, summary.before if summary else {}),
         f"{caveat[0].upper()}{caveat[1:]}." if caveat else "",
         _region_view(fleet, [trace for trace, *_ in boards]),
-        ScoreTable(summary.rows, f"This is {summary.title}, on the same tests.", []) if summary else None,
+        _lesson_table(summary) if summary else None,
         summary.warning if summary else "",
     )
     write_whole(
@@ -81,8 +81,16 @@ def _region_view(fleet: Fleet, traces: Sequence[Trace]) -> RegionView | None:
     return RegionView((left, top, width, height), frames)
 
 
-def _spread(fleet: Fleet, scores: Sequence[Score]) -> Spread | None:
-    """Return who was taught and how the others did, or None if no lesson could pass from one board to another."""
+def _lesson_table(summary: LessonSummary) -> ScoreTable:
+    notes = [summary.untested] if summary.untested else []
+    return ScoreTable(summary.rows, f"This is {summary.title}, on the same tests.", notes)
+
+
+def _spread(fleet: Fleet, scores: Sequence[Score], before: Mapping[int, Score]) -> Spread | None:
+    """Return who was taught and how the others did, or None if no lesson could pass from one board to another.
+
+    `before` has the scores of the starting weights by board, as far as they were measured.
+    """
     works_alone = fleet.learner.learns_normal or (fleet.learner.trains and fleet.rules.policy.name == "local")
     if works_alone or len(scores) < 2 or not any(score.told for score in scores):
         return None
@@ -92,7 +100,23 @@ def _spread(fleet: Fleet, scores: Sequence[Score]) -> Spread | None:
         return Spread(f"All {len(boards)} boards were taught", boards)
     who = f"Board {untaught[0]} was" if len(untaught) == 1 else f"{len(untaught)} boards were"
     achieved = _achieved(fleet, [scores[number] for number in untaught])
+    if achieved and fleet.rules.model.weights is not None:
+        achieved += f", {_beside_start(fleet, {number: scores[number] for number in untaught}, before)}"
     return Spread(f"{who} never taught, and {achieved}" if achieved else f"{who} never taught", boards)
+
+
+def _beside_start(fleet: Fleet, after: Mapping[int, Score], before: Mapping[int, Score]) -> str:
+    """Tell what sharing added to the starting weights from what those knew, in words that follow `_achieved`."""
+    scored = [number for number, score in after.items() if score.windows or score.events]
+    if any(number not in before or after[number].notices for number in scored):
+        return "including what the starting weights already knew"
+    then, now = (
+        sum(scores[number].found if has_events(fleet) else scores[number].right for number in scored)
+        for scores in (before, after)
+    )
+    if now == then:
+        return "as many as with the starting weights alone"
+    return f"{abs(now - then):,} {'more' if now > then else 'fewer'} than the {then:,} of the starting weights"
 
 
 def _achieved(fleet: Fleet, scores: Sequence[Score]) -> str:

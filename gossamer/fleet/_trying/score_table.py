@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from statistics import fmean
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._trying.baseline import count_commonest, is_like_constant
+from gossamer.fleet._trying.baseline import balanced_accuracy, count_commonest, is_like_constant, tells_classes_apart
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
 from gossamer.fleet._trying.results_wait import NO_RESULT
@@ -143,18 +144,29 @@ def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
 
 
 def _constant_warning(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
-    """Warn of boards that gain nothing over the constant answer, in a fleet that is scored by its windows."""
-
-    def is_affected(score: Score) -> bool:
-        return not score.lacks_result and is_like_constant(score)
-
-    affected = list(filter(is_affected, scores))
-    if not affected or fleet.learner.learns_normal or has_events(fleet):
+    """Name the boards that gain nothing over the constant answer, in a fleet that is scored by its windows."""
+    if fleet.learner.learns_normal or has_events(fleet):
         return
-    share = share_text(sum(map(count_commonest, affected)), sum(score.windows for score in affected))
-    yield (
-        f"warning: {_boards(scores, is_affected)} did no better than the constant answer ({share}), beyond "
-        f"chance; check that the {unit_of(fleet)} tell the classes apart, and teach more of each class"
+    unit = unit_of(fleet)
+    affected = [score for score in scores if not score.lacks_result and is_like_constant(score)]
+    if blind := [score for score in affected if not tells_classes_apart(score)]:
+        fix = f"check that the {unit} tell the classes apart, teach more of each class, and test on more {unit}"
+        yield f"warning: {_beside_constant(scores, blind)}; {fix}"
+    if others := [score for score in affected if tells_classes_apart(score)]:
+        balanced = fmean(map(balanced_accuracy, others))
+        yield (
+            f"note: {_beside_constant(scores, others)}; but the answers do tell the classes apart, "
+            f"and {balanced:.1%} are right if each class counts equally"
+        )
+
+
+def _beside_constant(scores: Sequence[Score], affected: Sequence[Score]) -> str:
+    who = _boards(scores, lambda score: any(score is one for one in affected))
+    windows = sum(score.windows for score in affected)
+    right = share_text(sum(score.right for score in affected), windows)
+    constant = share_text(sum(map(count_commonest, affected)), windows)
+    return (
+        f"{who} got {right} right, which is not clearly above the constant answer of the commonest class ({constant})"
     )
 
 
