@@ -25,6 +25,7 @@ from gossamer.fleet import (
     Line,
     Meter,
     RadioModel,
+    RadioOptions,
     RadioReport,
     Recordings,
     Results,
@@ -350,8 +351,8 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
         mark(kept)
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
         air = _air_of(request, setup, key)
-        air.is_timed = fleet.own.trial.timed and not (request.emulate or request.chip)
         air.radio = setup.radio
+        air.is_timed = _is_timed(fleet, setup.app) and not (request.emulate or request.chip)
         if setup.ids:
             air.set_ids(setup.ids)
             numbers = ", ".join(f"board {board} is {number}" for board, number in enumerate(setup.ids))
@@ -408,7 +409,7 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     unheard = _unheard_pairs(fleet, len(traces), say)
     ids = derived_ids(len(traces)) if _derives_numbers(fleet, app) else ()
     radio = _model_radio(fleet, app, len(traces), unheard, ids)
-    teacher, lines = load_teacher(request.teacher, fleet, image, read_radio_options(app))
+    teacher, lines = load_teacher(request.teacher, fleet, image, _radio_options(fleet, app))
     for line in lines or describe_asking(fleet, image, len(traces), app):
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
@@ -421,8 +422,18 @@ def _is_of_sketch(fleet: Fleet) -> bool:
 
 
 def _has_sketch_radio(fleet: Fleet, app: Path) -> bool:
-    """Tell whether this is a timed trial of a sketch, which always uses ESP-NOW. Questions may need a broker."""
-    return _is_of_sketch(fleet) and app == IDLE_APP and fleet.own.trial.timed and fleet.own.ask is None
+    """Tell whether this is the trial of a sketch, which always uses ESP-NOW. Questions may need a broker."""
+    return _is_of_sketch(fleet) and app == IDLE_APP and fleet.own.ask is None
+
+
+def _is_timed(fleet: Fleet, app: Path) -> bool:
+    stated = fleet.own.trial.timed
+    return _has_sketch_radio(fleet, app) if stated is None else stated
+
+
+def _radio_options(fleet: Fleet, app: Path) -> RadioOptions:
+    """Read the project's settings, which without an application lie beside the fleet file. Raises RunError."""
+    return read_radio_options(fleet.path.parent if app == IDLE_APP else app)
 
 
 def _derives_numbers(fleet: Fleet, app: Path) -> bool:
@@ -491,7 +502,7 @@ def _model_radio(
     fleet: Fleet, app: Path, boards: int, unheard: set[tuple[int, int]], ids: Sequence[int]
 ) -> RadioModel | None:
     """Return the model of ESP-NOW; None if the project does not use it and could not. Raises RunError."""
-    options, link = read_radio_options(app), fleet.rules.link
+    options, link = _radio_options(fleet, app), fleet.rules.link
     assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
         options = sketch_radio_options() if _has_sketch_radio(fleet, app) else options

@@ -141,6 +141,25 @@ def test_try_shows_a_loss_and_its_fix_works(on: str, tmp_path: Path, capfd: pyte
         assert fixed["fix"] is None and weights == whole != lossy
 
 
+@pytest.mark.long
+def test_without_an_application_the_fix_names_a_file_of_the_project(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    file = write_fleet(tmp_path, 60, labelled=(0, 1))
+    sets = "link.mtu_bytes=64", "model.layers=[17,16,2]", "fleet.round_new=99", "fleet.round_every_s=9"
+
+    def tried() -> dict[str, Any]:
+        command = ["fleet", "try", str(file), "-o", str(tmp_path / "run"), "--json"]
+        assert main([*command, *(f"--set={text}" for text in sets)]) == 0
+        return json.loads(capfd.readouterr().out)["esp_now"]
+
+    found = tried()
+    _, line, _, named = found["fix"].split(maxsplit=3)
+    assert Path(named) == tmp_path / "sdkconfig.defaults" and not found["applied"]
+    Path(named).write_text(line)
+    assert tried()["fix"] is None
+
+
 def test_independent_frames_need_no_place_for_reassembly() -> None:
     work = [], message(1, 3), message(2, 3)
     assert lost(modelled(*work, inbox=99, reassembly=1)) == {"link.reassembly": 1}

@@ -265,6 +265,14 @@ def test_the_held_out_recordings_of_a_project_wait_for_added_lessons(capsys, mon
     assert mentions(said, "8 lessons", "boards 2", "3", "7 of 7", "7 of 7", "(0 in", "(30 in", "false alarms rose")
 
 
+@pytest.mark.parametrize(("options", "is_timed"), [((), True), (("--set=fleet.trial.timed=false",), False)])
+def test_the_trial_of_a_sketch_of_windows_has_its_radio_and_is_timed(options, is_timed, capsys) -> None:
+    fleet_with(EVENTS)
+    write_signal("untaught", (2, -60, "", ""), (1, 60, "high", ""))
+    found, _ = try_command(capsys, *options)
+    assert (found["timed"], found["esp_now"]["applied"]) == (is_timed, True)
+
+
 @pytest.mark.long
 def test_a_board_that_waits_for_over_a_minute_does_not_blame_its_sensor(capsys) -> None:
     fleet_with(EVENTS)

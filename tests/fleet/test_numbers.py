@@ -66,7 +66,7 @@ def test_boards_count_from_0_with_an_application_or_if_the_file_names_them(optio
 
 @pytest.mark.long
 def test_the_history_of_a_periodic_sketch_is_computed_again(run_trial):
-    result, _, folder = run_trial(PERIODIC)
+    result, _, folder = run_trial(PERIODIC, "--set=fleet.trial.timed=false")  # A history has no delays.
     assert firmware_numbers(folder)[0] == FIRST and result["esp_now"]["messages"] > 0
     weights, _ = History(folder).train(folder.fleet, folder.fleet.own.seed)
     assert np.array_equal(weights[0], replay(folder)[0].weights)

@@ -20,9 +20,9 @@ _Pairs = Annotated[tuple[Link, ...], Field(max_length=65535)]
 class TrialSection(Section):
     """The surroundings of the boards in `fleet try` and in tests. The firmware is not told about them."""
 
-    timed: bool = False
-    """Let frames wait for the ESP-NOW channel, and let training and writes to flash take time. The starters set
-    this. It does not apply to emulated boards."""
+    timed: bool | None = None
+    """Let frames wait for the ESP-NOW channel, and let training and writes to flash take time. This is the default for
+    a sketch, and the starters set it. It does not apply to emulated boards."""
     reach: _Pairs | None = None
     """Pairs of boards that hear each other, such as `[[0, 1], [1, 2]]`. By default, all boards do."""
     one_way: _Pairs = ()
