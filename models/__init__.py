@@ -16,6 +16,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.models._inference import Inference, Samples
     from gossamer.models._kept import dump_kept, kept_job
     from gossamer.models._predicting import Predictor
+    from gossamer.models._stand_ins import StandIns
 
 share_lazily(globals())
 

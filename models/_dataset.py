@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.models._objects import Objects
+from gossamer.models._stand_ins import StandIns
 
 Mask = NDArray[np.bool_]
 # Returns the indices of the held-out samples, given the number of samples, `Dataset.test` and `Dataset.before_test`.
@@ -81,6 +82,7 @@ class Dataset:
     before_test: NDArray[np.bool_] | None = None  # [n]: the stretch before the test set, if that is a log's last part
     has_inferred_classes: bool = False  # The classes are the labels that occur, because nothing lists them.
     board_order: tuple[int, ...] = ()  # The feature of a fleet that each column of `x` is, if any was moved.
+    stand_ins: StandIns | None = None  # What a fleet's boards rehearse beside their own samples.
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

@@ -20,7 +20,9 @@ def read_fleet_data(experiment: Experiment, reading: int) -> tuple[Dataset | Non
         dataset = fleet_dataset(experiment, reading)
     except RunError as error:
         return None, [Problem(error.where or "", "data.file", error.what, error.mend)]
-    return _in_model_order(experiment, dataset) if reading >= WINDOWS_ORDERED else dataset, []
+    if reading < WINDOWS_ORDERED or experiment.data.fleet_weights:  # A fleet's weights expect the order of its boards.
+        return dataset, []
+    return _in_model_order(experiment, dataset), []
 
 
 def _in_model_order(experiment: Experiment, dataset: Dataset) -> Dataset:

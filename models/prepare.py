@@ -46,6 +46,7 @@ from gossamer.models._node_weights import node_weights
 from gossamer.models._overlapping import overlapping_shards
 from gossamer.models._private_data import check_classes, fleet_refusal, private_notes, restandardized, split_held_out
 from gossamer.models._round_plans import check_burst_roles, round_plans_of
+from gossamer.models._stand_ins import with_stand_ins
 from gossamer.models.data import load
 from gossamer.models.files import Room, read
 from gossamer.models.files._boxes import read_boxes
@@ -133,9 +134,12 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     """Build the job of data that is dealt already. Raises: ExperimentError."""
     dataset, test = dealt.dataset, dealt.test
     plan = experiment.plan(reading)
+    shards = [dataset.samples(np.concatenate([dealt.common, own]) if len(own) else own) for own in dealt.shards]
+    if dataset.stand_ins is not None:
+        shards = with_stand_ins(experiment, shards, dataset.stand_ins)
     config = experiment.resolved().config_words(
         test_count=len(test),
-        shard_max=max(partition.SHARD_MIN, len(dealt.common) + max(map(len, dealt.shards))),
+        shard_max=max(partition.SHARD_MIN, *(len(y) for _, y in shards)),
         peers_max=plan.peers_max,
         feature_type=FeatureType.U8 if dataset.x.dtype == np.uint8 else FeatureType.F32,
         feature_scale=dataset.feature_scale,
@@ -183,7 +187,7 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         config=config,
         plan=plan,
         image=image,
-        shards=[dataset.samples(np.concatenate([dealt.common, own]) if len(own) else own) for own in dealt.shards],
+        shards=shards,
         test_x=test_x,
         test_y=test_y,
         given=given,

@@ -32,12 +32,14 @@ from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import (
     AT_MOMENTS,
     BURSTS_PLANNED,
+    FLEET_STARTS,
     ONE_CLOCK,
     Experiment,
     as_recorded,
     load_experiment,
     told_apart,
     without_burst_plan,
+    without_fleet_weights,
 )
 from gossamer.spec import ACCURACY, Metric
 from gossamer.timing import Cost, Counts, RoundsUntil, Workload, cost_of
@@ -418,7 +420,9 @@ def as_begun(experiment: Experiment, folder: Path) -> Experiment:
     Both may have been corrected since. Raises: RunError.
     """
     recorded = read_recorded_experiment(folder, read_info(folder))
-    if recorded_reading(folder) < BURSTS_PLANNED:
+    if not recorded.data.fleet_weights:
+        experiment = without_fleet_weights(experiment)
+    if recorded_reading(folder) < FLEET_STARTS:
         experiment = without_burst_plan(experiment, recorded)
     if experiment.experiment.pace == "free":
         experiment = experiment.with_buffers(recorded.policy.fifo, recorded.link.reassembly)

@@ -88,6 +88,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         BURSTS_PLANNED,
         CYCLES_OF_LISTS,
         CYCLES_REFITTED,
+        FLEET_STARTS,
         STATISTICS_APART,
         WINDOWS_ORDERED,
     )
@@ -101,11 +102,12 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         load_sampled_fleet,
         read_fleet,
         sampled_digest,
+        with_weights_named,
     )
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
     from gossamer.experiment._fleets.converting import ConversionError, Rewriter, network_of
     from gossamer.experiment._fleets.device import AdcInputs, DeviceSection
-    from gossamer.experiment._fleets.earlier_runs import without_burst_plan
+    from gossamer.experiment._fleets.earlier_runs import without_burst_plan, without_fleet_weights
     from gossamer.experiment._fleets.fleet import load_foreign_fleet
     from gossamer.experiment._fleets.front import SPEECH_MODELS
     from gossamer.experiment._fleets.inputs import input_files, inputs_digest

@@ -40,7 +40,7 @@ _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
 _NAMED_LETTERS: Final = 60
 _TESTS_MAX: Final = 20_000_000  # More tests of all nodes in a round would take longer than their training.
-READING: Final = 11  # how an experiment and its files are read; a run notes it, and goes on as it began
+READING: Final = 12  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
@@ -61,6 +61,7 @@ WIFI_LOSSLESS: Final = 11  # from this reading on, contention on Wi-Fi loses no 
 OUTPUTS_NAMED: Final = 11  # from this reading on, the outputs of a trained model keep their names
 WINDOWS_ORDERED: Final = 11  # from this reading on, a model gets the raw windows of a fleet in the order of its input
 BURSTS_PLANNED: Final = 11  # from this reading on, a run on a fleet's file follows its burst, and tests on all rows
+FLEET_STARTS: Final = 12  # from this reading on, it also starts from the fleet's weights, and has today's plan
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 FORMAT_OPTIONS: Final = {name: one.options for name, one in FORMATS.items()}
@@ -140,6 +141,9 @@ class DataSection(Section):
     `auto` uses `bytes` for images and byte arrays, and `standard` for floats, except in detection."""
     sha256: Annotated[str, AfterValidator(_digest), checked_as("[0-9a-f]{64}")] | None = None
     """Expected SHA-256 of the concatenated files, and of the images that they list. Other files are refused."""
+    fleet_weights: bool | None = None
+    """With a fleet file: start from its `model.weights`, with their scaling, and leave out the rows that they were
+    learned from. This is the default if the fleet has such weights, and the experiment sets nothing under `[model]`."""
 
     partition: Literal["iid", "dirichlet", "labels", "shards", "quantity", "groups", "nodes"] = "iid"
     """How the samples are split among the nodes: evenly (`iid`), with skewed classes (`dirichlet`, `labels`, `shards`),

@@ -43,7 +43,7 @@ FORMATS: Final = {
     "cifar10": Format(_PIXELS),
     "cifar100": Format(_PIXELS),
     **dict.fromkeys(BOX_FORMATS, Format(frozenset({"classes", "test_file"}))),
-    "fleet": Format(frozenset(), (".toml",)),
+    "fleet": Format(frozenset({"fleet_weights"}), (".toml",)),
 }
 
 

@@ -13,6 +13,7 @@ from gossamer.experiment._checks import check
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._fleets.as_data import add_fleet_defaults, named_fleet, sampled_digest
 from gossamer.experiment._fleets.planning import Planned, Stated, add_burst_plan
+from gossamer.experiment._fleets.start import add_fleet_start
 from gossamer.experiment._graphs import misfits as graph_misfits
 from gossamer.experiment._inherited import inheritance
 from gossamer.experiment._kept_files import find_moved_files
@@ -106,10 +107,12 @@ class _Loader(OtherLoader):
         inherited = self._inherited(policy)
         while inherited and not inherit:
             del policy[inherited.pop()]
+        states_start = fleet_file is None or "fleet_weights" in tables["data"]
         sections, planned = self._sections_of(tables, fleet_file)
         experiment = Experiment.model_validate(self._check_all(sections))
         warnings = (*inheritance(name, policy, inherited).warnings, *radio.warnings, *planned.warnings)
-        experiment._inheritance = replace(radio, warnings=warnings, planned=planned.keys)
+        source = (self._path, tuple(overrides)) if experiment.data.fleet_weights and not states_start else None
+        experiment._inheritance = replace(radio, warnings=warnings, planned=planned.keys, source=source)
         if self._run_files:
             too_large = list(check_links(experiment.topology, experiment.experiment.nodes, experiment.plan().policy))
             for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):
@@ -121,14 +124,16 @@ class _Loader(OtherLoader):
         return experiment
 
     def _sections_of(self, tables: Tables, fleet_file: Path | None) -> tuple[dict[str, Section], Planned]:
-        """Validate the tables and read their rules, and add the plan of a fleet's burst to both."""
+        """Validate the tables and read their rules, and add a fleet's weights and the plan of its burst to both."""
+        stated = Stated(self._written, self._set, self._may_run("policy"))
+        if fleet_file is not None and self._run_files:
+            add_fleet_start(tables, fleet_file, stated)
         sections = self._validate(tables)
         if not self._run_files:
             return sections, Planned()
         sections = self._read_rules(sections)
         if fleet_file is None or self._problems:
             return sections, Planned()
-        stated = Stated(self._written, self._set, self._may_run("policy"))
         planned = add_burst_plan(tables, sections, fleet_file, stated)
         with_rules = {name: section for name, section in sections.items() if isinstance(section, OwnRules)}
         return self._validate(tables) | with_rules, planned
@@ -140,9 +145,9 @@ class _Loader(OtherLoader):
         """
         chosen = {"data": deepcopy(tables.get("data", {}))}
         OtherLoader(self._path)._override(chosen, [text for text in overrides if text.lstrip().startswith("data.")])
+        self._written = {name: set(table) for name, table in tables.items() if isinstance(table, dict)}
         if (name := named_fleet(chosen["data"])) is None:
             return None
-        self._written = {name: set(table) for name, table in tables.items() if isinstance(table, dict)}
         path = self._path.parent / name
         return path if add_fleet_defaults(tables, path, may_run=self._may_run("policy")) else None
 
@@ -150,7 +155,8 @@ class _Loader(OtherLoader):
         sections = super()._complete(sections)
         data = sections.get("data")
         if isinstance(data, DataSection) and data.kind == "fleet" and data.sha256 is None and not self._problems:
-            return sections | {"data": data.model_copy(update={"sha256": sampled_digest(Path(data.files[0]))})}
+            sha256 = sampled_digest(Path(data.files[0]), bool(data.fleet_weights))
+            return sections | {"data": data.model_copy(update={"sha256": sha256})}
         return sections
 
     def _may_run(self, section: str) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, Final
 
 from gossamer.experiment._dump import as_toml_line
@@ -21,6 +22,8 @@ class Inheritance:
     warnings: tuple[str, ...] = field(default=(), compare=False)
     replaces_radio: bool = field(default=False, compare=False)  # An override has removed the file's `radio.kind`.
     planned: tuple[tuple[str, str], ...] = field(default=(), compare=False)  # The options that a burst's plan set.
+    # If `data.fleet_weights` is true by default, these are the file and the overrides that were loaded.
+    source: tuple[Path, tuple[str, ...]] | None = field(default=None, compare=False)
 
 
 def inherited_options(policy: Mapping[str, Any], overridden: Collection[str], kind: type[Section] | None) -> list[str]:

@@ -8,6 +8,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._as_data.dataset import fleet_dataset
     from gossamer.fleet._as_data.options import burst_options
     from gossamer.fleet._as_data.samples import app_of
+    from gossamer.fleet._as_data.start import cached_start
     from gossamer.fleet._broker.answering import AnsweringBroker
     from gossamer.fleet._broker.forget import Forgetter
     from gossamer.fleet._broker.person import Interview

@@ -36,6 +36,7 @@ from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, lockstep_note, open_place, runs_in_real_time
 from gossamer.runs.watching import Watcher, in_words
+from gossamer.spec.constants import SEAL_BYTES
 from gossamer.spec.nn import F32
 from gossamer.timing import Workload, table_warnings
 from gossamer.track import reach
@@ -351,6 +352,11 @@ def _rounds(recorder: Recorder) -> str:
     return f"{recorder.committed} of {counted(recorder.experiment.experiment.rounds, 'round')}"
 
 
+def sealed_bytes(run: Run) -> int:
+    """Return the bytes that a run's frames would have if they were encrypted, as those of a fleet's burst are."""
+    return run.bytes_sent + SEAL_BYTES * int(run.columns["frames_sent"].sum())
+
+
 def _conclude(run: Run, watcher: Watcher) -> None:
     """Write the report and tell what came out."""
     folder = run.folder
@@ -362,6 +368,8 @@ def _conclude(run: Run, watcher: Watcher) -> None:
         if event.get("event") in _TOLD_AGAIN:
             watcher.conclude(in_words(event["round"], event["event"], event))
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
+    if run.experiment.data.kind == "fleet" and run.experiment.burst.on:
+        watcher.conclude(f"  boards also encrypt each frame, which makes that {sealed_bytes(run):,}")
     if references := labelled(run.references, run.privacy is not None):
         separator = ", " if run.privacy is None else "; "
         scores = separator.join(f"{label} {run.metric.show(score)}" for label, score in references.items())

@@ -169,6 +169,7 @@ LEVELS = {name: level for level, line in enumerate(LAYERS.splitlines()) for name
 ABOVE_ALL = {"gossamer", "gossamer.spec.lr", "gossamer.spec.policies"}  # they only forward names
 ABOVE_ALL |= {"models._fleet_data"}  # It forwards one call: a fleet can be a run's data, and a run a fleet's weights.
 ABOVE_ALL |= {"gossamer.experiment._fleets.planning"}  # It asks the boards how many samples they store.
+ABOVE_ALL |= {"gossamer.experiment._fleets.start"}  # It asks for the weights that they start from.
 TOP = "gossamer.cli"  # nothing else builds on the command line
 # What conda's Python lacks: it was built with an older C library than it runs with.
 LACKING = {"os.memfd_create", "os.pidfd_open", "os.copy_file_range", "os.P_PIDFD", "signal.pidfd_send_signal"}

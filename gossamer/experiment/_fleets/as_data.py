@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from copy import deepcopy
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -89,9 +90,27 @@ def load_sampled_fleet(path: Path) -> Fleet:
     return _SamplingLoader(path).load(())
 
 
-def sampled_digest(path: Path) -> str:
-    """Return `data.sha256` for a fleet file. Raises ExperimentError."""
-    return inputs_digest(load_sampled_fleet(path), _SamplingLoader(path).written(())["fleet"])
+def written_weights(path: Path) -> str | None:
+    """Return the option `model.weights` of a fleet file, if it has that. Raises ExperimentError."""
+    match _Loader(path).written(()):
+        case {"model": {"weights": str(name)}}:
+            return name
+    return None
+
+
+def with_weights_named(sampled: Fleet) -> Fleet:
+    """Return a sampled fleet that names the weights of its file. It can read traces, but not be built."""
+    model = sampled.rules.model.model_copy(update={"weights": written_weights(sampled.path)})
+    return replace(sampled, rules=sampled.rules.model_copy(update={"model": model}))
+
+
+def sampled_digest(path: Path, with_weights: bool) -> str:
+    """Return `data.sha256` for a fleet file, and for this value of `data.fleet_weights`. Raises ExperimentError."""
+    fleet, options = load_sampled_fleet(path), _SamplingLoader(path).written(())["fleet"]
+    if not with_weights:
+        return inputs_digest(fleet, options)
+    order = _Loader(path).written(()).get("model", {}).get("order")  # It rearranges the weights' scaling.
+    return inputs_digest(with_weights_named(fleet), {"fleet": options, "order": order})
 
 
 def named_fleet(data: Any) -> str | None:
@@ -138,7 +157,7 @@ def fleet_like(
     *,
     may_run: bool,
 ) -> Fleet:
-    """Return the fleet of a file as it would be with an experiment's settings, and without given weights.
+    """Return the fleet of a file as it would be with an experiment's settings, which include `data.fleet_weights`.
 
     `changed` has the keys that the experiment sets in each table, or None if it replaces the table.
     Raises ExperimentError if boards cannot run that.
@@ -152,9 +171,11 @@ def fleet_like(
         own["model"] = _learning_tables(dict(read_fleet(path).rules))["model"]
     of_bursts = {key: value for key, value in written.get("model", {}).items() if key in ("burst_rounds", "outlines")}
     tables["model"] = {key: value for key, value in own["model"].items() if key not in _STARTS}
-    tables["model"] |= of_bursts | {"bursts": True} | ({} if rounds is None else {"burst_rounds": rounds})
     data = sections["data"]
     assert isinstance(data, DataSection)
+    if data.fleet_weights:
+        tables["model"] = _given_model(written)
+    tables["model"] |= of_bursts | {"bursts": True} | ({} if rounds is None else {"burst_rounds": rounds})
     if changed:
         tables["fleet"] = written["fleet"] | {"held_out": data.validation}
     elif "weights" not in tables["model"] and read_fleet(path).rules.network.frozen:  # Frozen layers need weights.
@@ -169,6 +190,8 @@ def fleet_tables(experiment: Experiment) -> Tables:
     """
     path = Path(experiment.data.files[0])
     tables, written = _learning_tables(dict(experiment)), _Loader(path).written(())
+    if experiment.data.fleet_weights:
+        tables["model"] = _given_model(written)
     tables["model"]["bursts"] = True
     if not experiment.burst.sharing_rounds:  # Otherwise, the boards choose the rounds.
         tables["model"]["burst_rounds"] = experiment.experiment.rounds
@@ -191,6 +214,11 @@ def fleet_tables(experiment: Experiment) -> Tables:
             return with_means
     _Loader(path, tables, may_run=True).load(())
     return tables
+
+
+def _given_model(written: Tables) -> dict[str, Any]:
+    """Return the options of a fleet file's table [model] that describe its starting weights."""
+    return {key: value for key, value in written["model"].items() if key != "burst_rounds"}
 
 
 def _short_source(source: str, folder: Path) -> str:

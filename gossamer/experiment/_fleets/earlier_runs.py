@@ -1,13 +1,22 @@
-"""Let a run on a fleet's file resume with the defaults that it had before reading 11."""
+"""Let a run on a fleet's file resume with the defaults that it began with."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 
+from gossamer.experiment._experiment_file import load_experiment
 from gossamer.experiment._fleets.converting import ConversionError, network_of
 from gossamer.experiment._fleets.weights import layer_options
 from gossamer.experiment._fleets.window_order import by_channel
 from gossamer.experiment._model import Experiment
+
+
+def without_fleet_weights(experiment: Experiment) -> Experiment:
+    """Load an experiment again without its fleet's weights, if it has them only by default. Raises ExperimentError."""
+    if experiment._inheritance.source is None:
+        return experiment
+    path, overrides = experiment._inheritance.source
+    return load_experiment(path, [*overrides, "data.fleet_weights=false"])
 
 
 def without_burst_plan(experiment: Experiment, recorded: Experiment) -> Experiment:

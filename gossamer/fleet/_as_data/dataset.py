@@ -10,9 +10,11 @@ import numpy as np
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment, Fleet, load_sampled_fleet, read_fleet, sampled_digest
 from gossamer.fleet._as_data.differences import differences
+from gossamer.fleet._as_data.rehearsal import OUTLINED_SAMPLES, draw_stand_ins, rehearsed_outlines
 from gossamer.fleet._as_data.samples import BoardSamples, board_samples
+from gossamer.fleet._building.given import read_given
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.models import Dataset
+from gossamer.models import Dataset, StandIns
 
 
 def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
@@ -22,18 +24,21 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
     if not experiment.network.objective.has_classes:
         what = f"is {experiment.train.task!r}, but a fleet's samples have classes"
         raise ExperimentError([Problem("", "train.task", what, "remove it")])
-    if (sha256 := sampled_digest(path)) != data.sha256:
-        what = f"the traces, the application or [fleet] of {path.name} have changed"
+    with_weights = bool(data.fleet_weights)
+    if (sha256 := sampled_digest(path, with_weights)) != data.sha256:
+        weights = "the weights, " if with_weights else ""
+        what = f"the traces, {weights}the application or [fleet] of {path.name} have changed"
         raise ExperimentError(
             [Problem("", "data.sha256", what, "restore them, or start a new run without this option")]
         )
     fleet = read_fleet(path)
-    samples = board_samples(load_sampled_fleet(path), sha256, reading)
+    samples = board_samples(load_sampled_fleet(path), sha256, with_weights, reading)
     if data.partition == "nodes" and 1 < nodes < (boards := len(samples.has_truth)):
         what = f"is {nodes}, but {path.name} has traces for {boards} boards"
         raise ExperimentError([Problem("", "experiment.nodes", what, f"give {boards}")])
     # `data.test_max` takes the first test samples, so those must come from all boards and times.
     order = np.random.RandomState(0).permutation(len(samples.y))
+    stand_ins = _stand_ins(experiment, fleet)
     return Dataset(
         name=path.name,
         x=samples.x[order],
@@ -46,20 +51,34 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
         test=samples.is_test[order],
         groups=samples.board[order],
         class_names=fleet.own.classes,
-        notes=tuple(_notes(experiment, fleet, samples)),
+        notes=tuple(_notes(experiment, fleet, samples, stand_ins is not None)),
         board_scaling=samples.scaling,
+        stand_ins=stand_ins,
     )
 
 
-def _notes(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> Iterator[str]:
+def _stand_ins(experiment: Experiment, fleet: Fleet) -> StandIns | None:
+    """Return what the boards rehearse, unless that would lengthen epochs or replace common samples. Raises RunError."""
+    data = experiment.data
+    if not data.fleet_weights or data.common_validation or experiment.train.local_epochs is not None:
+        return None
+    given = read_given(fleet)
+    assert given is not None
+    if not (outlines := rehearsed_outlines(fleet, given)):
+        return None
+    return StandIns(*draw_stand_ins(given, outlines), OUTLINED_SAMPLES * len(outlines))
+
+
+def _notes(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearses: bool) -> Iterator[str]:
     yield from samples.notes.tolist()
     for verb, half, labels in (
         ("learns", "first", samples.y[~samples.is_test]),
         ("is tested on", "second", samples.y[samples.is_test]),
     ):
-        if absent := [name for label, name in enumerate(fleet.own.classes) if label not in labels]:
+        is_known = verb == "learns" and rehearses  # Lessons for starting weights need not cover every class.
+        if not is_known and (absent := [name for label, name in enumerate(fleet.own.classes) if label not in labels]):
             yield f"no node {verb} {', '.join(absent)}; label every class in the {half} half of the traces"
-    if reasons := list(differences(experiment, fleet, samples)):
+    if reasons := list(differences(experiment, fleet, samples, rehearses)):
         yield (
             f"this run may not predict the score of `fleet try`, because {', and '.join(reasons)}; "
             f'measure the fleet itself in a study with experiment = "{fleet.path.name}"'

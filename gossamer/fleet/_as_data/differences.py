@@ -24,8 +24,8 @@ _MANY_ROUNDS: Final = 200
 _LACK: Final = 0.3  # Rehearsal matters if so much of the teachers' mix of classes differs from the fleet's.
 
 
-def differences(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> Iterator[str]:
-    """Yield each reason as a clause that can follow "because"."""
+def differences(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearses: bool) -> Iterator[str]:
+    """Yield each reason as a clause that can follow "because". With `rehearses`, the nodes have stand-ins."""
     if not fleet.learner.trains:
         yield "the fleet shares examples instead of training a network"
     elif fleet.has_means:
@@ -34,6 +34,8 @@ def differences(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> 
         yield "the fleet's rounds follow its lessons and the clock, unless model.bursts is set"
     else:
         yield from _of_setup(experiment, fleet, samples)
+        if experiment.data.fleet_weights and not rehearses:
+            yield "the boards rehearse what their starting weights know, which these nodes do not"
         yield from _of_lessons(experiment, fleet, samples)
     yield from _of_scoring(fleet, samples)
 
@@ -52,8 +54,8 @@ def _of_setup(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> It
     faults = ("loss", "corruption")
     if any(getattr(experiment.link, name) != getattr(fleet.rules.link, name) for name in faults):
         yield "the two files differ in the errors of [link]"
-    if fleet.rules.model.weights is not None:
-        yield "the fleet starts from given weights, with their scaling, and rehearses what they know"
+    if fleet.rules.model.weights is not None and not experiment.data.fleet_weights:
+        yield "the fleet starts from its model.weights, which the nodes take only with data.fleet_weights"
     if fleet.own.ask is not None:
         yield "the boards also learn from the answers to their questions"
 

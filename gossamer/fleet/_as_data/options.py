@@ -8,16 +8,19 @@ import numpy as np
 
 from gossamer.experiment import DataSection, Fleet, load_sampled_fleet, sampled_digest
 from gossamer.fleet._as_data.samples import board_samples
+from gossamer.fleet._as_data.start import eased_effort
 from gossamer.fleet._building.burst_plan import ADAPTIVE_MILESTONES, broadcasts, burst_length, effort, peers, speakers
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet.image import build_fleet_image
 from gossamer.spec.image import parse_image
+from gossamer.spec.nn import F32
 
 
 def burst_options(fleet: Fleet, data: DataSection, nodes: int) -> dict[tuple[str, str], Any]:
     """Return, by table and key, the options with which nodes repeat the burst. Raises GossamerError."""
     assert fleet.bursts is not None
-    stored = board_samples(load_sampled_fleet(fleet.path), sampled_digest(fleet.path))
+    with_weights = bool(data.fleet_weights)
+    stored = board_samples(load_sampled_fleet(fleet.path), sampled_digest(fleet.path, with_weights), with_weights)
     boards = stored.board[~stored.is_test]
     samples, teachers = len(boards), len(np.unique(boards))
     if data.partition != "nodes" and nodes > 1:
@@ -26,7 +29,6 @@ def burst_options(fleet: Fleet, data: DataSection, nodes: int) -> dict[tuple[str
     length = burst_length(fleet, air_ms(fleet), samples, teachers)
     # A stated number of rounds stays the length of the run, so the time of the sharing rounds is spread over them.
     rounds = length.rounds if fleet.bursts.states_rounds else length.all_rounds
-    image = parse_image(build_fleet_image(fleet, scaling=stored.scaling))
     options: dict[tuple[str, str], Any] = {
         ("experiment", "rounds"): rounds,
         ("train", "lr"): fleet.rules.train.lr,
@@ -42,10 +44,17 @@ def burst_options(fleet: Fleet, data: DataSection, nodes: int) -> dict[tuple[str
     elif 0 < neighbours < teachers - 1 < nodes and not fleet.own.links:
         ring = {"kind": "watts_strogatz", "degree": neighbours, "rewire": 0.0}
         options |= {("topology", key): value for key, value in ring.items()}
-    if fleet.has_default_momentum and image.config["merge_momentum"]:
+    if fleet.has_default_momentum and _keeps_momentum(fleet, stored.scaling):
         options["policy", "merge_momentum"] = fleet.rules.policy.merge_momentum
     if (hard := effort(fleet, air_ms(fleet), samples, teachers)) is not None:
+        by_class = np.bincount(stored.y[~stored.is_test], minlength=len(fleet.own.classes))
+        hard = eased_effort(fleet, hard, (by_class * (samples / len(boards))).tolist())
         options["train", "local_steps"] = hard.local_steps
         options["schedule", "milestones"] = list(ADAPTIVE_MILESTONES)
-        options |= {("burst", "gain"): hard.gain, ("burst", "decay"): round(hard.decay, 6)}
+        options |= {("burst", "gain"): round(hard.gain, 6), ("burst", "decay"): round(hard.decay, 6)}
     return options
+
+
+def _keeps_momentum(fleet: Fleet, scaling: F32) -> bool:
+    """Tell whether a board has room for the default momentum."""
+    return bool(parse_image(build_fleet_image(fleet, scaling=scaling)).config["merge_momentum"])

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -22,10 +22,11 @@ from gossamer._system import system
 from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.experiment import BURSTS_PLANNED, READING, Fleet
+from gossamer.experiment import BURSTS_PLANNED, READING, Fleet, read_fleet, with_weights_named
 from gossamer.fleet._building.front import front_sources
+from gossamer.fleet._building.given import image_of
 from gossamer.fleet._building.recorded_lessons import IDLE_APP, SLOW_STEP_MS, stored_samples
-from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._building.recordings import Recordings, read_recordings
 from gossamer.fleet._building.windows import BACKGROUND_TIMES, Windows
 from gossamer.fleet._devices.setup import pack_device
 from gossamer.fleet._messages import Line
@@ -65,8 +66,11 @@ def app_of(fleet_file: Path) -> Path:
     return main if main.exists() else IDLE_APP
 
 
-def board_samples(fleet: Fleet, sha256: str, reading: int = READING) -> BoardSamples:
-    """Return the samples from the cache, or else collect them. Raises RunError, BuildError."""
+def board_samples(fleet: Fleet, sha256: str, with_weights: bool, reading: int = READING) -> BoardSamples:
+    """Return the samples from the cache, or else collect them. Raises RunError, BuildError.
+
+    `with_weights` is `data.fleet_weights`, for which `sha256` must have been computed.
+    """
     folder = make_cache_folder(RunError) / "samples"
     folder.mkdir(exist_ok=True)
     # Boards share a table's test rows, so each must contribute other ones. The first row lies at the split.
@@ -76,23 +80,28 @@ def board_samples(fleet: Fleet, sha256: str, reading: int = READING) -> BoardSam
         if reuse(path):
             with suppress(OSError, EOFError, ValueError, TypeError, BadZipFile), path.open("rb") as file:
                 return BoardSamples(**np.load(file))
-        samples = _collect(fleet, staggers)
+        samples = _collect(fleet, with_weights, staggers)
         with suppress(OSError), whole_file(path) as partial, partial.open("wb") as out:
             np.savez(out, **samples._asdict())
     forget_unused(folder)
     return samples
 
 
-def _collect(fleet: Fleet, staggers: bool) -> BoardSamples:
+def _collect(fleet: Fleet, with_weights: bool, staggers: bool) -> BoardSamples:
     where = str(fleet.path.parent / fleet.own.scaling)
     said: list[str] = []
     recordings = read_recordings(fleet, Path(where), said.append)
+    scaling = None
+    if with_weights:
+        scaling = scaling_of(image_of(read_fleet(fleet.path), recordings, say=lambda note: None))
+        recordings = _new_to_weights(fleet, recordings, said.append)
     traces = teach_run(fleet, list(recordings.values()), said.append)
-    image = build_fleet_image(fleet, recordings)
+    image = build_fleet_image(fleet, recordings, scaling)
     end_ms = max(int(trace.ms[-1]) for trace in traces)
-    splits_ms = [_split_ms(trace, end_ms) for trace in traces]
+    stated_s = fleet.own.traces.scored_from_s if with_weights else None
+    splits_ms = [1000 * stated_s if stated_s else _split_ms(trace, end_ms) for trace in traces]
     stored, lessons_ms = _play(fleet, image, traces, splits_ms)
-    _check_lessons(fleet, stored, lessons_ms, max(splits_ms), where)
+    _check_lessons(fleet, stored, lessons_ms, max(splits_ms), where, with_weights)
     rows = [(board, False, *row) for board, samples in enumerate(stored) for row in samples]
     tests_ms: list[int] = []
     for board, (trace, split_ms) in enumerate(zip(traces, splits_ms, strict=True)):
@@ -105,6 +114,7 @@ def _collect(fleet: Fleet, staggers: bool) -> BoardSamples:
     if not tests_ms:
         what = f"has nothing to test on, because no window after {min(splits_ms) / 1000:.0f} s has a class"
         raise RunError(what, where, "add a column truth, or record more after the lessons")
+    warnings = (line.removeprefix("warning: ") for line in said if line.startswith("warning: "))
     boards, is_test, y, x = zip(*rows, strict=True)
     return BoardSamples(
         x=np.frombuffer(b"".join(x), np.uint8).reshape(len(y), -1),
@@ -116,8 +126,22 @@ def _collect(fleet: Fleet, staggers: bool) -> BoardSamples:
         is_taught_later=np.array(list(map(_is_taught_after, traces, splits_ms))),
         lessons_ms=np.array(lessons_ms, np.int64),
         tests_ms=np.array(tests_ms, np.int64),
-        notes=np.array([line.removeprefix("warning: ") for line in said if line.startswith("warning: ")], np.str_),
+        notes=np.array(list(dict.fromkeys(warnings)), np.str_),
     )
+
+
+def _new_to_weights(fleet: Fleet, recordings: Recordings, say: Callable[[str], None]) -> Recordings:
+    """Leave out the rows that the fleet's weights were learned from, as a trial does, unless no lesson would remain."""
+    if not fleet.own.features:
+        return recordings
+    new = read_recordings(with_weights_named(fleet), None, say)
+    if any((trace.said != NOBODY).any() for trace in new.values()):
+        return new
+    say(
+        "warning: its weights were learned from all its rows, so boards keep them as they are, whereas the nodes learn "
+        "those rows again; add a table of new rows, or start from random weights with data.fleet_weights = false"
+    )
+    return recordings
 
 
 def _split_ms(trace: Trace, end_ms: int) -> int:
@@ -158,14 +182,19 @@ def _play(
 
 
 def _check_lessons(
-    fleet: Fleet, stored: Sequence[Sequence[Row]], lessons_ms: Sequence[int], split_ms: int, where: str
+    fleet: Fleet,
+    stored: Sequence[Sequence[Row]],
+    lessons_ms: Sequence[int],
+    split_ms: int,
+    where: str,
+    with_weights: bool,
 ) -> None:
     taught = {fleet.own.classes[label] for samples in stored for label, _ in samples}
     when = f"in its first {split_ms / 1000:.0f} s, from which the nodes learn"
     if not lessons_ms or not taught:
         fix = "add a column label, gpio0 for the button or a file NAME.told.txt, or use `gossamer fleet traces`"
         raise RunError(f"has no labels {when}", where, fix)
-    if len(taught) == 1:
+    if len(taught) == 1 and not with_weights:
         raise RunError(f"teaches only {taught.pop()!r} {when}", where, "label another class, or set fleet.background")
 
 
