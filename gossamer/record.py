@@ -133,6 +133,8 @@ class Recorder:
             "reading": READING,
             "facts": {},
         }
+        if "bits" in experiment.policy.model_fields_set:  # The recorded experiment states every option.
+            info["states_bits"] = True
         resolved = experiment.resolved()
         with _locking(folder) as lock:
             if place == FLEET:

@@ -216,7 +216,10 @@ bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
     }
     /* A fragment that is refused may have closed a message. */
     if (is_taken || counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED] != refused) {
-        if (gs_config_is_frugal(fleet->config) && fleet->is_stepping) { /* it changed weights that are in training */
+        /* The frame may have changed weights that are in training, or fields that the rules are yet to read. */
+        const bool has_rules = fleet->config->policy == GS_POLICY_RULES;
+        if (fleet->is_stepping &&
+            (gs_config_is_frugal(fleet->config) || (has_rules && fleet->port.rules->policy.heard))) {
             const uint32_t progress[] = {fleet->node.phase, fleet->node.cursor};
             gs_notes_add(fleet, GS_NOTE_PROGRESS, progress, sizeof progress);
         }

@@ -122,8 +122,8 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "same fleet.actions",
          "the boards' shared outputs no longer differ"},
         {GS_TROUBLE_UNMERGED,
-         "three bursts could not merge the weights of all teachers, so classes may be missing; bring the teachers into "
-         "reach or put an updated board between them, and teach once more",
+         "three bursts could not merge the weights of all teachers, so classes may be missing; if the inbox was full, "
+         "send less, or else bring the teachers into reach or put an updated board between them, and teach once more",
          "the weights of all teachers are merged again"},
         {GS_TROUBLE_NONSENSE,
          "a neighbour's messages are invalid and ignored; give all boards the same image, or lower train.lr if weights "

@@ -138,6 +138,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.experiment._privacy import Privacy, privacy_of
     from gossamer.experiment._references import Training, in_one_place, trained_with, without_sharing
+    from gossamer.experiment._rules_plan import plan_of
     from gossamer.experiment._setup import sends_over_wifi
 
 share_lazily(globals())

@@ -67,6 +67,16 @@ class _Policy(Section):
         """An author's rules: none."""
         return None
 
+    @property
+    def sends_to_all(self) -> bool:
+        """Whether every message goes to all peers."""
+        return self.program.needs["sends_to_all"] if self.program else self.kind in (PolicyKind.DPSGD, PolicyKind.TOPK)
+
+    @property
+    def chooses_receivers(self) -> bool:
+        """Whether a broadcast would overrule the policy. Gist only spreads its segments, so one serves it as well."""
+        return not self.sends_to_all and self.kind not in (PolicyKind.GIST, PolicyKind.LOCAL)
+
 
 class GistPolicy(_Policy):
     """Gist: sort the parameters into segments by importance, and send the important segments more often."""

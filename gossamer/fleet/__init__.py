@@ -35,6 +35,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.fleet._building.learned_rows import row_checksum, write_learned_rows
     from gossamer.fleet._building.project import OUT, link_project, linked_folder
+    from gossamer.fleet._building.receivers import check_receivers, receiver_notes, receiver_warnings
     from gossamer.fleet._building.recorded_lessons import IDLE_APP, lesson_warnings
     from gossamer.fleet._building.recordings import (
         Recordings,
@@ -43,7 +44,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         read_recordings,
         scaling_for_spread,
     )
-    from gossamer.fleet._building.row_tables import row_scaling
+    from gossamer.fleet._building.row_tables import range_of, row_scaling
     from gossamer.fleet._building.rules import rules_sources, rules_text
     from gossamer.fleet._building.sample_privacy import ignore_samples, samples_block_of, tracking_warning
     from gossamer.fleet._building.samples_file import SAMPLES_FILE, dump_samples

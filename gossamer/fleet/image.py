@@ -119,6 +119,8 @@ def build_fleet_image(
     if own.sensitivity_percent != 100:
         behind += pack_block(Block.SENSITIVITY, struct.pack("<I", own.sensitivity_percent))
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
+    if fleet.bursts and fleet.bursts.declines_broadcasts:
+        behind += pack_block(Block.ADDRESSED, b"")
     if given is not None:
         behind += added_block(fleet, added, given, model_word)
     behind += outlines_block(fleet, outlines)

@@ -25,6 +25,7 @@ from gossamer.fleet._building.kept_layers import settle_layers
 from gossamer.fleet._building.profiles import fleet_module_files, module_advice
 from gossamer.fleet._building.project import OUT, PROGRAM_CMAKE, linked_folder, program_cmake
 from gossamer.fleet._building.protection import only_gains_protection
+from gossamer.fleet._building.receivers import check_receivers
 from gossamer.fleet._building.register import EMPTY_REGISTER, REGISTER
 from gossamer.fleet._building.row_tables import outdated_scaling
 from gossamer.fleet._building.rules import rules_text
@@ -178,6 +179,7 @@ def _write(
     out, fleet, image, boards = new.path, new.fleet, new.image, new.boards
     places = places_of(TABLES[flash_mb])
     check_boards(fleet, boards)
+    check_receivers(fleet, boards)
     check_ignorable(fleet, image, out)
     estimates = check_fit(fleet, image, boards).report()
     lines = [] if quiet and not dry_run else [estimates]

@@ -10,6 +10,7 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._read_class import ReadClass
+from gossamer.rules._sends import sends_to_all
 from gossamer.rules._table import BY_SAMPLE, PACKS
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
 
@@ -85,6 +86,7 @@ def needs(read: ReadClass) -> dict[str, bool]:
         "needs_targets": not used.isdisjoint(BY_SAMPLE),
         "needs_start": "start" in used and "merge" in read.entries,
         "tells_lies": "lies" in used,
+        "sends_to_all": sends_to_all(read.methods),
     }
 
 

@@ -32,6 +32,7 @@ from gossamer.rules._layout import (
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python_form import python_form
 from gossamer.rules._read_class import ReadClass, fits, has_own, problem_at, read_class
+from gossamer.rules._sends import most_sends
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules._tree import LANGUAGE_VERSION
 from gossamer.rules._warnings import warnings_of
@@ -214,6 +215,10 @@ class Program:
         if messages is not None and (not isinstance(messages, int) or messages < 1):
             self._refuse(f"most_messages gives {messages!r}", "return a whole number of at least 1, or None")
         return Plan(sizes[0], sizes[1], parts, int(largest), messages)
+
+    def most_sends(self, values: Mapping[str, Any], peers: int) -> int | None:
+        """Return the most messages that a node sends in a round, or None if the text of the class does not show it."""
+        return most_sends(self.read.methods, {**values, "peers": peers, "peers_max": peers})
 
     def node(
         self,

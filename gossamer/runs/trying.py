@@ -35,6 +35,7 @@ from gossamer.fleet import (
     check_backbone,
     check_fit,
     check_output,
+    check_receivers,
     derived_ids,
     describe_asking,
     describe_boards,
@@ -256,11 +257,12 @@ class Trying:
         costs = list(map(cast("EmulatedAir", air).costs, range(len(traces)))) if is_emulated else []
         events = self._follower.answers
         scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
+        radio = air.radio.report(air.ms) if air.radio else None
         for board, score in enumerate(scores):
             if board in self._missing_results:
                 score.lacks_result = True
                 score.notes += (self._missing_results[board],)
-            score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
+            score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0), radio)
             if board in self._follower.ignoring_region:
                 score.notes += (_IGNORED_REGION,)
             if self._setup.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words
@@ -281,7 +283,6 @@ class Trying:
         draws = [
             Draw.of(meter, fleet.rules, air.ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)
         ]
-        radio = air.radio.report(air.ms) if air.radio else None
         margins = cast("ChipAir", air).margins if self._request.chip else []
         names = [trace.name for trace in traces]
         sent_bytes = [meter.sent_bytes for meter in air.meters]
@@ -447,6 +448,7 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
         say("the traces without lessons are played after the boards have learned from the others")
         traces = in_order
     check_boards(fleet, len(traces))
+    check_receivers(fleet, len(traces))
     for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
     if fleet.own.features:  # Only fleets of rows need this module, which is slow to import.

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from tests.docs.tutorials import follow_text
+from tests.docs.tutorials import follow_text, gain_over_silence
 from tests.emu.conftest import chain  # noqa: F401
 
 ROOT = Path(__file__).parents[2]
@@ -59,7 +59,8 @@ def test_the_demo_ends_with_the_shown_summary(clone):
 @pytest.mark.usefixtures("chain")
 def test_the_commands_take_an_algorithm_to_a_library(clone):
     steps = between("## From your algorithm", "## Boards that").replace("$ . .venv/bin/activate\n", "")
-    assert "warning:" not in follow_text(steps, clone)
+    output = follow_text(steps, clone)
+    assert "warning:" not in output and gain_over_silence(clone / "reader/fleet.toml", output) > 0.1
     assert (clone / "libraries/reader_fleet/library.properties").is_file()
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.tutorials import AS_FLEET, ON_HARDWARE, TUTORIALS, follow
+from tests.docs.tutorials import AS_FLEET, ON_HARDWARE, TUTORIALS, follow, gain_over_silence
 from tests.emu.conftest import chain  # noqa: F401
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("cc"), reason="no C compiler")]
@@ -35,6 +35,7 @@ def test_deploy_a_model(tmp_path: Path) -> None:
 
 def test_test_an_algorithm(tmp_path: Path) -> None:
     pytest.importorskip("matplotlib")
-    follow("test-an-algorithm.md", tmp_path, until=ON_HARDWARE, again_from=AS_FLEET)
+    output = follow("test-an-algorithm.md", tmp_path, until=ON_HARDWARE, again_from=AS_FLEET)
+    assert gain_over_silence(tmp_path / "reader/fleet.toml", output) > 0.1
     included = re.findall(r"\{(runs/\S+)\}", (TUTORIALS / "test-an-algorithm.md").read_text("utf-8"))
     assert len(included) == 2 and all((tmp_path / path).is_file() for path in included)

@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import gossamer
 from tests.emu.conftest import chain  # noqa: F401
 
 TUTORIALS = Path(__file__).parents[2] / "docs" / "start"
@@ -15,11 +16,18 @@ BLOCK = re.compile(r"(?:(Save it as|Append this to) `(\S+)`:\n\n)?```(\w+)\n(.*?
 NEXT = "--- next command ---"
 ON_HARDWARE = "## 6. "  # tests/emu/test_tutorial.py follows the tutorial on algorithms from here.
 AS_FLEET = "## 10. "  # From here on, it needs no hardware again.
+MUTE = """from gossamer.rules import Rules
 
 
-def follow(page: str, folder: Path, until: str = "## Next steps", again_from: str | None = None) -> None:
+class Mute(Rules):
+    def share(self):
+        self.pack(1.0)
+"""
+
+
+def follow(page: str, folder: Path, until: str = "## Next steps", again_from: str | None = None) -> str:
     before, _, after = (TUTORIALS / page).read_text("utf-8").partition(until)
-    follow_text(before + (after.partition(again_from)[2] if again_from else ""), folder)
+    return follow_text(before + (after.partition(again_from)[2] if again_from else ""), folder)
 
 
 def follow_text(followed: str, folder: Path) -> str:
@@ -59,3 +67,11 @@ def check_output(command: str, shown: list[str], output: str) -> None:
         else:
             is_printed = line == "..." or line in printed
         assert is_printed, f"$ {command}\ndoes not print\n{line}\nbut{output}"
+
+
+def gain_over_silence(fleet: Path, output: str) -> float:
+    """Return by how much the untaught board of a trial's output beats one whose teachers' rule sends nothing."""
+    fleet.with_name("mute.py").write_text(MUTE)
+    mute = gossamer.try_fleet(fleet, set={"policy.name": "mute.py:Mute"}, out=fleet.with_name("mute"), show=False)
+    right, rows = map(int, re.findall(r"never taught: board \d+; (\d+) of (\d+)", output)[-1])
+    return (right - mute.scores[-1].right) / rows

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -10,10 +11,12 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
+from gossamer.experiment import load_fleet
 from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
 from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, Work
+from gossamer.fleet._trying.scoring import explain_troubles
 from gossamer.record import read_run
-from gossamer.spec.constants import COORDINATOR, HEADER_BYTES, TAG_BYTES, MessageType, Note
+from gossamer.spec.constants import COORDINATOR, HEADER_BYTES, TAG_BYTES, MessageType, Note, Trouble
 from gossamer.spec.wire import Frame, Header, fragment_message, pack_frame
 from tests.fleet.sensors import KEY, notes_of, write_fleet
 from tests.fleet.test_commands import needs_emulator
@@ -70,6 +73,20 @@ def test_a_board_does_not_read_its_inbox_while_it_sends() -> None:
     sending = [work._replace(frame=work.frame[:6] + b"\x09" + work.frame[7:]) for work in message(0, 20)]  # to board 9
     assert lost(modelled(sending, message(1, 13))) == {INBOX: 1}
     assert lost(modelled([work._replace(ms=240) for work in sending], message(1, 13))) == {}
+
+
+def test_the_end_of_a_relayed_frame_comes_first_and_needs_no_reassembly() -> None:
+    parts = [Frame(MessageType.RELAYED, 1, 0, 0, 7, bytes(20), fragment, 2) for fragment in (1, 1, 0)]
+    assert lost(modelled([], [Work(0, pack_frame(part, KEY)) for part in parts])) == {}
+
+
+def test_unmerged_weights_are_blamed_on_the_range_only_if_the_buffers_had_room(tmp_path: Path) -> None:
+    fleet = load_fleet(write_fleet(tmp_path, 1, ()))
+    jammed, free = (modelled(stall, message(1, 65)) for stall in ([STALL], []))
+    [note] = explain_troubles(fleet, Trouble.UNMERGED, jammed)
+    assert mentions(note, "buffers were full", "smaller model") and "reach" not in note
+    for radio in None, replace(free, lost={INBOX: 0}), replace(jammed, options=replace(jammed.options, is_on=False)):
+        assert mentions(explain_troubles(fleet, Trouble.UNMERGED, radio), "into reach")
 
 
 def test_the_journal_keeps_up_with_the_radio_if_the_inbox_bridges_an_erase() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import statistics
 import struct
 import zlib
 from collections.abc import Iterator
@@ -255,6 +256,19 @@ def test_six_teachers_take_turns_only_once_the_older_ones_are_updated(released: 
         air.wait(30)
         assert agree() and receivers == {65534}
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 6
+
+
+@pytest.mark.parametrize("released", [RELEASED[-1]], indirect=True)
+def test_teachers_of_dpsgd_merge_whether_they_broadcast_or_not(released: Path, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 220, tuple(range(4)), boards=4, lessons=4)
+    with Mixed(released, {1, 2}, file, tmp_path / "run", "model.bursts=true", "policy.name=dpsgd") as air:
+        air.step_ms = 100
+        air.wait(60)
+        assert any(air.wait(5) or len(air.solutions()) == 1 for _ in range(12))
+        assert [here.trouble for here in air.heres.values()] == [0] * 4
+        for board in range(4):
+            assert statistics.median(report.words["messages_merged"] for report in air.reports(board)) == 3
+    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 4
 
 
 @pytest.mark.parametrize("released", ["9aa2413c"], indirect=True)

@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.burst_plan import burst_length, speakers
+from gossamer.fleet._building.burst_plan import broadcasts, burst_length, speakers
 from gossamer.fleet._building.bursts import air_ms, burst_cautions
 from gossamer.fleet._building.rules import rules_sources
 from gossamer.fleet.boards import Air, build_board
@@ -22,6 +22,7 @@ from tests.messages import mentions
 EVERYBODY = 65534
 REPEATED = 1 << 31
 TALLY, WANT, PIECE = 3, 4, 5
+LARGE = "model.layers=[12, 270, 4]"
 
 
 @pytest.fixture
@@ -94,16 +95,44 @@ def test_a_teacher_with_more_samples_gets_more_turns(house):
     [
         (2, [], False),
         (3, [], True),
-        (5, ["policy.name=dpsgd"], False),
-        (6, ["policy.name=dpsgd"], True),
+        (3, ["model.broadcast=false"], False),
+        (2, ["policy.name=dpsgd"], False),
+        (3, ["policy.name=dpsgd"], True),
+        (5, ["policy.name=topk"], True),
+        (4, ["policy.name=dpsgd", "fleet.peers=2"], False),
+        (5, ["policy.name=epidemic"], False),
+        (6, ["policy.name=epidemic"], True),
+        (9, ["policy.name=epidemic", "model.broadcast=false"], False),
         (6, [f"fleet.links={[[0, board] for board in range(1, 6)]}"], False),
     ],
 )
 def test_which_fleets_broadcast(house, teachers, options, is_broadcast):
+    assert broadcasts(house.build(*options), teachers) == is_broadcast
+    start(house, teachers)
+    house.run(35_000)
+    assert {head.dst == EVERYBODY for head in heads(house)} == {is_broadcast} and not warnings(house)
+
+
+@pytest.mark.parametrize(
+    ("teachers", "options", "together"),
+    [
+        (4, ["policy.name=dpsgd"], 4),
+        (4, ["policy.name=dpsgd", LARGE], 1),
+        (7, ["policy.name=dpsgd", LARGE], 1),
+        (2, [LARGE], 1),
+    ],
+    ids=["small", "all speak", "turns", "addressed"],
+)
+def test_teachers_send_one_after_another_if_an_inbox_cannot_hold_a_round(house, teachers, options, together):
     house.build(*options)
     start(house, teachers)
-    house.run(25_000)
-    assert {head.dst == EVERYBODY for head in heads(house)} == {is_broadcast}
+    run_until_training(house)
+    tapped(house)
+    senders = []
+    for _ in range(100):
+        house.run(100)
+        senders.append({head.src for head in heads(house)})
+    assert max(map(len, senders)) == together and set().union(*senders) == set(range(teachers))
 
 
 def test_tallies_and_the_result_are_overheard(house):

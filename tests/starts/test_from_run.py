@@ -88,7 +88,7 @@ def test_a_table_comes_back_in_its_units_with_each_node_as_a_board(capsys):
     tables = written()
     assert tables["model"] == {"weights": "weights.npz", "bursts": True}
     assert tables["train"] == {"batch": 8, "local_steps": 10, "lr": 0.05}
-    assert tables["policy"] == {"name": "dpsgd", "bits": 32}
+    assert tables["policy"] == {"name": "dpsgd", "bits": 8}
     assert tables["schedule"] == {"policy": "adastair", "stair_factor": 2}
     assert (tables["fleet"]["classes"], tables["fleet"]["features"]) == (["low", "mid", "top"], ["hpa", "lux"])
     assert (tables["fleet"]["keep"], "held_out" in tables["fleet"]) == (200, False)
@@ -192,6 +192,36 @@ def test_a_blank_project_has_the_layers_and_the_rate_and_a_method_keeps_its_name
     assert not list(Path("p").glob("*.py")) and not Path("p/weights.npz").exists()
 
 
+@pytest.mark.parametrize("scaling", ["global", "standard"])
+def test_blank_boards_keep_a_scaling_that_is_the_same_for_all_features(scaling, capsys):
+    x = np.random.default_rng(1).normal([10, 30], [1, 4], (60, 2))
+    run(x, np.arange(60) % 2, [2, 2], data={"scaling": scaling})
+    new(capsys, "--blank")
+    if scaling == "standard":
+        assert "ranges" not in written()["fleet"]
+    else:  # A range has six standard deviations.
+        [(low, high)] = written()["fleet"]["ranges"]
+        assert ((low + high) / 2, (high - low) / 6) == pytest.approx((x.mean(), x.std()), rel=0.05)
+
+
+@pytest.mark.parametrize(
+    ("policy", "bits", "is_noted"),
+    [
+        ({"name": "dpsgd"}, 8, True),
+        ({"name": "dpsgd", "bits": 32}, 32, False),
+        ({"name": "dpsgd", "bits": 4}, 4, False),
+        ({"name": "some.py:Some"}, 8, True),
+        ({"name": "some.py:Exact"}, 32, False),
+    ],
+)
+def test_boards_send_8_bits_unless_the_run_chose_otherwise(policy, bits, is_noted, capsys):
+    Path("some.py").write_text(f'{RULE}\n\nclass Exact(Some):\n    assumes = ("32 bits",)\n')
+    run_on_table(policy=policy)
+    assert mentions(new(capsys), "policy.bits is 8", "32") == is_noted
+    assert written()["policy"]["bits"] == bits
+    assert written()["model"].get("broadcast", True) == (policy["name"] == "dpsgd")
+
+
 def test_rounds_are_stated_only_for_a_schedule_that_needs_them(capsys):
     run_on_table(experiment={"nodes": 2, "rounds": 40}, schedule={"policy": "adastair", "milestones": [0.95]})
     new(capsys)
@@ -216,7 +246,7 @@ def test_a_built_in_set_without_units_is_taken_as_it_is_and_thinned_to_fit(capsy
     ("tables", "options", "reason"),
     [
         ({"model": [2, 200, 200, 3]}, (), "train.trainable = 1, boards train and send 603"),
-        ({"model": [2, 80, 80, 3]}, (), "smaller model or policy.bits = 8"),
+        ({"model": [2, 80, 80, 3], "policy": {"name": "dpsgd", "bits": 32}}, (), "smaller model or policy.bits = 8"),
         ({"data": {"scaling": "sample"}}, (), "data.scaling"),
         ({"policy": {"name": "choco"}}, (), "model.weights"),
         ({}, ("--label", "lux"), "--label"),

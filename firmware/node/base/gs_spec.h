@@ -510,6 +510,7 @@
 #define GS_BLOCK_SPACING 1129337671u
 #define GS_BLOCK_TRAINED 1314018375u
 #define GS_BLOCK_SAMPLES 1347244871u
+#define GS_BLOCK_ADDRESSED 1380204871u
 /* clang-format off */
 #define GS_EACH_BLOCK(X) \
     X(FLEET, fleet) \
@@ -545,7 +546,8 @@
     X(SPLITS, splits) \
     X(SPACING, spacing) \
     X(TRAINED, trained) \
-    X(SAMPLES, samples)
+    X(SAMPLES, samples) \
+    X(ADDRESSED, addressed)
 /* clang-format on */
 
 /* What a model is trained for: its targets, loss and score (SPEC.md 3.5). */

@@ -135,6 +135,7 @@ typedef struct {
     bool needs_targets;        /* the core has `outputs` and `targets` behind `scratch` */
     bool needs_start;          /* `merge` reads `start`, so that must last the whole round */
     bool tells_lies;           /* a liar's own arrays are packed as they are */
+    bool sends_to_all;         /* every message goes to all peers, so a fleet can broadcast it */
     const char *sets_steps_at; /* where `begin_round` sets `local_steps`; NULL: it does not */
 } gs_rules_class_t;
 

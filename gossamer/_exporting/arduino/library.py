@@ -24,11 +24,13 @@ from gossamer.fleet import (
     ignore_samples,
     linked_folder,
     needs_numbers,
+    receiver_warnings,
     samples_block_of,
     tracking_warning,
 )
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
+from gossamer.spec.constants import BURST_TEACHERS_MAX
 
 _SOURCES: Final = "src/gossamer"
 _PLATFORMIO: Final = "platformio.ini"
@@ -94,6 +96,7 @@ def write_fleet_library(
 def _warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
     yield from (str(finding) for finding in check_fit(fleet, image).findings if finding.warns)
     yield from ChipMemory.of(fleet, image).notes()
+    yield from receiver_warnings(fleet, BURST_TEACHERS_MAX)  # A library does not know the size of its fleet.
     if needs_numbers(fleet):
         yield "warning: the fleet file names boards by number, so each board's sketch must call Gossamer.setNumber()"
     constant_bytes = len(image) + check_backbone(fleet)[1]

@@ -17,6 +17,7 @@ from gossamer.experiment import (
     FleetConfig,
     Rewriter,
     Section,
+    assumed_by,
     layer_options,
     names_rules,
     split,
@@ -24,6 +25,7 @@ from gossamer.experiment import (
 from gossamer.rules.methods import METHODS, source_of
 
 _RATE_MAX: Final = 0.05  # Higher rates let a few lessons undo trained weights.
+_BITS: Final = 8
 _RATE_MIN: Final = 2e-5
 _STEPS_MIN: Final = 10  # In the whole run.
 _HELD_OUT: Final = 0.2
@@ -49,6 +51,14 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     for name, tag in TAGS.items():
         if names_rules(source := tables[name][tag]):
             tables[name][tag] = _copy_rules(source, run.folder, project)
+    if (bits := experiment.policy.bits) > _BITS and not _has_chosen_bits(run):
+        tables["policy"]["bits"] = _BITS
+        notes.append(
+            f"policy.bits is {_BITS} instead of the run's default of {bits}, which needs more airtime and RAM; "
+            "change it in fleet.toml if the policy needs exact values"
+        )
+    if experiment.policy.chooses_receivers:
+        notes.append("model.broadcast is false, so each message goes to the peer that the policy names, as in the run")
     allowed = FleetConfig.model_fields["train"].annotation
     assert allowed is not None
     train = tables["train"] = {key: value for key, value in tables["train"].items() if key in allowed.model_fields}
@@ -72,6 +82,13 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     is_validated = experiment.policy.name == "gist" or bool(experiment.own_classes)
     held_out = _HELD_OUT if experiment.data.common_validation else experiment.data.validation
     return Learning(tables, held_out if is_validated else 0.0, tuple(notes))
+
+
+def _has_chosen_bits(run: Recorded) -> bool:
+    """Tell whether a run's `policy.bits` was stated, came from a fleet's file, or is what its rules assume."""
+    program = run.experiment.policy.program
+    is_assumed = program is not None and "32 bits" in assumed_by(program)
+    return bool(run.info.get("states_bits")) or run.experiment.data.kind == "fleet" or is_assumed
 
 
 def _trainable(run: Recorded) -> int | list[str | None]:

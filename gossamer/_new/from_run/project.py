@@ -32,16 +32,20 @@ from gossamer.fleet import (
     TrainedOn,
     by_class,
     check_fit,
+    check_receivers,
     choose_samples,
     describe_frozen,
     freezing_hint,
     image_with_given,
+    range_of,
     read_given,
+    receiver_notes,
     samples_that_fit,
 )
 from gossamer.fleet.image import build_fleet_image
 from gossamer.models import dump_kept
 from gossamer.spec import ROW_FEATURES_MAX
+from gossamer.spec.constants import TALLY_TEACHERS_MAX
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import Network, blocks, forward
 
@@ -76,6 +80,10 @@ def write_run_project(
             raise RunError("does not apply to a run on a fleet's file", "--with-samples", fix)
         else:
             lines = _of_fleet(fleet_file, run, request, is_blank)
+        fleet = load_foreign_fleet(fleet_file)
+        teachers = min(run.nodes, TALLY_TEACHERS_MAX)
+        check_receivers(fleet, teachers + 1)  # A trial has an untaught board too.
+        lines += receiver_notes(fleet, teachers)
     except ExperimentError as error:
         reasons = "; ".join(f"{problem.key} {problem.what}".strip() for problem in error.problems)
         raise RunError(f"cannot become a fleet: {reasons}", str(run.folder), _fix_for(error)) from error
@@ -132,6 +140,9 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     given = draft.read_weights(form.order)
     given = replace(given, scaling=(given.scaling * [form.counts_per_unit, 1 / form.counts_per_unit]).astype("f4"))
     given = replace(given, trained_on=TrainedOn(dict(zip(given.classes, samples.counts, strict=False))))
+    # Blank boards would standardize each feature, to which a run that scaled all alike has not suited its rate.
+    if is_blank and isinstance(form, Rows) and (given.scaling == given.scaling[:, :1]).all():
+        options["ranges"] = [range_of(*given.scaling[:, 0].tolist())]
 
     longest = max(map(len, samples.boards))
     needed = min(longest, form.lessons_max) * _SPARE_SHARE // (_SPARE_SHARE - 1)
@@ -213,6 +224,8 @@ class _Draft:
         self._learning = learning
         self._options = options
         self._bursts: dict[str, Any] = {"bursts": True}
+        if run.experiment.policy.chooses_receivers:
+            self._bursts["broadcast"] = False
 
     def read_weights(self, order: str | None) -> Given:
         """Return the run's weights as boards need them, and describe them by this fleet. Raises GossamerError."""

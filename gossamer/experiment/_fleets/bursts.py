@@ -49,6 +49,7 @@ class Bursts:
     states_rounds: bool = False
     states_teachers: bool = False
     declines_outlines: bool = False
+    declines_broadcasts: bool = False
 
     @classmethod
     def of(cls, config: FleetConfig) -> Self | None:
@@ -61,9 +62,16 @@ class Bursts:
             signature_bytes = TALLY_SIGNATURES * SIGNATURE_BYTES if front.check_view else 0
             tally_bytes += math.ceil((front.features + signature_bytes) / 4) * 4
         teachers = model.teachers or _default_teachers(tally_bytes, len(config.fleet.classes))
-        states_rounds = "burst_rounds" in model.model_fields_set
-        states_teachers, declines = bool(model.teachers), not model.outlines
-        return cls(model.burst_rounds, model.means, teachers, tally_bytes, states_rounds, states_teachers, declines)
+        return cls(
+            model.burst_rounds,
+            model.means,
+            teachers,
+            tally_bytes,
+            states_rounds="burst_rounds" in model.model_fields_set,
+            states_teachers=bool(model.teachers),
+            declines_outlines=not model.outlines,
+            declines_broadcasts=not model.broadcast,
+        )
 
     def teachers_with(self, classes: int) -> int:
         """Return what `teachers` would be if the file had so many classes."""
@@ -155,8 +163,8 @@ def check_bursts(config: FleetConfig) -> Iterator[Finding]:
     if (bursts := Bursts.of(config)) is None:
         if model.means:
             yield ("model", "means"), "needs bursts", "remove bursts = false"
-        if "burst_rounds" in model.model_fields_set:
-            yield ("model", "burst_rounds"), "has no effect without bursts", "remove it, or set bursts = true"
+        for option in sorted({"broadcast", "burst_rounds"} & model.model_fields_set):
+            yield ("model", option), "has no effect without bursts", "remove it, or set bursts = true"
         return
     yield from _check_room(config, bursts)
     if isinstance(config.schedule, ScheduleSection):

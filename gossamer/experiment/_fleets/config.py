@@ -302,6 +302,9 @@ class FleetModel(Section):
     burst_rounds: Annotated[int, Field(ge=1, le=1000)] = 16
     """Rounds of training in every burst. The schedule runs over them as over an experiment's rounds. If this is left
     out, boards without `means` run up to 214 rounds, as many as the fleet's samples need and a minute has time for."""
+    broadcast: bool = True
+    """In bursts, let teachers broadcast their weights and take turns. With `false`, all of them train in every round,
+    and each message goes to the peer that the policy names, as in an experiment. Many teachers then learn slowly."""
     means: bool = False
     """Also share each class's mean features, and start a single dense layer from them, so that all boards answer
     within seconds. The mean of a single lesson reveals its features to whoever has the fleet's key."""

@@ -41,7 +41,7 @@ _PIECE_MS: Final = 2  # A piece of work and its rest take at least this long, an
 _WHOLE: Final = 1024  # The unit of shares.
 _OTHER_MESSAGES: Final = 2  # Other policies than Gist get the time for so many different messages.
 _UNACKNOWLEDGED_PERCENT: Final = 90
-_ALL_PEERS: Final = 5  # So many teachers are all each other's peers.
+ALL_PEERS: Final = 5  # So many teachers are all each other's peers.
 
 
 class BurstLength(NamedTuple):
@@ -73,20 +73,24 @@ def obstacle_to_turns(fleet: Fleet) -> str | None:
     """Name the option that keeps teachers from taking turns, if there is one (SPEC.md 16.15)."""
     if fleet.own.pairs:
         return "fleet.links"
+    if fleet.bursts and fleet.bursts.declines_broadcasts:
+        return "model.broadcast = false"
     program = fleet.rules.policy.program
     return "a rule that tells its peers apart" if program and program.tells_peers_apart else None
 
 
 def broadcasts(fleet: Fleet, teachers: int) -> bool:
     """Tell whether so many teachers broadcast their weights, instead of sending them to their peers."""
-    name = fleet.rules.policy.name
-    return teachers > (2 if name == "gist" else _ALL_PEERS) and name != "local" and not obstacle_to_turns(fleet)
+    policy = fleet.rules.policy
+    reaches_all = policy.sends_to_all and teachers - 1 <= fleet.own.peers
+    most_addressed = 2 if policy.name == "gist" or reaches_all else ALL_PEERS
+    return teachers > most_addressed and policy.name != "local" and not obstacle_to_turns(fleet)
 
 
 def speakers(fleet: Fleet, teachers: int) -> int:
     """Return how many of so many teachers send in each round."""
     assert fleet.bursts is not None
-    if not broadcasts(fleet, teachers):
+    if not broadcasts(fleet, teachers) or (teachers <= ALL_PEERS and fleet.rules.policy.name != "gist"):
         return teachers
     needed = 0 if can_split(fleet) else math.ceil(teachers / fleet.bursts.rounds)
     return min(teachers, max(needed, BURST_SPEAKERS))
@@ -110,6 +114,8 @@ def _broadcast_ms(fleet: Fleet, air_ms: int) -> int:
             undrawn = undrawn * (drawn - 1) // drawn
         addressed = options["sends"] + heads * most
         different = min(_WHOLE * heads + drawn * (_WHOLE - undrawn), _WHOLE * addressed)
+    elif fleet.rules.policy.program and not fleet.rules.policy.sends_to_all:
+        different = _WHOLE * addressed
     return math.ceil(air_ms * (different // max(addressed, 1) * _UNACKNOWLEDGED_PERCENT // 100) / _WHOLE)
 
 

@@ -30,7 +30,7 @@ from gossamer.spec.image import pack_block
 _FRAGMENT_BYTES: Final = 240  # of a frame, in one ESP-NOW packet
 _OVERHEAD_BYTES: Final = HEADER_BYTES + SEAL_BYTES + TAG_BYTES
 _LOAD: Final = 0.8  # The rounds leave the rest of the channel to other messages.
-_PERIOD_MS_MAX: Final = 60_000
+PERIOD_MS_MAX: Final = 60_000
 _SLOW_S: Final = 120
 _SEND_LESS: Final = "choose a smaller model, fewer policy.bits, or Gist with more policy.segments"
 
@@ -47,7 +47,7 @@ def bursts_block(fleet: Fleet) -> bytes:
     """Return the block, or nothing for a fleet without bursts. Raises RunError if the radio is far too slow."""
     if (bursts := fleet.bursts) is None:
         return b""
-    if (needed_ms := air_ms(fleet)) > _PERIOD_MS_MAX // 2:
+    if (needed_ms := air_ms(fleet)) > PERIOD_MS_MAX // 2:
         what = f"a board's messages of one round would occupy the radio for {needed_ms / 1000:.0f} s"
         raise RunError(what, str(fleet.path), _SEND_LESS + freezing_hint(fleet))
     words = struct.pack("<4I", bursts.rounds, needed_ms, bursts.teachers, bursts.has_means)
@@ -64,7 +64,8 @@ def check_roles(fleet: Fleet, roles: Roles) -> None:
 
 
 def _crowd_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
-    if boards > BURST_ADDRESSED_MAX and fleet.rules.policy.name != "local" and (obstacle := obstacle_to_turns(fleet)):
+    wants_turns = fleet.rules.policy.name != "local" and not (fleet.bursts and fleet.bursts.declines_broadcasts)
+    if boards > BURST_ADDRESSED_MAX and wants_turns and (obstacle := obstacle_to_turns(fleet)):
         yield (
             f"warning: with {obstacle}, teachers cannot take turns, so more than {BURST_ADDRESSED_MAX} of them learn "
             f"slowly and less well; remove it, or teach only some of the {boards} boards"

@@ -13,6 +13,7 @@ from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.given_examples import describe_commands
 from gossamer.fleet._building.learned_rows import disclosure_warnings
 from gossamer.fleet._building.protection import protection_warnings
+from gossamer.fleet._building.receivers import receiver_notes, receiver_warnings
 from gossamer.fleet._building.sample_privacy import sample_cautions
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
@@ -47,6 +48,8 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     for warning in idle_in_fleet(fleet.rules).values():
         yield f"warning: {warning.replace('experiment.rounds', 'model.burst_rounds')}"
     yield from burst_cautions(fleet, boards)
+    yield from receiver_warnings(fleet, boards)
+    yield from receiver_notes(fleet, boards)
     yield from protection_warnings(fleet, image)
     yield from sample_cautions(fleet, image)
     yield from _region_cautions(fleet)

@@ -234,6 +234,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool
         yield f"firmware from before version 0.20.0, which brought counts and samples of given weights, {refuses}"
     if Block.SAMPLES in old.blocks and Block.SAMPLES not in new.blocks:
         yield "boards no longer rehearse training samples; the folder's earlier releases still hold them"
+    if Block.ADDRESSED in added:
+        yield f"firmware from before model.broadcast {refuses}"
     if Block.ASKING in added:
         yield f"firmware from before fleet.ask {refuses}"
     if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:
@@ -296,6 +298,8 @@ def _options(fleet: Fleet) -> dict[str, Any]:
             sections["model"] |= {"means": True, "teachers": bursts.teachers}
         if bursts.declines_outlines:
             sections["model"]["outlines"] = False
+        if bursts.declines_broadcasts:
+            sections["model"]["broadcast"] = False
     sections["fleet"] = fleet.own.model_dump(exclude={"board", "device", "trial"})  # These are no part of the image.
     if fleet.rule_file is not None:
         sections["policy"].pop("fifo", None)  # a stored folder has it written out

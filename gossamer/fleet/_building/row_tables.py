@@ -50,6 +50,12 @@ def row_scaling(fleet: Fleet, say: Callable[[str], None]) -> tuple[F32, F32]:
     return _scaling(mean, np.where(is_constant, np.where(mean == 0, 1, np.abs(mean)), spread))
 
 
+def range_of(mean: float, gain: float) -> tuple[float, float]:
+    """Return the pair of `fleet.ranges` that gives a feature this scaling."""
+    half = _SPREADS_PER_RANGE / 2 * _STEPS_PER_SPREAD / gain
+    return float(f"{mean - half:.7g}"), float(f"{mean + half:.7g}")
+
+
 def outdated_scaling(fleet: Fleet, kept: F32, out: Path) -> Iterator[str]:
     """Warn if the tables no longer fit the scaling, [2, features], that builds keep in the folder `out`."""
     if not fleet.own.features or fleet.own.ranges or fleet.rules.model.weights is not None:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
-from gossamer.experiment import Fleet
+from gossamer.experiment import Fleet, plan_of
 from gossamer.fleet._building.burst_plan import burst_length
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.journal_sizes import (
@@ -113,7 +113,7 @@ def journal_years_at(rate_bytes_s: float) -> float:
 
 
 def round_messages(fleet: Fleet, neighbours: int) -> tuple[float, float]:
-    """Return the messages that a board gets per round, and the bytes of one. Rule files count as sending everything."""
+    """Return the messages that a board gets per round on average, and the bytes of one."""
     options, parameters = dict(fleet.rules.policy), fleet.rules.network.parameters
     messages, share = float(neighbours), 1.0
     match options["name"]:
@@ -126,6 +126,11 @@ def round_messages(fleet: Fleet, neighbours: int) -> tuple[float, float]:
         case "gist":
             messages = options["sends"] + (neighbours if options["head"] else 0) if neighbours else 0
             share = 1 / options["segments"]
+        case _ if (program := fleet.rules.policy.program) and neighbours:
+            plan = plan_of(fleet.rules, "policy", neighbours)
+            sends = program.most_sends(fleet.rules.own_values("policy"), neighbours)
+            messages = min(plan.messages or neighbours * plan.parts, math.inf if sends is None else sends)
+            share = max(plan.largest_part, 1) / parameters
     index_bits = min(1, share * (1.5 - math.log2(share))) if share < 1 else 0  # per parameter
     return messages, SEGMENT_HEADER_BYTES + parameters * (share * options["bits"] + index_bits) / 8
 

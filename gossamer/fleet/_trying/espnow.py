@@ -69,6 +69,11 @@ class RadioReport:
     collided: int = 0  # Of the broadcasts. No buffer would save these, so they are not among the `lost`.
 
     @property
+    def is_jammed(self) -> bool:
+        """Whether the fleet uses ESP-NOW, and its buffers have lost enough messages to matter."""
+        return self.options.is_on and sum(self.lost.values()) > _HARMLESS_SHARE * self.messages
+
+    @property
     def fix(self) -> str | None:
         """Say how to prevent the losses, if there are any that are worth it."""
         if not any(self.lost.values()):

@@ -14,6 +14,7 @@ from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.clipping import clipping_notes
+from gossamer.fleet._trying.espnow import RadioReport
 from gossamer.fleet._trying.events import (
     confuse_reports,
     count_by_limit,
@@ -143,8 +144,11 @@ def judge_boards(
     return scores
 
 
-def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
+def explain_troubles(fleet: Fleet, troubles: int, radio: RadioReport | None) -> tuple[str, ...]:
     """Return a note for each trouble that lowers a board's score. Its line in the log has long scrolled away."""
+    unmerged = "; bring the teachers into reach"
+    if radio is not None and radio.is_jammed:
+        unmerged = f", because the radio's buffers were full; {radio.fix}"
     notes = {
         Trouble.FULL: f"the store was full, so examples were dropped; raise fleet.keep, which is {fleet.own.keep}",
         Trouble.CROWDED: "too many boards taught, so the examples of some were dropped; teach fewer boards",
@@ -157,7 +161,7 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
         Trouble.SATURATED: "the sensor saturated, and nothing was learned from that time; record with a wider range",
         Trouble.STUCK: "the sensor was stuck at one value, and nothing was learned from that time; check the recording",
         Trouble.MOVED: "the sensor turned or fell off, and nothing was learned from that time; keep it in one position",
-        Trouble.UNMERGED: "its weights could not be merged with those of all teachers; bring the teachers into reach",
+        Trouble.UNMERGED: f"its weights could not be merged with those of all teachers{unmerged}",
         Trouble.RULES: "its rules failed, so it stopped learning; its log names the file and line",
     }
     return tuple(note for trouble, note in notes.items() if troubles & trouble)

@@ -27,6 +27,7 @@ from gossamer.spec.wire import Frame, Header, Reassembler
 REASSEMBLY: Final = "link.reassembly"
 COLLISION: Final = "collision"
 _HELLO: Final = MessageType.HELLO.value  # An attribute of an enumeration is slow to look up.
+_RELAYED: Final = MessageType.RELAYED.value
 # The twin gives boards a whole step's frames at once, so they answer together. The medium spreads them over this time.
 _SPREAD_US: Final = 50_000
 
@@ -400,7 +401,7 @@ class Traffic:
         head = frame.head
         board.holds_place = True
         board.busy_until_us = self._now_us + self._journal_us(board, frame.size, PIECE_HEAD_BYTES)
-        if head.fragments == 1:
+        if head.fragments == 1 or head.type == _RELAYED:  # The end of a relayed frame comes first, and waits elsewhere.
             board.open_messages.discard(frame.sender)
             return True
         board.open_messages.add(frame.sender)

@@ -409,6 +409,9 @@ uint32_t gs_timing_length_ms(const gs_fleet_t *fleet);
 bool gs_timing_has_reached_step(const gs_fleet_t *fleet, uint32_t step);
 bool gs_timing_has_reached_round(const gs_fleet_t *fleet, uint32_t round);
 
+/* Whether so much time has passed since this board's present round was due. */
+bool gs_timing_has_run_for(const gs_fleet_t *fleet, uint32_t ms);
+
 /* Whether the round that has shared should merge now. */
 bool gs_timing_may_merge(const gs_fleet_t *fleet);
 

@@ -1,6 +1,7 @@
 /* With whom a member of a burst exchanges weights, and whose weights it has gone without (SPEC.md 16.5). */
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
+#include "gs_own_rules.h"
 
 #define ATTENDANCE_SILENCE_MIN 3u  /* rounds without a peer's weights, before it can count as missed */
 #define ATTENDANCE_TURNS_MIN 3u    /* likewise its turns if teachers take turns, and one for each hop */
@@ -68,10 +69,41 @@ static void attendance_count_silences(gs_fleet_t *fleet, uint64_t reached, uint3
     attendance->served = 0;
 }
 
+/* Rules that choose their receivers need never choose this board. Then only a peer's other messages show that it is there. */
+static bool attendance_may_be_passed_over(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return gs_rules_are_policy(fleet->config) && bursts->attendance.is_sparse && !bursts->turns.are_broadcast;
+}
+
+/* Ask the peers that are halfway to being missed for a notice. */
+static void attendance_ask_silent_peers(gs_fleet_t *fleet, uint64_t served)
+{
+    for (uint32_t place = 0; served && place < fleet->peers_count; ++place) {
+        const uint16_t peer = fleet->peers[1 + place];
+        if (served & gs_roster_of(peer) &&
+            6u * gs_bursts_of(fleet)->attendance.silences[peer % 64] >= gs_timing_rounds(fleet)) {
+            gs_gossip_pay(fleet->gossip, gs_bursts_ask_for_notice(fleet, peer));
+        }
+    }
+}
+
 void gs_attendance_begin_round(gs_fleet_t *fleet, uint32_t rounds)
 {
-    gs_bursts_of(fleet)->attendance.is_sparse |= attendance_has_skipped_peer(fleet);
+    gs_attendance_t *attendance = &gs_bursts_of(fleet)->attendance;
+    const uint64_t served = attendance->served;
+    attendance->is_sparse |= attendance_has_skipped_peer(fleet);
     attendance_count_silences(fleet, attendance_choose_peers(fleet), rounds);
+    if (attendance_may_be_passed_over(fleet)) {
+        attendance_ask_silent_peers(fleet, served);
+    }
+}
+
+void gs_attendance_hear_message(gs_fleet_t *fleet, uint16_t from)
+{
+    if (attendance_may_be_passed_over(fleet)) {
+        gs_bursts_of(fleet)->attendance.silences[from % 64] = 0;
+    }
 }
 
 void gs_attendance_count_turns(gs_attendance_t *attendance, uint64_t speakers)

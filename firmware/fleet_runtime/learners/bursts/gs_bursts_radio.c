@@ -389,6 +389,7 @@ static bool radio_open_frame(gs_fleet_t *fleet, gs_frame_t frame)
     }
     (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet)); /* Its HERE may have been lost. */
     gs_routes_hear_directly(fleet, frame.src);
+    gs_attendance_hear_message(fleet, frame.src);
     return true;
 }
 

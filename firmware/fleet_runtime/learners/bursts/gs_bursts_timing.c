@@ -53,8 +53,9 @@ static uint32_t timing_wanted_split(const gs_fleet_t *fleet, uint32_t limit)
 
 /* Return the airtime of one teacher's turn. The image's is for addressed messages, of which a broadcast saves the copies
    and the acknowledgements. Gist's draws are taken to be uniform, which gives the most different segments. */
-static uint32_t timing_broadcast_ms(const gs_config_t *config)
+static uint32_t timing_broadcast_ms(const gs_fleet_t *fleet)
 {
+    const gs_config_t *config = fleet->config;
     uint32_t addressed =
         config->policy == GS_POLICY_EPIDEMIC ? gs_min_u32(config->fanout, config->peers_max) : config->peers_max;
     uint32_t different = TIMING_WHOLE * gs_min_u32(addressed, TIMING_OTHER_MESSAGES);
@@ -67,6 +68,8 @@ static uint32_t timing_broadcast_ms(const gs_config_t *config)
         }
         addressed = config->sends + heads * config->peers_max;
         different = gs_min_u32(TIMING_WHOLE * heads + drawn * (TIMING_WHOLE - undrawn), TIMING_WHOLE * addressed);
+    } else if (config->policy == GS_POLICY_RULES && !gs_turns_sends_to_all(fleet)) {
+        different = TIMING_WHOLE * addressed;
     }
     const uint32_t share = different / timing_at_least(addressed, 1) * TIMING_UNACKNOWLEDGED_PERCENT / 100;
     return (config->bursts.air_ms * share + TIMING_WHOLE - 1) / TIMING_WHOLE;
@@ -85,7 +88,7 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
     uint32_t each_ms = fleet->config->bursts.air_ms;
     if (gs_turns_are_broadcast(fleet, 1 + others)) {
         hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TIMING_HOPS_PLANNED);
-        each_ms = gs_speed_is_slow(fleet) ? each_ms : timing_broadcast_ms(fleet->config);
+        each_ms = gs_speed_is_slow(fleet) ? each_ms : timing_broadcast_ms(fleet);
     } else {
         for (uint32_t i = 0; i < others; ++i) {
             hops += gs_routes_hops(fleet, teachers[i]);
@@ -196,6 +199,13 @@ bool gs_timing_has_reached_round(const gs_fleet_t *fleet, uint32_t round)
     return timing_has_reached(fleet, round, gs_bursts_of(fleet)->split);
 }
 
+bool gs_timing_has_run_for(const gs_fleet_t *fleet, uint32_t ms)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t due_ms = TIMING_LEAD_MS + (bursts->round - 1) * bursts->call.period_ms / bursts->split;
+    return !bursts->call.is_on || gs_fleet_since(fleet, bursts->call.called_ms) >= due_ms + ms;
+}
+
 /* Short rounds follow the messages, and not only the clock. If a radio or a flash holds those up, a board would otherwise
    train on alone for many rounds, and drift towards its own classes. */
 static bool timing_follows_messages(const gs_fleet_t *fleet)
@@ -220,8 +230,8 @@ uint32_t gs_timing_rounds_overdue(const gs_fleet_t *fleet)
     const uint32_t last = gs_timing_rounds(fleet) - GS_BURST_SHARING_ROUNDS;
     uint32_t overdue = 0;
     while (round > 0 && round + overdue < last &&
-           (gs_visits_time_ms(fleet) == 0 ||
-            (timing_follows_messages(fleet) && gs_timing_has_reached_round(fleet, round + overdue + 1)))) {
+           (gs_visits_time_ms(fleet) == 0 || (gs_timing_has_reached_round(fleet, round + overdue + 1) &&
+                                              (timing_follows_messages(fleet) || gs_turns_can_keep_slot(fleet))))) {
         ++overdue;
     }
     return overdue;

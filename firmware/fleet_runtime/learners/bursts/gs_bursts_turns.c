@@ -13,6 +13,7 @@
 #define TURNS_LISTENING 0.05f /* A listener's own weights count so much, which bounds the pull of a tiny teacher. */
 #define TURNS_LISTENING_FAR \
     0.2f /* Across several hops, a listener hears only some speakers, and has to average over rounds. */
+#define TURNS_INBOX_MS 150u /* The default inbox holds the packets of a little more airtime than this. */
 
 /* --- whether there are turns ------------------------------------------------------------------------------------ */
 
@@ -25,17 +26,34 @@ bool gs_turns_suit_policy(const gs_fleet_t *fleet)
     return fleet->config->policy != GS_POLICY_LOCAL;
 }
 
-/* A frame for one board is better addressed to it. Other policies than Gist choose their receivers, which they can as
-   long as all teachers are each other's peers. */
+bool gs_turns_sends_to_all(const gs_fleet_t *fleet)
+{
+    if (gs_rules_are_policy(fleet->config)) {
+        return fleet->port.rules->policy.sends_to_all;
+    }
+    return fleet->config->policy == GS_POLICY_DPSGD || fleet->config->policy == GS_POLICY_TOPK;
+}
+
+static bool turns_are_declined(const gs_fleet_t *fleet)
+{
+    size_t bytes;
+    return gs_config_block(fleet->config, GS_BLOCK_ADDRESSED, &bytes) != NULL;
+}
+
+/* A frame for one board is better addressed to it. Among a few teachers, other policies than Gist broadcast only what they
+   would send to each of them anyway. */
 bool gs_turns_are_broadcast(const gs_fleet_t *fleet, uint32_t teachers)
 {
-    return teachers > (fleet->config->policy == GS_POLICY_GIST ? 2 : GS_AROUND_ALL) && gs_turns_suit_policy(fleet) &&
-           gs_routes_allow_broadcasts(fleet) && !gs_bursts_of(fleet)->is_substitute;
+    const bool reaches_all = gs_turns_sends_to_all(fleet) && teachers <= fleet->fleet.peers + 1u;
+    const uint32_t most_addressed = fleet->config->policy == GS_POLICY_GIST || reaches_all ? 2 : GS_AROUND_ALL;
+    return teachers > most_addressed && gs_turns_suit_policy(fleet) && gs_routes_allow_broadcasts(fleet) &&
+           !gs_bursts_of(fleet)->is_substitute && !turns_are_declined(fleet);
 }
 
 uint32_t gs_turns_speakers(const gs_fleet_t *fleet, uint32_t teachers)
 {
-    if (!gs_turns_are_broadcast(fleet, teachers)) {
+    if (!gs_turns_are_broadcast(fleet, teachers) ||
+        (teachers <= GS_AROUND_ALL && fleet->config->policy != GS_POLICY_GIST)) {
         return teachers;
     }
     /* Even a burst that cannot grow has about one turn for each teacher. */
@@ -58,18 +76,18 @@ void gs_turns_check_crowd(gs_fleet_t *fleet)
                      "more than # boards have lessons, so bursts leave some out; teach fewer boards, `forget` some, or "
                      "split the fleet",
                      GS_BURST_TEACHERS_MAX, 0);
+    } else if (turns_are_declined(fleet) || gs_turns_are_broadcast(fleet, teachers)) {
+        bursts->has_warned_of_crowd = false;
     } else if (gs_routes_has_older(fleet, GS_OLDER_THAN_TURNS)) {
         gs_owner_log(fleet,
                      "# teachers learn slowly and less well, because a board with older firmware keeps them from "
                      "taking turns; update all boards",
                      teachers, 0);
-    } else if (!gs_turns_are_broadcast(fleet, teachers)) {
+    } else {
         gs_owner_log(fleet,
                      "# teachers learn slowly and less well, because fleet.links, the policy or the port keeps them "
                      "from taking turns; teach at most # boards",
                      teachers, GS_BURST_ADDRESSED_MAX);
-    } else {
-        bursts->has_warned_of_crowd = false;
     }
 }
 
@@ -166,7 +184,12 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
     turns->are_taken = speakers < ring.count;
     turns_adapt_backoff(bursts, ring.count, speakers);
     plan->flags |= turns->are_broadcast ? GS_PLAN_BROADCASTS : 0u;
+    turns->speakers = (uint8_t)speakers;
+    turns->slot = 0;
     if (!turns->are_taken) {
+        for (uint32_t i = 0; i < ring.count; ++i) {
+            turns->slot += ring.ids[i] < fleet->id;
+        }
         return UINT64_MAX;
     }
     turns_sort(fleet, &ring);
@@ -182,6 +205,7 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
         }
         if (ring.ids[i] != fleet->id) {
             others |= is_drawn ? gs_roster_of(ring.ids[i]) : 0;
+            turns->slot += ring.ids[i] < fleet->id && gs_burst_plan_has_turn(bursts->round, ring.length, from, length);
         } else if (is_drawn) { /* A teacher that speaks seldom counts more when it does. */
             plan->evidence = plan->evidence * ((float)ring.length / (float)length);
         } else {
@@ -193,4 +217,37 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
         plan->evidence = gs_routes_farthest(fleet) > 2 ? TURNS_LISTENING_FAR : TURNS_LISTENING;
     }
     return others;
+}
+
+/* --- the order within a round ----------------------------------------------------------------------------------- */
+
+/* A board does not empty its inbox while it sends. So if the others' messages would not fit there, the speakers divide the
+   round's airtime into slots. Returns the length of one, or 0 if all may send at once. */
+static uint32_t turns_slot_ms(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t air_ms = gs_min_u32(gs_timing_air_ms(fleet), bursts->call.period_ms / bursts->split);
+    const uint32_t slot_ms = air_ms / bursts->turns.speakers;
+    return air_ms - slot_ms > TURNS_INBOX_MS ? slot_ms : 0;
+}
+
+/* The slots begin when training is over. A lesson does not wait for them, and neither does a newer burst. */
+bool gs_turns_awaits_slot(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_node_t *node = &fleet->node;
+    if (bursts->turns.slot == 0 || gs_plan_has(node->config.model.plan, GS_PLAN_SILENT) || fleet->wishes_count > 0 ||
+        bursts->joined != bursts->call.number) {
+        return false;
+    }
+    const uint32_t slot_ms = turns_slot_ms(fleet);
+    const uint32_t training_ms = bursts->speed.training_ms * node->local_steps / fleet->config->local_steps;
+    return slot_ms > 0 && !gs_timing_has_run_for(fleet, training_ms + bursts->turns.slot * slot_ms);
+}
+
+bool gs_turns_can_keep_slot(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t slot_ms = turns_slot_ms(fleet);
+    return slot_ms > 0 && bursts->speed.training_ms + slot_ms <= bursts->call.period_ms / bursts->split;
 }

@@ -20,7 +20,9 @@ typedef struct {
 /* How the teachers share the present round. */
 typedef struct {
     bool are_broadcast;
-    bool are_taken;   /* There are more teachers than turns. */
+    bool are_taken; /* There are more teachers than turns. */
+    uint8_t speakers;
+    uint8_t slot;     /* So many of them send before this board. */
     uint32_t burst;   /* to which the next two belong */
     uint32_t backoff; /* A board with corrections leaves out so many rounds for each extra turn. */
     uint64_t heard;   /* the roster of the teachers that were heard since the round began */
@@ -41,6 +43,9 @@ typedef struct {
 /* Whether the image's policy can merge messages from any teacher, and need not know whose they are. */
 bool gs_turns_suit_policy(const gs_fleet_t *fleet);
 
+/* Whether the policy sends each message to all its peers. */
+bool gs_turns_sends_to_all(const gs_fleet_t *fleet);
+
 /* Whether so many teachers, including this board, would broadcast their weights. */
 bool gs_turns_are_broadcast(const gs_fleet_t *fleet, uint32_t teachers);
 
@@ -50,6 +55,13 @@ uint32_t gs_turns_speakers(const gs_fleet_t *fleet, uint32_t teachers);
 /* Decide whether this board has a turn in its next round or in one of the `skipped` before it, and fill that into the
    round's plan. Returns the roster of the other teachers that have one. */
 uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan);
+
+/* Whether this board, which has trained, has to wait before it sends. This is `holds_share` of gs_pacer_t. */
+bool gs_turns_awaits_slot(const gs_fleet_t *fleet);
+
+/* After a round: whether speakers send one after another, and this board trains fast enough to be in time. Once it is late,
+   it must not catch up by sending in the slots of the others. */
+bool gs_turns_can_keep_slot(const gs_fleet_t *fleet);
 
 /* Log once that there are more teachers than can learn well together. */
 void gs_turns_check_crowd(gs_fleet_t *fleet);
@@ -76,6 +88,9 @@ bool gs_attendance_wants_repeat(const gs_fleet_t *fleet);
 
 /* A message of weights has come from a board. */
 void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from);
+
+/* Another message has come from a board, which counts as much if rules may send this one no weights. */
+void gs_attendance_hear_message(gs_fleet_t *fleet, uint16_t from);
 
 /* Return the members whose weights this board lacks. */
 uint64_t gs_attendance_missed(const gs_fleet_t *fleet);

@@ -333,7 +333,11 @@ static bool network_work(gs_fleet_t *fleet)
     if (gs_rules_failed(&fleet->node) && !(fleet->trouble & GS_TROUBLE_RULES)) {
         stop_for_rules(fleet);
     }
-    const bool may_merge = gs_pacer_of(fleet->config)->tend(fleet);
+    const gs_pacer_t *pacer = gs_pacer_of(fleet->config);
+    const bool may_merge = pacer->tend(fleet);
+    if (fleet->is_stepping && fleet->node.phase == GS_PHASE_SHARE && pacer->holds_share && pacer->holds_share(fleet)) {
+        return false;
+    }
     if (fleet->is_stepping) {
         take_steps(fleet);
     } else if (fleet->stage == GS_NETWORK_RESTING) {

@@ -45,6 +45,8 @@ typedef struct {
     bool (*see_wish)(gs_fleet_t *fleet, const gs_wish_t *wish);
     /* Talk to the neighbours, before every piece of work. Returns whether a round that has shared may merge now. */
     bool (*tend)(gs_fleet_t *fleet);
+    /* Whether a round that has trained must wait before it shares. This may be NULL. */
+    bool (*holds_share)(const gs_fleet_t *fleet);
     /* Begin a round if one is due. */
     void (*between_rounds)(gs_fleet_t *fleet);
     /* Make the node's step that merges. */
