@@ -39,6 +39,8 @@ typedef struct {
     uint32_t journal_bytes; /* These two are the port's, from its next start on. A journal of 0 bytes is none. */
     uint32_t products_per_ms;
     uint32_t noted_bytes;   /* in that journal */
+    uint32_t steps;         /* of training, in the present piece of work */
+    uint32_t most_steps;    /* in any piece */
     bool lacks_broadcasts;  /* Its port says so, from its next start on. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
@@ -226,6 +228,13 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
     ((board_t *)ctx)->noted_bytes += (uint32_t)len;
 }
 
+static void on_step(void *ctx, uint64_t products)
+{
+    (void)products;
+    board_t *board = ctx;
+    board->most_steps += ++board->steps > board->most_steps;
+}
+
 static void start(board_t *board, const char *path)
 {
     static const uint8_t key[GS_KEY_BYTES] = {1};
@@ -253,6 +262,7 @@ static void start(board_t *board, const char *path)
         .is_visitor = board->is_visitor,
         .note = board->journal_bytes ? on_note : NULL,
         .journal_bytes = board->journal_bytes,
+        .on_step = on_step,
         .products_per_ms = board->products_per_ms,
         .samples = {board, on_read, on_erase, on_program, samples_bytes},
         .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, checkpoints_bytes}};
@@ -325,6 +335,7 @@ static void work(board_t *board)
         (void)gs_fleet_end_pulses(&board->fleet);
         uint32_t piece = 0;
         for (; piece < tick_ms / 2 && gs_fleet_work(&board->fleet); ++piece) {
+            board->steps = 0;
             note_fullness(board);
             gs_bursts_check(&board->fleet);
         }
@@ -577,6 +588,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%u", board->noted_bytes);
     } else if (!strcmp(verb, "plan")) {
         printf("%u %u", gs_timing_rounds(fleet), gs_bursts_of(fleet)->call.period_ms);
+    } else if (!strcmp(verb, "steps")) {
+        printf("%u", board->most_steps);
     } else if (!strcmp(verb, "speed")) {
         board->products_per_ms = b;
     } else if (!strcmp(verb, "cut")) {

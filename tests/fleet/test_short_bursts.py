@@ -89,3 +89,13 @@ def test_a_slow_chip_gets_the_time_of_addressed_messages(tmp_path, slow):
         period_ms = burst_of(school, 3, 300)[2]
         round_ms = 3 * air_ms(school.house.fleet)
     assert period_ms == 1850 // round_ms * round_ms
+
+
+# A step has 8 * (13 * 32 + 32 * 3) = 4,096 products. An S3 does 34,000 in a piece of work, and a C3 450.
+@pytest.mark.parametrize(("products_per_ms", "steps"), [(0, 8), (6200, 3), (225, 1)])
+def test_the_learning_task_rests_after_as_many_steps_as_fit_two_milliseconds(tmp_path, products_per_ms, steps):
+    with School(tmp_path, table_of("wine"), 1, options=("train.batch=8", "train.local_steps=20")) as school:
+        school.house.say("speed", 0, products_per_ms)
+        school.start(0)
+        burst_of(school, 1, 30)
+        assert school.house.say("steps", 0) == [str(steps)]
