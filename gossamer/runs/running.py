@@ -357,6 +357,12 @@ def sealed_bytes(run: Run) -> int:
     return run.bytes_sent + SEAL_BYTES * int(run.columns["frames_sent"].sum())
 
 
+def _bytes_on_boards(run: Run) -> str:
+    if run.nodes > 1 and run.columns["frames_sent"].any(axis=0).sum() == 1:
+        return "a board that is the only teacher sends just its result, so the fleet needs less airtime and energy"
+    return f"boards also encrypt each frame, which makes that {sealed_bytes(run):,}"
+
+
 def _conclude(run: Run, watcher: Watcher) -> None:
     """Write the report and tell what came out."""
     folder = run.folder
@@ -369,7 +375,7 @@ def _conclude(run: Run, watcher: Watcher) -> None:
             watcher.conclude(in_words(event["round"], event["event"], event))
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
     if run.experiment.data.kind == "fleet" and run.experiment.burst.on:
-        watcher.conclude(f"  boards also encrypt each frame, which makes that {sealed_bytes(run):,}")
+        watcher.conclude(f"  {_bytes_on_boards(run)}")
     if references := labelled(run.references, run.privacy is not None):
         separator = ", " if run.privacy is None else "; "
         scores = separator.join(f"{label} {run.metric.show(score)}" for label, score in references.items())

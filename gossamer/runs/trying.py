@@ -17,6 +17,7 @@ from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet, has_independent_frames, load_fleet
 from gossamer.fleet import (
     IDLE_APP,
+    NOBODY,
     Answerer,
     Draw,
     DriverAudit,
@@ -469,7 +470,8 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
         say("the traces without lessons are played after the boards have learned from the others")
         traces = in_order
     check_boards(fleet, len(traces))
-    check_receivers(fleet, len(traces))
+    untaught = _count_untaught(fleet, traces)
+    check_receivers(fleet, len(traces) - untaught)
     for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
     if fleet.own.features:  # Only fleets of rows need this module, which is slow to import.
@@ -478,13 +480,19 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
         for line in check_kept_scaling(fleet):
             say(line)
     say(check_fit(fleet, image, len(traces)).report())
-    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
+    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces), untaught):
         say(line)
     if fleet.tuning_obstacles:
         say(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles)))
     for line in describe_boards(fleet, app):
         say(line)
     return app, image, traces, read.is_synthetic and request.idle_boards is None
+
+
+def _count_untaught(fleet: Fleet, traces: Sequence[Trace]) -> int:
+    """Return how many boards have no samples. If no trace has a label, the application may teach any of them."""
+    count = sum(bool((trace.said == NOBODY).all()) for trace in traces)
+    return count if count < len(traces) and fleet.own.background is None else 0
 
 
 def _unheard_pairs(fleet: Fleet, boards: int, say: Callable[[str], None]) -> set[tuple[int, int]]:

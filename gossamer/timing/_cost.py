@@ -216,7 +216,8 @@ def _time_shares(rounds: Rounds, powered: NDArray[np.bool_], end_s: float, free:
 
 def _period_warnings(experiment: Experiment, busy_s: F64, checkpoints: NDArray[np.bool_]) -> list[str]:
     every_s, rounds_s = experiment.time.round_every_s, busy_s.max(axis=1)
-    if every_s is None or not (late := np.count_nonzero(rounds_s > every_s)):
+    is_planned = experiment.data.kind == "fleet" and experiment.burst.on  # Boards choose the period, and may be late.
+    if every_s is None or is_planned or not (late := np.count_nonzero(rounds_s > every_s)):
         return []
     is_for_flash = checkpoints[rounds_s > every_s].any(axis=1).all()
     mend = "they wrote checkpoints, so raise it or time.checkpoint_every" if is_for_flash else "raise it, or remove it"

@@ -186,6 +186,15 @@ def test_the_experiment_trains_as_hard_and_scores_as_the_boards(teachers, counts
     assert sent == pytest.approx(sum(part.sent_bytes for part in parts.values()), rel=0.2)
 
 
+def test_the_summary_says_that_a_lone_teacher_sends_less_and_does_not_blame_the_planned_period(capsys) -> None:
+    write_project({"a": 40, "b": 30, "c": 30})
+    assert main(["run", "sim.toml", "--set", "time.clock_mhz=10", "--out", "run"]) == 0
+    out, err = capsys.readouterr()
+    assert mentions(out, "only teacher", "just its result") and "round_every_s" not in err
+    run = read_run(Path("run"))
+    assert run.cost.seconds > 1.01 * run.rounds * run.experiment.time.round_every_s
+
+
 @pytest.mark.long
 def test_a_run_resumes_with_the_start_that_it_began_with() -> None:
     unpack(STORED / "dropped-weights.tar.gz")

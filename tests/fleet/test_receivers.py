@@ -106,14 +106,15 @@ def test_rules_that_choose_their_receivers_learn_in_one_burst_and_each_in_its_ow
     }
     gs.run(experiment, engine="numpy", out="run", show=False)
     assert main(["new", "p", "--from", "arduino", "run", "--blank"]) == 0
-    assert mentions(capsys.readouterr().out, "model.broadcast is false", "4 nearest of 6 teachers")
+    differences = "model.burst_rounds", "the one with most lessons", "4 nearest of 6 teachers"
+    assert mentions(capsys.readouterr().out, "model.broadcast is false", *differences)
     Path("p/first.py").write_text(FIRST)
     shutil.copy(EXAMPLES / "rules/weakest_peer.py", "p")
     weights = set()
     for name in "in_turn.py:InTurn", "first.py:First", "weakest_peer.py:WeakestPeer":
         tried = gs.try_fleet("p/fleet.toml", set={"policy.name": name})
         said = capsys.readouterr().err
-        assert "burst 1: trained" in said and "burst 2" not in said
+        assert mentions(said, *differences, "burst 1: trained") and "burst 2" not in said
         replayed = replay(FleetFolder.read(tried.folder))  # WeakestPeer hears messages while it waits for its slot.
         assert [board.difference for board in replayed] == [None] * 7
         weights.add(replayed[-1].weights.tobytes())

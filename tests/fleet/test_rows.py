@@ -192,6 +192,7 @@ def test_the_rows_of_an_application_are_counted_and_scored(tmp_path, capfd):
         ("features = 0", ["fleet.features", "1024"]),
         ('features = ["a", "a"]', ["fleet.features", "twice"]),
         ('features = 2\nfront = { kind = "levels" }', ["fleet.front", "fleet.features"]),
+        ("features = 2\nlearn_normal_s = 20", ["fleet.learn_normal_s", "fleet.front", "--from machine"]),
         ('front = { kind = "rows" }', ["fleet.front", "features"]),
         ("features = 3\nranges = [[0, 1], [0, 1]]", ["fleet.ranges", "2", "3"]),
         ("features = 3\nranges = [[1, 1]]", ["fleet.ranges", "greater"]),

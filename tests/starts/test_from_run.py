@@ -185,7 +185,7 @@ def test_the_shape_of_a_sample_tells_windows_from_rows(shape, options, expected,
 
 def test_a_blank_project_has_the_layers_and_the_rate_and_a_method_keeps_its_name(capsys):
     run_on_table(train={"batch": 8, "local_epochs": 2, "lr": 0.2}, policy={"name": "fedprox"})
-    assert "boards start blank" in new(capsys, "--blank")
+    assert mentions(new(capsys, "--blank"), "boards start blank", "the run's nodes reached")
     tables = written()
     assert tables["model"] == {"layers": [2, 8, 3], "bursts": True} and tables["policy"]["name"] == "fedprox"
     assert tables["train"] == {"batch": 8, "local_steps": 12, "lr": 0.2}  # Twice 48 training samples.

@@ -82,7 +82,7 @@ def write_run_project(
             lines = _of_fleet(fleet_file, run, request, is_blank)
         fleet = load_foreign_fleet(fleet_file)
         teachers = min(run.nodes, TALLY_TEACHERS_MAX)
-        check_receivers(fleet, teachers + 1)  # A trial has an untaught board too.
+        check_receivers(fleet, teachers)
         lines += receiver_notes(fleet, teachers)
     except ExperimentError as error:
         reasons = "; ".join(f"{problem.key} {problem.what}".strip() for problem in error.problems)
@@ -174,7 +174,7 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
         f"samples per board: {listed([str(len(places)) for places in boards])}",
         *(f"note: {note}" for note in notes),
         fit,
-        *(["boards start blank"] if is_blank else _scores(run, accuracy, len(tests))),
+        *_scores(run, None if is_blank else accuracy, len(tests)),
         *chip_notes,
     ]
 
@@ -203,8 +203,11 @@ def _board_accuracy(given: Given, form: Rows | Windows, tests: Places) -> float:
     return float(np.mean(np.concatenate(answers) == form.samples.y[tests]))
 
 
-def _scores(run: Recorded, accuracy: float, tests: int) -> Iterator[str]:
+def _scores(run: Recorded, accuracy: float | None, tests: int) -> Iterator[str]:
     of_nodes = float(np.nanmean(run.final_accuracy))
+    if accuracy is None:
+        yield f"boards start blank; the run's nodes reached {of_nodes:.1%} on average"
+        return
     yield "accuracy on the test samples:"
     yield f"  {of_nodes:6.1%}  the run's nodes, on average"
     yield f"  {accuracy:6.1%}  a board before any lesson, on {counted(tests, 'sample')}"

@@ -73,7 +73,8 @@ def find_run(paths: Sequence[Path]) -> Recorded | None:
         what = f"was trained for the task {experiment.train.task}, but the boards of a fleet only classify"
         fix = "export its model with `gossamer codegen`, or run it on boards with --on hil"
         if experiment.network.task is Task.AUTOENCODER:
-            fix = f"for boards that learn what is normal, use the anomaly learner (fleet.learn_normal_s); or {fix}"
+            learner = "the anomaly learner (fleet.learn_normal_s), as `gossamer new NAME --from machine` does"
+            fix = f"for boards that learn what is normal for a sensor, use {learner}; or {fix}"
         raise RunError(what, where, fix)
     if experiment.train.is_private:
         what = "was trained privately, but fleets add no noise, and a project would hold the nodes' samples in clear"

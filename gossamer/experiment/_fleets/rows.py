@@ -44,6 +44,9 @@ def complete_rows(tables: Tables) -> list[Finding]:
         return [(("fleet", "features"), f"is {count!r}", fix)]
     if "front" in fleet:
         return [(("fleet", "front"), "does not apply to a fleet with fleet.features", "remove one of the two")]
+    if "learn_normal_s" in fleet:
+        fix = "describe the sensor with fleet.front instead, as `gossamer new NAME --from machine` does"
+        return [(("fleet", "learn_normal_s"), "does not apply to a fleet with fleet.features", fix)]
     fleet["front"] = {"kind": "rows", "channels": 2 * count, "rate_hz": _RATE_HZ, "window": 1, "step": 1}
     fleet.setdefault("labels", "state")
     if isinstance(features, list) and isinstance(traces := fleet.setdefault("traces", {}), dict):

@@ -23,8 +23,8 @@ _FIRST_BITS: Final = 32  # in the first releases, the default of a file that nam
 _REGION_FRAME_BYTES: Final = HEADER_BYTES + SEAL_BYTES + 1 + REGION_BYTES + TAG_BYTES
 
 
-def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
-    """Yield the warnings of `fleet build` and `fleet try`."""
+def cautions(fleet: Fleet, image: bytes, boards: int, untaught: int = 0) -> Iterator[str]:
+    """Yield the warnings of `fleet build` and `fleet try`, which may know that some boards get no lessons."""
     if fleet.own.peers == 1 and not fleet.own.links and boards > 2:
         yield (
             f"warning: fleet.peers is 1, which gives none of {boards} boards a neighbour while all are on, because a "
@@ -48,8 +48,8 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     for warning in idle_in_fleet(fleet.rules).values():
         yield f"warning: {warning.replace('experiment.rounds', 'model.burst_rounds')}"
     yield from burst_cautions(fleet, boards)
-    yield from receiver_warnings(fleet, boards)
-    yield from receiver_notes(fleet, boards)
+    yield from receiver_warnings(fleet, boards - untaught)
+    yield from receiver_notes(fleet, boards - untaught)
     yield from protection_warnings(fleet, image)
     yield from sample_cautions(fleet, image)
     yield from _region_cautions(fleet)

@@ -38,6 +38,8 @@ def receiver_notes(fleet: Fleet, teachers: int) -> Iterator[str]:
     policy = fleet.rules.policy
     if not fleet.bursts or policy.program is None or teachers < 2:
         return
+    rounds = "" if fleet.bursts.states_rounds else " choose their rounds, unless model.burst_rounds is set, and"
+    yield f"note: unlike an experiment's nodes, boards{rounds} all end with the weights of the one with most lessons"
     if not broadcasts(fleet, teachers):
         if (count := peers(fleet, teachers)) < teachers - 1:
             yield (

@@ -116,9 +116,10 @@ def deal_rows(
         trace = _played(name, own, ticks, front, where)
         traces[path] = replace(trace, tested_from_ms=first_test * 1000 // front.rate_hz)
     part = f"{len(asked):,} rows" if len(asked) == len(tests) else f"{len(asked):,} of {len(tests):,} rows"
+    sizes = [len(rows) for rows in taught.values() if len(rows)]
     told = (
         f"each row is a sample, played for {row_ticks / front.rate_hz:g} s: "
-        f"{sum(map(len, taught.values())):,} rows teach {counted(teachers, 'board')}, and {part} ({source}) test all"
+        f"{sum(sizes):,} rows teach {counted(len(sizes) or teachers, 'board')}, and {part} ({source}) test all"
     )
     return traces, told + ("; fleet.traces.boards deals the table to several" if is_undivided else "")
 
