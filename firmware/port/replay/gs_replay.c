@@ -110,8 +110,8 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
     }
 }
 
-/* Say something as the board's pilot did, and let the node do all it has to. A frugal node's round waits for
-   the next note, as frames may have come during it. */
+/* Say something as the board's pilot did, and let the node do all it has to. A round waits for the next note, as frames
+   may have come during it. */
 static bool tell(gs_replay_t *replay, uint8_t type, uint32_t round, const uint8_t *payload, size_t len)
 {
     const gs_frame_t message = {.type = type,
@@ -123,7 +123,7 @@ static bool tell(gs_replay_t *replay, uint8_t type, uint32_t round, const uint8_
                                 .len = (uint32_t)len,
                                 .payload = payload};
     const gs_err_t err = gs_node_on_message(&replay->node, &message);
-    if (type != GS_MESSAGE_ROUND || !replay->node.config.frugal) {
+    if (type != GS_MESSAGE_ROUND) {
         work_off(&replay->node);
     }
     if (type == GS_MESSAGE_WELCOME || type == GS_MESSAGE_COMMIT) {
@@ -222,7 +222,7 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
     if (kind != GS_NOTE_CHAPTER && !node->welcomed) {
         return false;
     }
-    if (kind != GS_NOTE_CHAPTER && kind != GS_NOTE_PROGRESS && !replay->is_paused) {
+    if (kind != GS_NOTE_CHAPTER && kind != GS_NOTE_PROGRESS && kind != GS_NOTE_BURST && !replay->is_paused) {
         work_off(node);
     }
     replay->is_paused = kind == GS_NOTE_PROGRESS;

@@ -233,7 +233,9 @@ static void merge(gs_fleet_t *fleet)
     gs_notes_add(fleet, GS_NOTE_MERGE, note, sizeof note);
     (void)gs_fleet_tell(fleet, GS_MESSAGE_COMMIT, NULL, 0);
     gs_pacer_of(fleet->config)->merge(fleet);
-    while (gs_config_is_frugal(fleet->config) && gs_node_step(&fleet->node)) { /* nor before the report */
+    const bool notes_progress =
+        gs_config_is_frugal(fleet->config) || gs_rules_hear_messages(fleet->config, fleet->port.rules);
+    while (notes_progress && gs_node_step(&fleet->node)) { /* nor before the report */
     }
     fleet->is_stepping = true;
     fleet->stage = GS_NETWORK_MERGING;
