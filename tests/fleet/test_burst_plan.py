@@ -233,11 +233,11 @@ def test_an_experiment_that_boards_cannot_run_gets_their_rounds_and_a_warning(ov
 
 
 @pytest.mark.long
-def test_rehearsal_and_short_rounds_are_named_where_they_matter():
+def test_rehearsal_is_named_where_it_matters():
     write_project([60] * 3, by_class=True)
     assert mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict", "rehearse")
     write_project([200] * 3)
-    assert mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict", "rounds of only 102 ms")
+    assert not mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict")
     write_project([200, 30, 3])
     assert not mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict")
 

@@ -163,7 +163,7 @@ def test_outlines_follow_the_inputs_into_the_order_of_boards() -> None:
 def test_outlines_are_left_out_of_an_image_that_has_no_room_for_them(monkeypatch: pytest.MonkeyPatch) -> None:
     train()
     room = len(image()) - 1
-    monkeypatch.setattr("gossamer.fleet._building.given.places_of", lambda table: {"experiment": (0, room)})
+    monkeypatch.setattr("gossamer.fleet._building.given.image_room_bytes", lambda: room)
     assert len(image()) < room and warns_of_outlines()
 
 

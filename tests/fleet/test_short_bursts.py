@@ -46,6 +46,7 @@ def test_a_broadcast_is_given_the_time_of_its_different_messages(tmp_path, optio
     house.close()
     assert air_ms_of_round(fleet, 1000, 8) / 30 == pytest.approx(percent, abs=0.4)
     assert air_ms_of_round(fleet, 1000, 2) == 2000
+    assert air_ms_of_round(fleet, 1000, 32) < air_ms_of_round(fleet, 1000, 33) == 3000
 
 
 @pytest.mark.parametrize(
@@ -65,6 +66,15 @@ def test_a_burst_follows_a_table_soon_and_is_longer_only_for_the_turns_that_teac
     planned = burst_length(fleet, air_ms(fleet), 900, teachers)
     assert (rounds, 20 * period_ms) == planned[1:] and 4 <= seconds - planned.duration_ms / 1000 < 7
     assert options or (seconds < 31 and rounds == 6 * 20 if teachers == 3 else rounds == 8 * 20)
+
+
+@pytest.mark.long
+def test_a_crowd_leaves_airtime_free(tmp_path):
+    with School(tmp_path, table_of("digits"), 33) as school:
+        school.house.say("air", 0, 0, 0, 1)
+        period_ms = burst_of(school, 33, 27)[2]
+        round_ms = 3 * air_ms(school.house.fleet)
+    assert period_ms == 1850 // round_ms * round_ms
 
 
 def test_single_lessons_share_one_burst_whose_result_comes_within_30_s(tmp_path):

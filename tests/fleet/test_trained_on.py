@@ -172,7 +172,7 @@ def test_a_full_partition_gets_fewer_samples_with_a_warning(
 ) -> None:
     """With its head, the block has 28 bytes."""
     room = len(folder_of().image) - lacking_bytes
-    monkeypatch.setattr("gossamer.fleet._building.given.places_of", lambda table: {"experiment": (0, room)})
+    monkeypatch.setattr("gossamer.fleet._building.given.image_room_bytes", lambda: room)
     said: list[str] = []
     image = image_of(load_fleet("fleet.toml"), {}, say=said.append)
     assert len(image) <= room and TrainedOn.in_image(image, ("a", "b")).sample_count == kept

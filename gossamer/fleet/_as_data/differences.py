@@ -19,8 +19,6 @@ _TESTS_MIN: Final = 100  # With fewer, three windows make over three points.
 _UNEVEN: Final = 2  # This is the greatest ratio between two teachers' numbers of samples.
 _EARLY_SHARE: Final = 0.03  # So many of the test windows may come before the last burst has ended.
 _BURST_DELAY_MS: Final = 10_000  # From the last lesson to the first round (SPEC.md 16.5).
-_SHORT_ROUND_S: Final = 0.125  # An erase of the flash takes over half of such a round.
-_MANY_ROUNDS: Final = 200
 _LACK: Final = 0.3  # Rehearsal matters if so much of the teachers' mix of classes differs from the fleet's.
 
 
@@ -46,9 +44,6 @@ def _of_setup(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> It
         yield f"the nodes do not have the samples of the {boards} boards one by one"
     if experiment.time.round_every_s is None and not inherited_warnings(experiment):
         yield "the nodes do not follow the plan of the boards' bursts"
-    round_s = experiment.time.round_every_s or _SHORT_ROUND_S
-    if round_s < _SHORT_ROUND_S and experiment.experiment.rounds >= _MANY_ROUNDS and experiment.burst.speakers:
-        yield f"boards fall behind rounds of only {1000 * round_s:.0f} ms, and so train less than the nodes"
     if not _has_same_neighbours(experiment, fleet, boards):
         yield "the nodes may have other neighbours than the boards"
     faults = ("loss", "corruption")

@@ -12,6 +12,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._building.splits import can_split, training_rounds
 from gossamer.spec.constants import (
     BURST_ADAPTIVE,
+    BURST_CROWD_TEACHERS,
     BURST_DECAY_PERMILLE,
     BURST_DECAY_PERMILLE_MAX,
     BURST_DEFAULT_STEPS,
@@ -121,7 +122,8 @@ def _broadcast_ms(fleet: Fleet, air_ms: int) -> int:
 
 def air_ms_of_round(fleet: Fleet, air_ms: int, teachers: int) -> int:
     """Return the airtime of all speakers of a round. `air_ms` is that of one board's addressed messages."""
-    each_ms = _broadcast_ms(fleet, air_ms) if broadcasts(fleet, teachers) else air_ms
+    is_shorter = broadcasts(fleet, teachers) and teachers <= BURST_CROWD_TEACHERS
+    each_ms = _broadcast_ms(fleet, air_ms) if is_shorter else air_ms
     return speakers(fleet, teachers) * max(each_ms, 1) if teachers > 1 else 0
 
 

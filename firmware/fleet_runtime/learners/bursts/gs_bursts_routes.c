@@ -8,8 +8,8 @@
    board that was asked. This builds a tree for each teacher, as reverse-path multicast does, and in one room nothing is
    repeated. If the boards on the way merged frames instead, weights would only diffuse along a corridor, which takes far more
    rounds than a burst has. */
-#include "gs_burst_plan.h"
 #include "gs_bursts.h"
+#include "gs_node_internal.h"
 
 #define ROUTES_HEAD_BYTES 8u /* in a greeting: the u64 roster of the boards that the sender hears */
 #define ROUTES_ITEM_BYTES 4u /* u16 teacher, u16 hops and further bits */

@@ -76,7 +76,7 @@ static uint32_t timing_broadcast_ms(const gs_fleet_t *fleet)
 }
 
 /* The speakers of a round send their messages over one radio channel, once for each hop. A slow chip needs the time that
-   broadcasts save for its training. */
+   broadcasts save for its training, and a crowd needs it for the tallies that some of its boards have missed. */
 uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
 {
     uint16_t teachers[GS_AROUND_MAX];
@@ -88,7 +88,7 @@ uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
     uint32_t each_ms = fleet->config->bursts.air_ms;
     if (gs_turns_are_broadcast(fleet, 1 + others)) {
         hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TIMING_HOPS_PLANNED);
-        each_ms = gs_speed_is_slow(fleet) ? each_ms : timing_broadcast_ms(fleet);
+        each_ms = gs_speed_is_slow(fleet) || others >= GS_BURST_CROWD_TEACHERS ? each_ms : timing_broadcast_ms(fleet);
     } else {
         for (uint32_t i = 0; i < others; ++i) {
             hops += gs_routes_hops(fleet, teachers[i]);
