@@ -150,7 +150,7 @@ def test_a_run_of_version_0_10_repeats_and_opens_without_its_fleet() -> None:
         ("bursts = true", "means = true", "means"),
         ("bursts = true\nburst_rounds = 8", "", "model.bursts"),
         ("bursts = true\nburst_rounds = 8\nlayers = [12, 2]", 'kind = "examples"', "examples"),
-        ("burst_rounds = 8", "burst_rounds = 40", "54 s after"),
+        ("burst_rounds = 8", "burst_rounds = 40", "50 s after"),
         ("[fleet]", "[fleet]\npeers = 1", "neighbours"),
         ("[fleet]", '[fleet]\nbackground = "low"', "events"),
         ("[fleet]", "[fleet]\nunknown_below = 0.9", "unknown_below"),

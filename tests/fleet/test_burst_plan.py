@@ -178,7 +178,7 @@ def test_given_weights_judge_their_outlines_even_if_the_file_states_a_rate():
 def test_a_setting_has_the_same_plan_in_the_experiment_as_in_the_fleet():
     write_project([60] * 6)
     default = load_experiment("sim.toml")
-    assert (default.burst.gain, default.policy.merge_momentum, default.train.local_steps) == (3, 0.4, 24)
+    assert (default.burst.gain, default.policy.merge_momentum, default.train.local_steps) == (3, 0.4, 25)
     assert load_experiment("sim.toml", ["model.layers=[4, 128, 3]"]).train.local_steps == 50
     assert load_experiment("sim.toml", ["policy.sends=3"]).burst.gain == 3
     overridden = [load_experiment("sim.toml", [text]) for text in ("train.lr=0.2", "policy.name=mine.py:Everybody")]
@@ -198,7 +198,7 @@ def test_what_an_experiment_states_stays():
     experiment = load_experiment("sim.toml", stated)
     assert (experiment.experiment.rounds, experiment.training_rounds, experiment.burst.gain) == (10, 10, None)
     assert (experiment.radio.kind, experiment.time.checkpoint_every, experiment.burst.speakers) == ("wifi", 5, 2)
-    assert experiment.time.round_every_s == 1.4  # Four more rounds of a second each only share.
+    assert experiment.time.round_every_s == 1.26  # Four more rounds of 0.9 s each only share.
     assert not load_experiment("sim.toml", ["link.bandwidth_kbps=[100, 400]"]).radio.on
     ring = load_experiment("sim.toml", ["policy.name=mine.py:Counting"])
     assert (ring.burst.speakers, ring.plan().peers(0)[0].tolist()) == (None, [1, 2, 4, 5])

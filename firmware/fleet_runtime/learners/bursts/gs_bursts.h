@@ -385,7 +385,9 @@ bool gs_timing_counts_rounds(const gs_fleet_t *fleet);
 /* Whether a burst may have several rounds per step. */
 bool gs_timing_can_split(const gs_fleet_t *fleet);
 
-/* Return the time for which the messages of a round occupy the radio, or 0 if this board is the only teacher. */
+/* Return how often a round sends one teacher's messages, and the time for which they all occupy the radio. Both are 0 if
+   this board is the only teacher. */
+uint32_t gs_timing_hops(const gs_fleet_t *fleet);
 uint32_t gs_timing_air_ms(const gs_fleet_t *fleet);
 
 /* Return the period for a burst that this board calls now, and its rounds per step in the one that it has joined. */

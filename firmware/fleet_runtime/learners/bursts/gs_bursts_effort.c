@@ -47,12 +47,14 @@ float gs_effort_hardness(const gs_fleet_t *fleet)
     return gs_bursts_of(fleet)->total.present > GS_BURST_SAMPLES_PER_SPLIT ? effort_level(fleet) : 0.0f;
 }
 
-/* Steps may fill half of the time for which the round waits for the radio anyway, so a slow chip adds none. */
+/* Steps may fill half of the time for which the round waits for the radio anyway, so a slow chip adds none. A small network
+   would overfit on all that fit, so the size of the messages limits them too. */
 static uint32_t effort_steps(const gs_fleet_t *fleet)
 {
     const uint32_t least = fleet->config->local_steps;
     const uint32_t fitting = least * (gs_timing_air_ms(fleet) / 2) / (gs_bursts_of(fleet)->speed.training_ms + 1u);
-    const uint32_t most = gs_min_u32(fitting, GS_BURST_LOCAL_STEPS_MAX);
+    const uint32_t useful = gs_timing_hops(fleet) * fleet->config->bursts.air_ms / GS_BURST_AIR_MS_PER_STEP;
+    const uint32_t most = gs_min_u32(gs_min_u32(fitting, useful), GS_BURST_LOCAL_STEPS_MAX);
     return most > least ? most : least;
 }
 

@@ -75,27 +75,34 @@ static uint32_t timing_broadcast_ms(const gs_fleet_t *fleet)
     return (config->bursts.air_ms * share + TIMING_WHOLE - 1) / TIMING_WHOLE;
 }
 
-/* The speakers of a round send their messages over one radio channel, once for each hop. A slow chip needs the time that
-   broadcasts save for its training, and a crowd needs it for the tallies that some of its boards have missed. */
-uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
+/* The speakers of a round send their messages over one radio channel, once for each hop. */
+uint32_t gs_timing_hops(const gs_fleet_t *fleet)
 {
     uint16_t teachers[GS_AROUND_MAX];
     const uint32_t others = gs_routes_list_teachers(fleet, teachers);
     if (others == 0 || gs_bursts_of(fleet)->is_substitute) {
         return 0;
     }
-    uint32_t hops = 0;
-    uint32_t each_ms = fleet->config->bursts.air_ms;
     if (gs_turns_are_broadcast(fleet, 1 + others)) {
-        hops = gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TIMING_HOPS_PLANNED);
-        each_ms = gs_speed_is_slow(fleet) || others >= GS_BURST_CROWD_TEACHERS ? each_ms : timing_broadcast_ms(fleet);
-    } else {
-        for (uint32_t i = 0; i < others; ++i) {
-            hops += gs_routes_hops(fleet, teachers[i]);
-        }
-        hops += hops / others;
+        return gs_turns_speakers(fleet, 1 + others) * gs_min_u32(gs_routes_farthest(fleet), TIMING_HOPS_PLANNED);
     }
-    return gs_min_u32(hops * timing_at_least(each_ms, 1), GS_BURST_PERIOD_MS_MAX);
+    uint32_t hops = 0;
+    for (uint32_t i = 0; i < others; ++i) {
+        hops += gs_routes_hops(fleet, teachers[i]);
+    }
+    return hops + hops / others;
+}
+
+/* A slow chip needs the time that broadcasts save for its training, and a crowd needs it for the tallies that some of its
+   boards have missed. */
+uint32_t gs_timing_air_ms(const gs_fleet_t *fleet)
+{
+    uint16_t teachers[GS_AROUND_MAX];
+    const uint32_t count = 1 + gs_routes_list_teachers(fleet, teachers);
+    const bool saves_time =
+        gs_turns_are_broadcast(fleet, count) && !gs_speed_is_slow(fleet) && count <= GS_BURST_CROWD_TEACHERS;
+    const uint32_t each_ms = saves_time ? timing_broadcast_ms(fleet) : fleet->config->bursts.air_ms;
+    return gs_min_u32(gs_timing_hops(fleet) * timing_at_least(each_ms, 1), GS_BURST_PERIOD_MS_MAX);
 }
 
 static uint32_t timing_round_ms(const gs_fleet_t *fleet)
