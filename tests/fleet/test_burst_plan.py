@@ -112,7 +112,7 @@ def rounds_of(folder, board):
     [
         ([60, 30, 45, 21, 30, 15, 60], ""),
         ([21, 30], ""),
-        ([90, 60, 45], DPSGD),
+        ([90, 60, 30], DPSGD),  # Shorter rounds would wait for the steps of the untimed twin.
         ([90, 60, 45], RULE.replace("Everybody", "Alternating")),
         ([60, 30, 45, 21, 30, 15], RULE + '[schedule]\npolicy = "mine.py:Falling"\n'),
         ([200], '[schedule]\npolicy = "adastair+adaloss"\n'),
@@ -178,7 +178,7 @@ def test_given_weights_judge_their_outlines_even_if_the_file_states_a_rate():
 def test_a_setting_has_the_same_plan_in_the_experiment_as_in_the_fleet():
     write_project([60] * 6)
     default = load_experiment("sim.toml")
-    assert (default.burst.gain, default.policy.merge_momentum, default.train.local_steps) == (3, 0.4, 25)
+    assert (default.burst.gain, default.policy.merge_momentum, default.train.local_steps) == (3, 0.4, 24)
     assert load_experiment("sim.toml", ["model.layers=[4, 128, 3]"]).train.local_steps == 50
     assert load_experiment("sim.toml", ["policy.sends=3"]).burst.gain == 3
     overridden = [load_experiment("sim.toml", [text]) for text in ("train.lr=0.2", "policy.name=mine.py:Everybody")]

@@ -12,7 +12,6 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._building.splits import can_split, training_rounds
 from gossamer.spec.constants import (
     BURST_ADAPTIVE,
-    BURST_AIR_MS_PER_STEP,
     BURST_CROWD_TEACHERS,
     BURST_DECAY_PERMILLE,
     BURST_DECAY_PERMILLE_MAX,
@@ -32,6 +31,7 @@ from gossamer.spec.constants import (
     BURST_SPLIT_MS,
     BURST_SPLIT_MS_MAX,
     BURST_STATED_ROUNDS,
+    BURST_STEPS_PER_AIR_S,
     BURST_TURNS_ENOUGH,
     BURST_TURNS_MIN,
 )
@@ -183,7 +183,7 @@ def effort(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Effort | N
     pieces = math.ceil(least / max(_PIECE_MS // step_ms, 1))
     measured_ms = int(pieces * max(step_ms, _PIECE_MS)) + 1
     fitting = least * (air_ms_of_round(fleet, air_ms, teachers) // 2) // (measured_ms + 1)
-    useful = speakers(fleet, teachers) * air_ms // BURST_AIR_MS_PER_STEP
+    useful = speakers(fleet, teachers) * air_ms * BURST_STEPS_PER_AIR_S // 1000
     is_split = burst_length(fleet, air_ms, samples, teachers).rounds > fleet.bursts.rounds
     return Effort(
         min(max(min(fitting, useful), least), BURST_LOCAL_STEPS_MAX), float(BURST_GAIN if is_split else 1), decay

@@ -53,7 +53,7 @@ static uint32_t effort_steps(const gs_fleet_t *fleet)
 {
     const uint32_t least = fleet->config->local_steps;
     const uint32_t fitting = least * (gs_timing_air_ms(fleet) / 2) / (gs_bursts_of(fleet)->speed.training_ms + 1u);
-    const uint32_t useful = gs_timing_hops(fleet) * fleet->config->bursts.air_ms / GS_BURST_AIR_MS_PER_STEP;
+    const uint32_t useful = gs_timing_hops(fleet) * fleet->config->bursts.air_ms * GS_BURST_STEPS_PER_AIR_S / 1000;
     const uint32_t most = gs_min_u32(gs_min_u32(fitting, useful), GS_BURST_LOCAL_STEPS_MAX);
     return most > least ? most : least;
 }

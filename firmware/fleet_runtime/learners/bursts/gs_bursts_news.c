@@ -69,8 +69,9 @@ void gs_news_count_samples(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_tally_t *draft = bursts->tallies.draft;
     const uint32_t pause_ms = bursts->quick_samples == NEWS_TABLE_ROWS ? NEWS_TABLE_PAUSE_MS : NEWS_PAUSE_MS;
+    const bool is_urgent = fleet->visit.is_on || bursts->phase == GS_BURST_WAITING; /* for a burst's first round */
     const bool is_overdue =
-        bursts->is_withholding && (fleet->visit.is_on || gs_fleet_since(fleet, bursts->taught_ms) >= pause_ms ||
+        bursts->is_withholding && (is_urgent || gs_fleet_since(fleet, bursts->taught_ms) >= pause_ms ||
                                    gs_fleet_since(fleet, bursts->withheld_ms) >= GS_BURST_PATIENCE_MS);
     if (!bursts->must_count && !is_overdue) {
         return;
