@@ -4,9 +4,9 @@ Run: python benchmarks/life.py TABLES [--cases life added ...] [--tables wifi ..
      python benchmarks/life.py --gestures DATA --forth FOLDER [--cases life spare ...] [--seeds 3] [--with-samples]
 
 TABLES is the folder of benchmarks/tables.py, and DATA and FOLDER are those of benchmarks/gestures.py. The case `life`
-mixes all kinds of events, and each other case measures one kind. The firmware runs on the timed twin, 10 % of all
-frames are lost, and the scored board is never taught. docs/results/bursts.md has the results for tables, and
-docs/results/senses.md those for gestures.
+mixes all kinds of events, and each other case measures one kind, or the pace of a fleet in daily use (life_daily.py).
+The firmware runs on the timed twin, 10 % of all frames are lost, and the scored board is never taught.
+docs/results/bursts.md has the results for tables, and docs/results/senses.md those for gestures.
 """
 
 from __future__ import annotations
