@@ -84,8 +84,9 @@ def test_the_predicted_length_of_a_burst_is_that_of_several_teachers_too(teacher
             school.teach(board, school.pick(160))
         school.settle()
         predicted = burst_length(school.house.fleet, air_ms(school.house.fleet), 160 * teachers, teachers)
-        # Lengths are multiples of 20. Adopting a result counts as a round.
-        assert predicted.all_rounds > 20 and abs(school.house.costs(0).rounds - predicted.all_rounds) <= 1
+        assert 20 < predicted.all_rounds == int(school.house.say("plan", 0)[0])
+        # A board may skip a few short rounds, and adopting a result counts as one.
+        assert 0.98 * predicted.all_rounds <= school.house.costs(0).rounds <= predicted.all_rounds + 1
 
 
 @long

@@ -14,6 +14,7 @@ from tests.fleet.sharing import BURSTS, House
 from tests.fleet.test_bursts import BURSTS_RECORD, CLASSES, MINUTE_MS, ROUNDS, assert_all_know, known, teach
 from tests.fleet.test_fuzz import overwrite
 
+SPACING_RECORD = 39
 both_modes = pytest.mark.parametrize("house", BURSTS, indirect=True)
 
 
@@ -106,6 +107,16 @@ def test_a_paid_debt_does_not_return_when_the_clock_wraps_around(house: House) -
         house.say("clock", (now_ms + later_ms) % 2**32)
         house.run(MINUTE_MS)
     assert teach_steadily(house, 6) == 12
+
+
+@pytest.mark.parametrize(("debt_ms", "cost_ms"), [(2**31, 120_000), (2**32 - 1, 2**27)])
+def test_an_impossible_debt_in_the_flash_stops_no_burst(house: House, debt_ms: int, cost_ms: int) -> None:
+    house.on(0)
+    teach_steadily(house, 3)
+    record = [record for record in house.records(0) if record.kind == SPACING_RECORD][-1]
+    overwrite(house, 0, record, struct.pack("<II", debt_ms, cost_ms))
+    house.on(0)
+    assert teach_steadily(house, 3) == 6
 
 
 @pytest.mark.parametrize("maturity", [2**30 - 5, 2**31 - 5, 2**32 - 1])
