@@ -184,7 +184,7 @@ uint64_t gs_turns_plan(gs_fleet_t *fleet, uint32_t skipped, gs_plan_t *plan)
     turns->are_taken = speakers < ring.count;
     turns_adapt_backoff(bursts, ring.count, speakers);
     plan->flags |= turns->are_broadcast ? GS_PLAN_BROADCASTS : 0u;
-    turns->speakers = (uint8_t)speakers;
+    turns->speakers = speakers;
     turns->slot = 0;
     if (!turns->are_taken) {
         for (uint32_t i = 0; i < ring.count; ++i) {

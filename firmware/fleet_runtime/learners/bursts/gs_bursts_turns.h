@@ -21,8 +21,8 @@ typedef struct {
 typedef struct {
     bool are_broadcast;
     bool are_taken; /* There are more teachers than turns. */
-    uint8_t speakers;
-    uint8_t slot;     /* So many of them send before this board. */
+    uint32_t speakers;
+    uint32_t slot;    /* So many of them send before this board. */
     uint32_t burst;   /* to which the next two belong */
     uint32_t backoff; /* A board with corrections leaves out so many rounds for each extra turn. */
     uint64_t heard;   /* the roster of the teachers that were heard since the round began */
