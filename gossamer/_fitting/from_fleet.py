@@ -53,7 +53,8 @@ class _Loader(FleetLoader):
         if isinstance(own, FleetSection) and trains:
             self.input = model.get("input")
             self.declines_outlines = model.get("outlines") is False
-            pacing = {name: model[name] for name in ("bursts", "burst_rounds", "broadcast") if name in model}
+            names = "bursts", "burst_rounds", "broadcast"
+            pacing: dict[str, Any] = {name: model[name] for name in names if name in model}
             tables["model"] = {"layers": [own.front.features, len(own.classes)], **pacing}
             if isinstance(tables["train"], dict):
                 tables["train"].pop("trainable", None)
