@@ -90,7 +90,7 @@ def test_boards_train_hard_only_on_many_samples_that_all_take_part_and_replay(tm
         teach(air, b"0" * 45, b"1" * 15)
         for board, lack in (first, 1 / 4), (second, 3 / 4):
             assert last_plan(board).flags & (REHEARSES | BALANCES | REFINES) == BALANCES
-            assert last_plan(board)[1:] == pytest.approx((1 - 0.75 * lack, 50, 3, 0.002 * PARAMETERS / 80))
+            assert last_plan(board)[1:] == pytest.approx((1 - 0.75 * lack, 20, 3, 0.002 * PARAMETERS / 80))
             assert struct.unpack_from("<2I", notes_of(board.folder, Note.ABSENT)[-1]) == (1024 * lack, 0)
             assert len(notes_of(board.folder, Note.ABSENT)) < 6
         air.stop(first)

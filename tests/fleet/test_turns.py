@@ -286,8 +286,9 @@ def test_the_build_warns_of_too_many_teachers(house, boards, options, words):
 
 def test_the_predicted_burst_has_the_airtime_of_three_teachers_and_eight_turns_for_each(house):
     assert burst_length(house.fleet, 50, 48, 12)[1:] == (40, 18_000)
-    assert burst_length(house.fleet, 50, 1500, 64)[1:] == (240, 20 * 12 * 3 * 31)  # A broadcast takes 61 %.
-    assert [burst_length(house.fleet, 300, 1500, teachers).all_rounds for teachers in (36, 37)] == [3 * 20, 6 * 20]
+    assert burst_length(house.fleet, 50, 1500, 32)[1:] == (240, 20 * 12 * 3 * 31)  # A broadcast takes 61 %.
+    assert burst_length(house.fleet, 50, 1500, 64)[1:] == (240, 20 * 12 * 3 * 50)
+    assert [burst_length(house.fleet, 500, 1500, teachers).all_rounds for teachers in (24, 25)] == [2 * 20, 4 * 20]
     assert speakers(house.build("model.burst_rounds=10"), 64) == 7
     assert [speakers(house.build("policy.name=dpsgd"), teachers) for teachers in (5, 6)] == [5, 3]
 
