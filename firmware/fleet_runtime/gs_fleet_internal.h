@@ -131,6 +131,10 @@ void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count);
 void gs_notes_add(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len);
 void gs_notes_tell(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len);
 
+/* Whether a replay must know where in a round each frame came. A frame can change a frugal node's weights while they train,
+   and fields that rules with `heard` are yet to read. */
+bool gs_notes_need_progress(const gs_fleet_t *fleet);
+
 /* Note the sample at a place, or that the place is free. */
 void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place);
 

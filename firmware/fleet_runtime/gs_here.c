@@ -1,7 +1,6 @@
 /* The other boards: who says that it is there, and what comes from them (SPEC.md 15.5). */
 #include "gs_crc.h"
 #include "gs_fleet_internal.h"
-#include "gs_own_rules.h"
 
 /* The words of HERE. The start's nonce follows, and then what the board has of: its release, the digests, the learner's
    words, and a cue. */
@@ -217,9 +216,7 @@ bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
     }
     /* A fragment that is refused may have closed a message. */
     if (is_taken || counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED] != refused) {
-        /* The frame may have changed weights that are in training, or fields that the rules are yet to read. */
-        if (fleet->is_stepping &&
-            (gs_config_is_frugal(fleet->config) || gs_rules_hear_messages(fleet->config, fleet->port.rules))) {
+        if (fleet->is_stepping && gs_notes_need_progress(fleet)) {
             const uint32_t progress[] = {fleet->node.phase, fleet->node.cursor};
             gs_notes_add(fleet, GS_NOTE_PROGRESS, progress, sizeof progress);
         }

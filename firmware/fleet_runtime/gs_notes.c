@@ -2,6 +2,7 @@
    they stand in memory: like checkpoints, notes are for little-endian processors. */
 #include "gs_crc.h"
 #include "gs_fleet_internal.h"
+#include "gs_own_rules.h"
 
 #define HEAD_BYTES (11u + GS_NONCE_BYTES) /* u8 format, u8 kind, u8 marks, u32 number, u32 ms, the start's nonce */
 #define ROOM_BYTES (GS_PIECE_BYTES - HEAD_BYTES)
@@ -56,6 +57,12 @@ void gs_notes_add(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len)
 void gs_notes_tell(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len)
 {
     put(fleet, GS_OWNER_TELL, kind, data, len);
+}
+
+bool gs_notes_need_progress(const gs_fleet_t *fleet)
+{
+    return gs_config_is_frugal(fleet->config) ||
+           (gs_rules_are_policy(fleet->config) && fleet->port.rules->policy.heard);
 }
 
 void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place)

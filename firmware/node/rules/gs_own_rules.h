@@ -35,12 +35,6 @@ static inline bool gs_rules_are_policy(const gs_config_t *config)
 #endif
 }
 
-/* Whether the policy is an author's with `heard`, so that it matters where in a round a message arrives. */
-static inline bool gs_rules_hear_messages(const gs_config_t *config, const gs_rules_t *rules)
-{
-    return gs_rules_are_policy(config) && rules->policy.heard;
-}
-
 /* As gs_node_gradient, and let the rules see and change the result. */
 float gs_rules_gradient(gs_node_t *node, const gs_batch_t *batch);
 

@@ -233,9 +233,7 @@ static void merge(gs_fleet_t *fleet)
     gs_notes_add(fleet, GS_NOTE_MERGE, note, sizeof note);
     (void)gs_fleet_tell(fleet, GS_MESSAGE_COMMIT, NULL, 0);
     gs_pacer_of(fleet->config)->merge(fleet);
-    const bool notes_progress =
-        gs_config_is_frugal(fleet->config) || gs_rules_hear_messages(fleet->config, fleet->port.rules);
-    while (notes_progress && gs_node_step(&fleet->node)) { /* nor before the report */
+    while (gs_notes_need_progress(fleet) && gs_node_step(&fleet->node)) { /* nor before the report */
     }
     fleet->is_stepping = true;
     fleet->stage = GS_NETWORK_MERGING;
