@@ -46,6 +46,7 @@ RELEASED = (
     "fe2259a3",
     "d89c6023",
     "44e4f938",
+    "e0ccef29",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
