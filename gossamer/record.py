@@ -38,6 +38,7 @@ from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._reader import Run, RunReader, read_run
+from gossamer._results.classes import ClassScores
 from gossamer._results.longer import is_longer
 from gossamer._results.recorded import (
     EVENTS,
@@ -278,6 +279,12 @@ class Recorder:
     def note_references(self, scores: Mapping[str, float]) -> None:
         """Add scores to `Run.references`. They reach the disk with the next change of the record."""
         self._info["references"] = stored_references(self._info.get("references")) | dict(scores)
+
+    def note_classes(self, scores: ClassScores | None) -> None:
+        """Keep how well the last weights find each class, in place of what a shorter run found."""
+        self._info.pop("classes", None)
+        if scores is not None:
+            self._info["classes"] = {"counts": list(map(list, scores.counts)), "models": scores.models}
 
     def note_privacy(self, guarantee: Mapping[str, Any]) -> None:
         """Keep `Run.privacy`. A resumed run keeps its total, because the earlier runs may be gone."""

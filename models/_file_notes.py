@@ -29,7 +29,8 @@ def file_notes(experiment: Experiment, dataset: Dataset) -> Iterator[str]:
     if dataset.is_log and dataset.test is None and data.hold_out is None:
         yield (
             "the rows seem to be in the order of time, so test samples that are drawn at random resemble their "
-            'neighbours in training, and the score may be too good; set data.hold_out = "last", or "random" to keep it'
+            'neighbours in training, and the score may be too good; set data.hold_out = "last", '
+            'or "random" if the rows are independent after all'
         )
 
 

@@ -16,9 +16,9 @@ import numpy as np
 from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.problem import Problem
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet import INDEX, PICTURES, Entry, Shape, in_order, read_picture
+from gossamer.fleet import INDEX, PICTURES, Entry, Shape, read_picture
 from gossamer.fleet.folder import is_fleet_folder
-from gossamer.models.files import layouts
+from gossamer.models.files import in_order, layouts
 from gossamer.runs.watching import Watcher
 
 _SHAPE: Final = (32, 32, 3)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -12,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._new.signals import flat_weights, inputs_of
+from gossamer._results.classes import ClassScores
 from gossamer._util.progress import report_progress
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
@@ -22,6 +24,7 @@ from gossamer.fleet import (
     TrainedOn,
     by_class,
     choose_samples,
+    class_scores,
     row_checksum,
     row_scaling,
     samples_that_fit,
@@ -29,7 +32,9 @@ from gossamer.fleet import (
 from gossamer.fleet.boards import Event, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import read_journal
+from gossamer.fleet.score import Score
 from gossamer.runs.trying import SURE, TryRequest, try_boards
+from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32
@@ -52,9 +57,9 @@ class Rows(NamedTuple):
 
 @dataclass(frozen=True, eq=False)
 class References:
-    """The accuracies `pooled`, `forest` and `constant`, the pooled network's weights, and the forest."""
+    """The scores `pooled` and `forest`, the pooled network's weights, and the forest."""
 
-    scores: dict[str, float]
+    scores: dict[str, ClassScores]
     pooled: F32
     forest: Any
 
@@ -91,11 +96,14 @@ class Preview:
         )
         with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):
             network.fit(inputs_of(self._stored(taught)), taught.y)
-        is_right = network.predict(inputs_of(self._stored(tests))) == tests.y
+        pooled = network.predict(inputs_of(self._stored(tests)))
+        answers = {
+            "pooled": np.where(self._distances(tests.x) <= self.reach(), pooled, UNKNOWN).tolist(),
+            "forest": list(map(self._fleet.own.classes.index, forest.predict(tests.x))),
+        }
         scores = {
-            "pooled": float(np.mean(is_right & (self._distances(tests.x) <= self.reach()))),
-            "forest": float(forest.score(tests.x, self._classes[tests.y])),
-            "constant": float(np.bincount(tests.y).max() / len(tests.y)),
+            name: ClassScores.of_answers(tests.y.tolist(), guesses, self._fleet.own.classes)
+            for name, guesses in answers.items()
         }
         return References(scores, flat_weights(network.coefs_, network.intercepts_), forest)
 
@@ -103,23 +111,25 @@ class Preview:
         """Build the boards' program. Whatever asks for their sizes later can then borrow its objects."""
         build_board(IDLE_APP)
 
-    def together(self) -> tuple[float, F32]:
-        """Return the untaught board's accuracy in `fleet try`, and its weights for the classes that were taught."""
-        accuracies, adopted = self._try()
+    def together(self) -> tuple[ClassScores, F32]:
+        """Return the untaught board's score in `fleet try`, and its weights for the classes that were taught."""
+        boards, adopted = self._try()
         if adopted is None:
             raise RunError("its boards finished no burst", str(self._fleet.path), "`gossamer fleet try` shows why")
         hidden, classes = self._layers[-2:]
         front, matrix, bias = np.split(adopted, [-(hidden + 1) * classes, -classes])
         taught = np.unique(self._taught.y)
-        return accuracies[-1], np.concatenate([front, matrix.reshape(classes, hidden)[taught].ravel(), bias[taught]])
+        return class_scores(self._fleet, boards[-1:]), np.concatenate(
+            [front, matrix.reshape(classes, hidden)[taught].ravel(), bias[taught]]
+        )
 
-    def alone(self) -> float:
-        """Return the mean accuracy of teachers that do not hear each other."""
-        return float(np.mean(self._try("fleet.trial.reach=[]", "fleet.traces.untaught=0")[0]))
+    def alone(self) -> ClassScores:
+        """Return the score of teachers that do not hear each other."""
+        return class_scores(self._fleet, self._try("fleet.trial.reach=[]", "fleet.traces.untaught=0")[0])
 
-    def as_uploaded(self) -> float:
-        """Return the untaught board's accuracy once the project has starting weights."""
-        return self._try()[0][-1]
+    def as_uploaded(self) -> ClassScores:
+        """Return the untaught board's score once the project has starting weights."""
+        return class_scores(self._fleet, self._try()[0][-1:])
 
     def starting_weights(self, weights: F32) -> Given:
         """Describe weights that have an output for each taught class, and add what boards need to rehearse those."""
@@ -151,8 +161,8 @@ class Preview:
         distances: F32 = np.sqrt(np.square(spreads).mean(axis=1))
         return distances
 
-    def _try(self, *overrides: str) -> tuple[list[float], F32 | None]:
-        """Run the fleet file as it is now. Return each board's accuracy, and the last result that the last one took."""
+    def _try(self, *overrides: str) -> tuple[Sequence[Score], F32 | None]:
+        """Run the fleet file as it is now. Return each board's score, and the last result that the last one took."""
         ends_ms: list[int] = []
 
         def follow(event: Event, fleet: Fleet) -> None:
@@ -166,4 +176,4 @@ class Preview:
             scores = try_boards(request, lambda line: None, follow, ends_ms.append).scores
             journal = read_journal(out / str(len(scores) - 1) / JOURNAL)
         results = [np.frombuffer(entry.data, "<f4") for entry in journal.entries if entry.kind is Note.ADOPT]
-        return [score.right / max(1, score.windows) for score in scores], results[-1] if results else None
+        return scores, results[-1] if results else None

@@ -9,6 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.classes import ClassScores
 from gossamer._results.extra_columns import node_means
 from gossamer._results.standing import standing_scores
 from gossamer.experiment import Experiment
@@ -33,14 +34,18 @@ _USUAL_RATES: Final = {"sgd": (0.01, 0.3), "adam": (0.0003, 0.01)}
 
 
 def learning_warnings(
-    experiment: Experiment, scores: NDArray[np.float64], constant: float | None, samples: int
+    experiment: Experiment,
+    scores: NDArray[np.float64],
+    constant: float | None,
+    samples: int,
+    by_class: ClassScores | None = None,
 ) -> list[str]:
     """Judge the scores [R, N] of a finished run on so many test samples; NaN is what was not measured."""
     if constant is None or samples < _FEWEST_SAMPLES or _is_short(experiment, len(scores)) or _is_personal(experiment):
         return []
     metric = experiment.network.objective.metric
     if experiment.network.objective.has_classes and constant == 1:
-        fix = "test on other samples, such as a random share or a data.test_file"
+        fix = "name samples of every class as data.test_file"
         return [f"all test samples have the same class, so the {metric.label} says little; {fix}"]
     means = node_means(standing_scores(scores))
     measured = np.flatnonzero(~np.isnan(means))
@@ -48,6 +53,9 @@ def learning_warnings(
         return []
     best_round = int(measured[metric.merit(means[measured]).argmax()])
     best, final = float(means[best_round]), float(means[measured[-1]])
+    # A model that finds a rare class can be less accurate than one that ignores it.
+    if by_class and not _beats(metric, final, constant) and _finds_rare_classes(metric, by_class):
+        return []
     if _has_collapsed(metric, best, final, constant, samples):
         what = (
             f"the {metric.label} collapsed from {metric.show(best)} in round {best_round} to {metric.show(final)}, "
@@ -100,6 +108,10 @@ def _has_recovered(metric: Metric, peak: float, final: float, constant: float) -
     if metric.is_fraction:
         return 1 - final <= (1 - peak) / 2 + _RECOVERED_FRACTION
     return final <= peak
+
+
+def _finds_rare_classes(metric: Metric, by_class: ClassScores) -> bool:
+    return by_class.tells_classes_apart and _beats(metric, by_class.balanced, 1 / len(by_class.counts))
 
 
 def _is_short(experiment: Experiment, rounds: int) -> bool:

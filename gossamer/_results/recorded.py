@@ -17,6 +17,7 @@ import orjson
 from numpy.typing import NDArray
 
 from gossamer import __version__
+from gossamer._results.classes import stored_class_scores
 from gossamer._results.corrected import corrected_since
 from gossamer._results.last_scores import untested_nodes, untested_warnings, with_last_scores
 from gossamer._results.learning import learning_warnings, pooled_warnings
@@ -32,6 +33,7 @@ from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import (
     AT_MOMENTS,
     BURSTS_PLANNED,
+    CLASSES_TESTED,
     FLEET_STARTS,
     ONE_CLOCK,
     Experiment,
@@ -296,7 +298,8 @@ class Recorded:
         scores, samples = with_last_scores(self.score, last), int(self.columns["test_count"].max())
         if "pooled" in self.references and not np.isnan(self.final_score).all():
             found += pooled_warnings(self.experiment, self.references, float(np.nanmean(self.final_score)))
-        return found + learning_warnings(self.experiment, scores, self.references.get("constant"), samples)
+        by_class = stored_class_scores(self.info.get("classes"))
+        return found + learning_warnings(self.experiment, scores, self.references.get("constant"), samples, by_class)
 
     def _record_warnings(self) -> Iterator[str]:
         if lost := self.info.get("facts", {}).get("lost"):
@@ -535,6 +538,11 @@ def correction_warnings(run: Recorded) -> Iterator[str]:
 def corrections_between(earlier: Recorded, later: Recorded) -> list[str]:
     """Name the faults of the version that began one run which no longer shaped another. They can part the two."""
     gone = [fault for fault in _corrected_faults(earlier) if fault not in _corrected_faults(later)]
+    data = earlier.experiment.data
+    if earlier.info.get("reading", 1) < CLASSES_TESTED <= later.info.get("reading", 1) and (
+        data.hold_out == "last" or data.kind == "fleet"
+    ):
+        gone.append("a log was tested on its end, even if that misrepresented a class")
     is_corrected = earlier.info.get("reading", 1) < BURSTS_PLANNED <= later.info.get("reading", 1)
     if not (is_corrected and not earlier.of_fleet and earlier.experiment.data.kind == "fleet"):
         return gone

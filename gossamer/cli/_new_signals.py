@@ -80,7 +80,7 @@ def fails_on_postures(plan: Plan) -> bool:
         fleet_file = Path(scratch, "trial", STARTS["arduino"].file)
         begin(fleet_file.parent, "arduino", with_data=False)
         found, _ = _learn(fleet_file, plan, "wide", seed=0, with_samples=False)
-    return found.forest - found.board > _FAR_BEHIND
+    return found.behind_forest > _FAR_BEHIND
 
 
 def _learn(
@@ -185,9 +185,10 @@ def _scores(plan: Plan, found: Preview) -> list[str]:
     lines += [
         f"  {found.forest:6.1%}  forest: a random forest has each {unit}'s means, spreads, minima and maxima",
         f"  {found.constant:6.1%}  for comparison: always answering the commonest class",
+        *found.board_classes.weak_lines(f"{unit}s", others={"the forest": found.forest_classes}),
     ]
-    if found.board <= found.constant:
+    if found.board <= found.constant and not (found.count and found.board_classes.tells_classes_apart):
         lines.append("warning: boards do no better than the constant answer; check the classes, or record more")
-    elif found.forest - found.board > _FAR_BEHIND:
+    elif found.behind_forest > _FAR_BEHIND:
         lines.append("warning: boards are far behind the forest; record more, or try another value of --as")
     return lines

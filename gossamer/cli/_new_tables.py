@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import textwrap
 from pathlib import Path
+from statistics import fmean
 from typing import Any, Final
 
 from gossamer._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
 from gossamer._new.with_samples import write_samples
+from gossamer._results.classes import ClassScores
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError
@@ -18,9 +20,9 @@ _SCORES: Final = {
     "together": "together: the boards share weights, with Gist and AdaStair",
     "pooled": "pooled: the same network in scikit-learn has all rows",
     "forest": "forest: a random forest of scikit-learn has all rows",
-    "constant": "for comparison: always answering the commonest class",
 }
 _WIDTH: Final = 100
+_NAMES_SHOWN: Final = 48  # One of the features may give the class away.
 _MARGIN: Final = 0.1  # The project's checks fail this far below the simulated accuracy.
 _FAR_BEHIND: Final = 0.05
 _FAR_BEHIND_ROWS: Final = 2.5  # One or two test rows are chance.
@@ -33,7 +35,7 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool, *, with_
     for note in samples.notes:
         print(f"note: {note}")
     print(textwrap.fill(tables.origin, _WIDTH))
-    print(f"{counted(len(samples.features), 'feature')}: {listed(samples.features)}")
+    print(f"{counted(len(samples.features), 'feature')}: {listed(samples.features, _NAMES_SHOWN)}")
     print(f"{len(samples.classes)} classes: {listed(samples.classes)}")
     print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
     try:
@@ -44,11 +46,18 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool, *, with_
     print(f"simulated accuracy on {counted(len(tables.tests), 'test row')}:")
     for name, meaning in _SCORES.items():
         if name in scores:
-            print(f"  {scores[name]:6.1%}  {meaning}")
-    accuracy = scores.get("together", scores["pooled"])
-    _warn_of_no_gain(accuracy, scores["constant"], tables)
-    _offer_forest(forest, accuracy, scores, fleet_file.parent, len(tables.tests))
-    write_min_accuracy(fleet_file.parent, max(0, accuracy - _MARGIN))
+            print(f"  {scores[name].accuracy:6.1%}  {meaning}")
+    boards = scores.get("together", scores["pooled"])
+    print(f"  {boards.constant:6.1%}  for comparison: always answering the commonest class")
+    for line in boards.weak_lines("rows", others={"the forest": scores["forest"]}):
+        print(line)
+    if untested := sorted(set(samples.classes) - {one.name for one in boards.counts}):
+        print(
+            f"warning: no test row is of {listed(untested)}, so nothing shows that boards find it; add more such rows"
+        )
+    _warn_of_no_gain(boards, tables)
+    _offer_forest(forest, boards, scores["forest"], fleet_file.parent)
+    write_min_accuracy(fleet_file.parent, max(0, boards.accuracy - _MARGIN))
     if not is_blank:
         source = "what they learned together" if "together" in scores else "the pooled network"
         print(f"boards start from {source}, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
@@ -58,8 +67,8 @@ def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool, *, with_
 
 def _learn(
     fleet_file: Path, tables: BoardTables, is_blank: bool, with_samples: bool
-) -> tuple[dict[str, float], Any, list[str]]:
-    """Complete the project, and return the accuracies, the forest and the notes on chips. Raises GossamerError."""
+) -> tuple[dict[str, ClassScores], Any, list[str]]:
+    """Complete the project, and return the scores, the forest and the notes on chips. Raises GossamerError."""
     from gossamer._new.chips import fit_chips
     from gossamer._new.table_preview import Preview, Rows
     from gossamer.fleet import write_learned_rows
@@ -89,15 +98,16 @@ def _learn(
     return scores, references.forest, chip_notes
 
 
-def _warn_of_no_gain(accuracy: float, constant: float, tables: BoardTables) -> None:
-    """Warn if the boards do not beat the constant answer, and name the likeliest cause."""
-    from gossamer.fleet import beats_constant
+def _has_learned(scores: ClassScores) -> bool:
+    return scores.beats_constant or scores.tells_classes_apart
 
-    tests = len(tables.tests)
-    if constant == 1:
+
+def _warn_of_no_gain(boards: ClassScores, tables: BoardTables) -> None:
+    """Warn if the boards do not beat the constant answer, and name the likeliest cause."""
+    if (constant := boards.constant) == 1:
         print("warning: all test rows have the same class, so the accuracy says little; test on rows of every class")
         return
-    if beats_constant(accuracy, constant, tests):
+    if _has_learned(boards):
         return
     fix = "check that the features can tell the classes apart, and that --label names the right column"
     if copies := tables.samples.class_copies:
@@ -105,20 +115,16 @@ def _warn_of_no_gain(accuracy: float, constant: float, tables: BoardTables) -> N
     print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
 
 
-def _offer_forest(forest: Any, accuracy: float, scores: dict[str, float], folder: Path, tests: int) -> None:
-    """Save the forest, and say how to export it, if the boards are far behind."""
+def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder: Path) -> None:
+    """Save the forest, and say how to export it, if the boards are far behind its balanced accuracy."""
     import joblib
 
-    from gossamer.fleet import beats_constant
-
-    if not beats_constant(scores["forest"], scores["constant"], tests):
-        return
-    lead = scores["forest"] - accuracy
-    if lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS / tests):
+    lead = scores.balanced - boards.balanced
+    one_row = fmean(1 / one.tested for one in scores.counts) / len(scores.counts)
+    if not _has_learned(scores) or lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS * one_row):
         return
     joblib.dump(forest, folder / _FOREST_FILE, compress=True)
     command = quoted("gossamer", "codegen", folder / _FOREST_FILE, "-o", folder / "forest", "--name", "forest")
-    print(
-        f"warning: the boards are {100 * lead:.0f} points behind the forest; this exports it as C that learns no more:"
-    )
+    behind = f"{100 * lead:.0f} points behind the forest if each class counts equally"
+    print(f"warning: the boards are {behind}; this exports it as C that learns no more:")
     print(f"  {command}")

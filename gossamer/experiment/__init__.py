@@ -10,6 +10,7 @@ from gossamer.experiment._data import (
     AT_MOMENTS,
     CLASS_PARTITIONS,
     CLASSES_CHECKED,
+    CLASSES_TESTED,
     COSTS_CORRECTED,
     FOLDERS_CORRECTED,
     FREE_CORRECTED,
@@ -31,7 +32,7 @@ from gossamer.experiment._data import (
     option_name,
 )
 from gossamer.experiment._data import complete as complete_data
-from gossamer.experiment._data_formats import is_table_name
+from gossamer.experiment._data_formats import WORKBOOK_FIX, WORKBOOKS, is_table_name, kind_of_all
 from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._energy import milliamperes
 from gossamer.experiment._experiment_file import load_data, load_experiment, place_problems

@@ -15,7 +15,7 @@ from pydantic import AfterValidator, BeforeValidator, Field
 from gossamer._util.git import LINE_ENDS
 from gossamer.errors import Problem
 from gossamer.experiment._annotations import BOX_FORMATS, list_images
-from gossamer.experiment._data_formats import FORMATS, Format, kind_of_all
+from gossamer.experiment._data_formats import FORMATS, WORKBOOK_FIX, WORKBOOKS, Format, kind_of_all
 from gossamer.experiment._editors import checked_as
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._limits import FILE_BYTES_MAX
@@ -40,7 +40,7 @@ _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
 _NAMED_LETTERS: Final = 60
 _TESTS_MAX: Final = 20_000_000  # More tests of all nodes in a round would take longer than their training.
-READING: Final = 12  # how an experiment and its files are read; a run notes it, and goes on as it began
+READING: Final = 13  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
@@ -62,6 +62,7 @@ OUTPUTS_NAMED: Final = 11  # from this reading on, the outputs of a trained mode
 WINDOWS_ORDERED: Final = 11  # from this reading on, a model gets the raw windows of a fleet in the order of its input
 BURSTS_PLANNED: Final = 11  # from this reading on, a run on a fleet's file follows its burst, and tests on all rows
 FLEET_STARTS: Final = 12  # from this reading on, it also starts from the fleet's weights, and has today's plan
+CLASSES_TESTED: Final = 13  # from this reading on, the test rows of a log have each class in its share
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 FORMAT_OPTIONS: Final = {name: one.options for name, one in FORMATS.items()}
@@ -170,7 +171,7 @@ class DataSection(Section):
     """Fraction of the samples that is held out for testing."""
     hold_out: Literal["random", "last"] | None = None
     """Whether the test samples are drawn at random, which is the default, or are the last part of each file and group.
-    Choose `last` for a log in the order of time."""
+    Choose `last` for a log in the order of time. If its end misrepresents a class, each class gives its last part."""
     test_max: Annotated[int, Field(ge=1)] | None = None
     """Maximum number of test samples, which the seed draws at random. By default, all nodes together evaluate at most
     20 million per round."""
@@ -338,7 +339,9 @@ def _check_files(data: DataSection) -> Iterator[Finding]:
         yield ("data", "file_groups"), "has no effect, because the samples name their groups", "remove it"
     if data.file is None:
         return
-    if data.kind is None:
+    if data.kind is None and data.file[0].lower().endswith(WORKBOOKS):
+        yield ("data", "file"), f"{data.called} is a workbook", WORKBOOK_FIX
+    elif data.kind is None:
         *names, last = (name for name in FORMATS if name != "fleet")
         mend = f"name it here: {', '.join(names)} or {last}"
         if not Path(data.file[0]).suffix:
@@ -457,7 +460,7 @@ def _mismatches(
     """Yield the lists that do not fit the files that were found, and the files that are too large to be read."""
     for path in map(Path, found.files):
         if path.is_file() and (size := path.stat().st_size) > FILE_BYTES_MAX:
-            mend = "use fewer samples, or split it into several files"
+            mend = "keep fewer of its samples"
             yield Problem(str(path), "", f"has {size:,} bytes, but the limit is {FILE_BYTES_MAX:,}", mend)
     if not all(map(os.path.exists, found.files)):
         return  # The caller names the missing file.

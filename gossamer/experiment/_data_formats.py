@@ -13,6 +13,8 @@ from gossamer.experiment._annotations import BOX_FORMATS
 _ROWS: Final = frozenset({"label", "features", "classes", "split", "scaling", "hold_out", "test_file"})
 _LABEL_FILES: Final = frozenset({"labels_file", "test_labels_file"})
 _PIXELS: Final = frozenset({"scaling", "test_file"})
+WORKBOOKS: Final = (".xlsx", ".xlsm", ".xls", ".ods", ".numbers")
+WORKBOOK_FIX: Final = "save its sheet as CSV"
 _BOX_FILES: Final = {  # How their names end.
     "coco": ("coco.json",),
     "yolo": (".yaml", ".yml", ".names", "classes.txt"),

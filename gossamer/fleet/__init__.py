@@ -57,7 +57,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         read_radio_options,
         sketch_radio_options,
     )
-    from gossamer.fleet._building.trained_on import TrainedOn, by_class, choose_samples, samples_that_fit
+    from gossamer.fleet._building.trained_on import TrainedOn, by_class, choose_samples, fair_shares, samples_that_fit
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
     from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
     from gossamer.fleet._building.windows import BACKGROUND_TIMES, Labels, Windows
@@ -94,11 +94,10 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
     from gossamer.fleet._traces.by_row import takes_rows
     from gossamer.fleet._traces.entries import Entry
-    from gossamer.fleet._traces.folders import in_order, is_held_out, stated_labels
-    from gossamer.fleet._traces.formats import is_edge_impulse, split_name
+    from gossamer.fleet._traces.folders import is_held_out, stated_labels
+    from gossamer.fleet._traces.notes import say_once
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
     from gossamer.fleet._traces.rows import NOBODY, PINS
-    from gossamer.fleet._trying.baseline import beats_constant
     from gossamer.fleet._trying.before_lessons import weigh_lessons
     from gossamer.fleet._trying.energy import Draw, Meter
     from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
@@ -112,7 +111,15 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._trying.playing import idle_trace, read_played, true_spans
     from gossamer.fleet._trying.results_wait import Results, after_lessons, postponed
     from gossamer.fleet._trying.review_file import write_review
-    from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+    from gossamer.fleet._trying.score_table import (
+        class_scores,
+        count_text,
+        score_notes,
+        score_rows,
+        scored_time,
+        share_text,
+        unit_of,
+    )
     from gossamer.fleet._trying.scoring import Answers, explain_troubles, follows_reports, has_events, judge_boards
     from gossamer.fleet._trying.strain import Strain
     from gossamer.fleet._trying.try_folder import emptied, mark

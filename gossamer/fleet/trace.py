@@ -13,11 +13,11 @@ from gossamer.fleet._traces.board import Trace as Trace
 from gossamer.fleet._traces.board import trace_of as trace_of
 from gossamer.fleet._traces.by_row import at_own_times
 from gossamer.fleet._traces.folders import list_recordings
-from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.media import is_media, read_media
 from gossamer.fleet._traces.plain import plain_layout
 from gossamer.fleet._traces.reading import Wanted, has_columns, read_recording
 from gossamer.fleet._traces.rows import NOBODY as NOBODY
+from gossamer.models.files import split_name
 
 
 def find_traces(folder: Path) -> list[Path]:

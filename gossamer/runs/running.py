@@ -10,10 +10,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from gossamer._measuring.built_in import Callback
+from gossamer._measuring.classes import class_scores
 from gossamer._measuring.last_scores import common_scores, last_weights
 from gossamer._measuring.place import callbacks_of, measured
 from gossamer._measuring.reference_training import choose_training
 from gossamer._measuring.references import missing_references, train_references
+from gossamer._results.classes import stored_class_scores
 from gossamer._results.constant import constant_score
 from gossamer._results.extra_columns import node_means
 from gossamer._results.recorded import last_scores_of, untested_nodes_of
@@ -170,6 +172,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 if weights is not None:
                     recorder.keep(weights)
                 _score_absent_nodes(job, recorder, weights, watcher)
+                recorder.note_classes(class_scores(job, weights))
                 if request.references:
                     _add_references(job, recorder, request.threads, watcher)
             recorder.finish()
@@ -380,6 +383,10 @@ def _conclude(run: Run, watcher: Watcher) -> None:
         separator = ", " if run.privacy is None else "; "
         scores = separator.join(f"{label} {run.metric.show(score)}" for label, score in references.items())
         watcher.conclude(f"for comparison: {scores}")
+    if by_class := stored_class_scores(run.info.get("classes")):
+        whose = f", as a mean over {by_class.models} of the nodes" if by_class.models > 1 else ", on one of the nodes"
+        for line in by_class.weak_lines("samples", whose * (run.nodes > 1)):
+            watcher.conclude(line)
     if run.extra:
         watcher.conclude(", ".join(f"{name} {node_means(own[-1:])[0]:.4g}" for name, own in run.extra.items()))
     for line in cost_lines(run.cost) if run.cost is not None else ():

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from gossamer._util.memory import check_memory
 from gossamer.errors import Problem
-from gossamer.experiment import READING, DataSection
+from gossamer.experiment import CLASSES_TESTED, READING, DataSection
 from gossamer.models._dataset import Dataset, HoldOut
 from gossamer.models.files._blocks import (
     BLOCK_ROWS,
@@ -19,10 +20,10 @@ from gossamer.models.files._blocks import (
     in_blocks,
     sheet_table,
 )
-from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes
+from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes, too_large
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._csv import first_cells
+from gossamer.models.files._csv import first_cells, memory_to_read, start_of
 from gossamer.models.files._dates import (
     day_order,
     is_ambiguous,
@@ -33,6 +34,7 @@ from gossamer.models.files._dates import (
     unix_time,
 )
 from gossamer.models.files._edge_impulse import read_export
+from gossamer.models.files._finding import files_below, find_data, in_order, refuse_sensors, split_name
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._layout import with_file_groups, with_newest_held_out
@@ -51,6 +53,7 @@ from gossamer.models.files._remedies import Remedies
 from gossamer.models.files._several import read_several
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._tables import read_tables
+from gossamer.models.files._test_rows import Order, choose_tests, places_of
 from gossamer.models.files._text import Text, find_text
 from gossamer.spec import TaskDefinition
 
@@ -113,6 +116,8 @@ def read_noting(
         contents = read_bytes(data.files, data.sha256, findings)
         if room is not None and data.kind == "csv":
             room.check(contents[0], findings)
+        if data.kind == "csv":
+            check_memory(sum(map(memory_to_read, contents)))
         if data.table_format is not None:
             raw = read_tables(contents, data, findings, reading, labels, inputs)
         else:
@@ -120,8 +125,13 @@ def read_noting(
         if data.is_by_file:
             raw = with_file_groups(raw, data)
         if data.hold_out == "last":
-            raw = with_newest_held_out(raw, data, findings)
+            # In a private run, no label may decide which other rows are tested.
+            heeds_classes = reading >= CLASSES_TESTED and public is None and (task is None or task.has_classes)
+            raw = with_newest_held_out(raw, data, findings, heeds_classes)
         dataset = check(raw, data, findings, reading, None if len(raw.y) or labels is Labels.CLASSES else task, public)
+    except MemoryError as error:
+        findings.say(*too_large(error))
+        return None, findings.problems()
     except UnreadableError:
         is_for_partition = task is not None and not task.has_targets and labels is Labels.CLASSES
         if is_for_partition and any("data.label" in f"{one.what} {one.mend}" for one in findings.problems()):

@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, Final, cast
 
+from gossamer._util.memory import check_memory
 from gossamer.errors import RunError
 from gossamer.experiment import FILE_BYTES_MAX, has_digest
 from gossamer.models.files._findings import Findings, UnreadableError
@@ -19,6 +20,7 @@ from gossamer.models.files._findings import Findings, UnreadableError
 BYTES_MAX: Final = FILE_BYTES_MAX
 _PIECE_BYTES: Final = 1 << 20
 _HELD_BYTES: Final = 1 << 27  # A longer stream is measured before it is kept in memory.
+_FEWER: Final = "keep fewer of its samples"
 _GZIP: Final = b"\x1f\x8b"
 
 
@@ -55,17 +57,27 @@ def open_unpacked(path: Path) -> IO[bytes]:
     return cast("IO[bytes]", gzip.open(path)) if is_packed else path.open("rb")
 
 
-def check_size(path: Path) -> None:
-    """Refuse a file that exceeds the limit, packed or unpacked, without holding it in memory. Raises: RunError."""
+def check_size(path: Path) -> int:
+    """Return a file's unpacked size without holding it in memory. Raises: RunError if it exceeds the limit."""
+    size = path.stat().st_size
     with suppress(OSError, EOFError, zlib.error), open_unpacked(path) as stream:  # Its reader reports any damage.
-        if path.stat().st_size > BYTES_MAX or (stream.seek(BYTES_MAX) == BYTES_MAX and stream.read(1)):
-            raise RunError(f"exceeds the limit of {BYTES_MAX:,} bytes", str(path), "use fewer samples")
+        size = stream.seek(BYTES_MAX + 1) if isinstance(stream, gzip.GzipFile) and size <= BYTES_MAX else size
+    if size > BYTES_MAX:
+        raise RunError(f"exceeds the limit of {BYTES_MAX:,} bytes", str(path), _FEWER)
+    return size
+
+
+def too_large(error: MemoryError) -> tuple[str, str]:
+    """Return the problem and its fix for data that do not fit the memory."""
+    amount = f" ({error})" if str(error).startswith("about") else ""
+    return f"reading it needs more memory than is free{amount}", f"{_FEWER}, or use a computer with more"
 
 
 def _bounded(file: str, findings: Findings) -> bytes:
     """Return a file's bytes, or nothing if they are too many. Raises: OSError."""
     with Path(file).open("rb") as stream:
         size = os.fstat(stream.fileno()).st_size
+        check_memory(size if size <= BYTES_MAX else 0)
         return _too_large(file, findings) if size > BYTES_MAX else stream.read(size)
 
 
@@ -85,6 +97,7 @@ def _unpacked(file: str, content: bytes, findings: Findings) -> bytes:
             if size <= _HELD_BYTES:
                 return b"".join(pieces)
             pieces.clear()
+            check_memory(size)
             stream.rewind()
             return stream.read(size)
     except (OSError, EOFError, zlib.error) as error:
@@ -93,5 +106,5 @@ def _unpacked(file: str, content: bytes, findings: Findings) -> bytes:
 
 
 def _too_large(file: str, findings: Findings) -> bytes:
-    findings.say(f"{Path(file).name} has over {BYTES_MAX:,} bytes", "use fewer samples, or split it into several files")
+    findings.say(f"{Path(file).name} has over {BYTES_MAX:,} bytes", _FEWER)
     return b""

@@ -14,7 +14,6 @@ from gossamer.experiment import READING, DataSection
 from gossamer.models._dataset import Column, Dataset, HoldOut, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
-from gossamer.models.files._logs import has_alike_neighbours
 from gossamer.models.files._raw import Raw
 from gossamer.models.files._suspects import (
     is_named_clock,
@@ -24,6 +23,7 @@ from gossamer.models.files._suspects import (
     without_counts,
 )
 from gossamer.models.files._targets import read_targets
+from gossamer.models.files._test_rows import has_alike_neighbours
 from gossamer.spec import TaskDefinition
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
@@ -107,6 +107,7 @@ def check(
             scaling=scaling,
             axes=raw.axes,
             is_log=is_table and test is None and not findings and _is_log(raw, x, y, groups),
+            is_reversed=set(raw.directions) == {-1},
             before_test=raw.before_test,
             has_inferred_classes=not (data.classes or raw.class_names or raw.classes),
         )
@@ -130,7 +131,7 @@ def _is_log(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], groups: NDArray[np.
 
 def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     """Return the features with 0 where there is no finite float32, and note where that is."""
-    if raw.x.dtype == np.uint8:
+    if raw.x.dtype == np.uint8 or -_FLOAT32_MAX <= raw.x.min(initial=0) <= raw.x.max(initial=0) <= _FLOAT32_MAX:
         return raw.x
     missing = np.isnan(raw.x)
     infinite = np.isinf(raw.x)

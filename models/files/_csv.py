@@ -10,13 +10,15 @@ from array import array
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import compress
+from functools import lru_cache
+from itertools import compress, islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.progress import report_progress
 from gossamer._util.text import counted, from_cell
 from gossamer.experiment import HEADERS_CORRECTED, LOGS_CORRECTED, READING, DataSection
 from gossamer.models.files._bytes import open_unpacked
@@ -29,6 +31,9 @@ from gossamer.models.files._sheet import Row, Sheet, find_sheet, plain_sheet
 from gossamer.models.files._text import UTF16_MARKS, Text, find_text
 
 _START_BYTES: Final = 1 << 20
+_BYTES_PER_NUMBER: Final = 18  # benchmarks/long_tables.py measures the memory.
+_BYTES_PER_ROW: Final = 40
+_BATCH_CELLS: Final = 4096
 _CUT_ROWS_MIN: Final = 5  # Fewer rows do not show which width is the right one.
 _GARBLED_MAX: Final = 0.05  # A larger share of bad rows is a fault of the format rather than of the transmission.
 _MESSAGES_MAX: Final = 0.2  # The same for lines without a number, of which a board prints a dozen when it restarts.
@@ -63,10 +68,13 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
             labels = Labels.ELSEWHERE
         columns = Columns.of(sheet.names, data, findings, words, every=reading == 1, labels=labels, dates=dates)
         mark = "." if reading == 1 else _mark(sheet, columns, data, findings)
+        lines = content.count(b"\n") or content.count(b"\r")
         table = _Table(sheet, columns, mark, findings)
         where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
-        for line, cells in _whole_rows(sheet, capture is not None, findings, where):
-            table.add(cells, line)
+        rows = _whole_rows(sheet, capture is not None, findings, where)
+        while batch := list(islice(rows, _BATCH_CELLS // len(sheet.names) + 1)):
+            table.extend(*zip(*batch, strict=True))
+            report_progress("read", batch[-1][0] // 1000, lines // 1000, "thousand lines")
         table.settle_faults(where)
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
@@ -75,15 +83,29 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     return replace(table.end(guessed=data.features is None), directions=(direction,))
 
 
+def memory_to_read(content: bytes) -> int:
+    """Estimate from a table's start how many more bytes reading and checking it takes."""
+    start = content[: _START_BYTES // 16].replace(b"\0", b"")
+    needed = _BYTES_PER_NUMBER * len(re.findall(rb"\d[\d.:/-]*", start)) + _BYTES_PER_ROW * len(start.splitlines())
+    return needed * max(1, len(content) // (_START_BYTES // 16))
+
+
 def first_cells(path: Path) -> dict[str, list[str]]:
     """Return the cells of the first rows by column, or nothing if that fails. Reading the file then says why."""
     with suppress(OSError, EOFError, zlib.error, UnreadableError, csv.Error):
-        with open_unpacked(path) as stream:
-            start = stream.read(_START_BYTES)
-        text = _text_of(start, Findings(str(path)), is_noisy=len(start) == _START_BYTES)
+        text = start_of(path, _START_BYTES, Findings(str(path)))
         if not all(chunk.isspace() for chunk in text.chunks()):
             return {name: cells for name, cells in _open(text, frozenset(), READING)[0].head.items() if name}
     return {}
+
+
+def start_of(path: Path, most_bytes: int, findings: Findings) -> Text:
+    """Return the whole lines among a file's first bytes. Raises: UnreadableError, and what reading raises."""
+    with open_unpacked(path) as stream:
+        start = stream.read(most_bytes)
+    if len(start) == most_bytes and (end := start.rfind(b"\n") + 1):
+        start = start[: end + (start.startswith(UTF16_MARKS) and end % 2)]
+    return _text_of(start, findings, is_noisy=len(start) == most_bytes)
 
 
 def _text_of(content: bytes, findings: Findings, is_noisy: bool = False) -> Text:
@@ -164,6 +186,11 @@ def _mark(sheet: Sheet, columns: Columns, data: DataSection, findings: Findings)
     return sheet.mark(places, findings.remedies.option("decimal"), findings)
 
 
+@lru_cache(maxsize=1024)  # The rows of a class then share one string.
+def _word(cell: str) -> str | None:
+    return None if cell.strip().lower() in MISSING else from_cell(cell.strip())
+
+
 class _Fault(NamedTuple):
     """What is wrong in a row. `column` is empty if that is the number of its cells."""
 
@@ -179,7 +206,7 @@ class _Table:
     def __init__(self, sheet: Sheet, columns: Columns, mark: Mark, findings: Findings) -> None:
         self._findings, self._mark, self._columns = findings, mark, columns
         self._values = array("d")
-        self._lines: list[int] = []
+        self._lines = array("q")
         self._faults: list[_Fault] = []
         self._messages = 0  # Rows of another width that have no number.
         findings.unit, findings.rows = "line", self._lines
@@ -188,6 +215,20 @@ class _Table:
         self._features = [sheet.names.index(name) for name in columns.features]
         self._others = {name: sheet.names.index(name) for name in columns.others}
         self._words: dict[str, list[str | None]] = {name: [] for name in self._others}
+
+    def extend(self, lines: Sequence[int], rows: Sequence[Sequence[str]]) -> None:
+        """Add rows column by column, which is faster, unless one of them needs a closer look."""
+        columns = list(zip(*rows, strict=True)) if set(map(len, rows)) == {self._width} else []
+        values = [numbers(columns[place], self._mark) for place in self._features] if columns else [None]
+        if None in values:
+            for line, cells in zip(lines, rows, strict=True):
+                self.add(cells, line)
+            return
+        self._values.frombytes(np.array(values, np.float64).T.tobytes())
+        self._lines.extend(lines)
+        self._previous = rows[-1]
+        for name, place in self._others.items():
+            self._words[name] += map(_word, columns[place])
 
     def add(self, cells: Sequence[str], line: int) -> None:
         row = len(self._lines)
@@ -206,8 +247,7 @@ class _Table:
         named = zip(self._columns.features, own, strict=True)
         self._values.extend(numbers(own, self._mark) or [self._number(name, row, cell) for name, cell in named])
         for name, place in self._others.items():
-            word = cells[place].strip()
-            self._words[name].append(None if word.lower() in MISSING else from_cell(word))
+            self._words[name].append(_word(cells[place]))
 
     def settle_faults(self, where: str) -> None:
         """Leave out the faulty rows with a note if they are few, and otherwise report each fault."""
@@ -229,9 +269,9 @@ class _Table:
             self._keep([row not in rows for row in range(count)])
 
     def _keep(self, is_kept: list[bool]) -> None:
-        self._values = array("d", np.reshape(self._values, (len(is_kept), -1))[is_kept].tobytes())
+        self._values = array("d", compress(self._values, np.repeat(is_kept, len(self._features))))
         self._words = {name: list(compress(words, is_kept)) for name, words in self._words.items()}
-        self._lines = list(compress(self._lines, is_kept))
+        self._lines = array("q", compress(self._lines, is_kept))
         self._findings.rows = self._lines
 
     def _number(self, column: str, row: int, cell: str) -> float:
@@ -251,7 +291,7 @@ class _Table:
         return np.array([value or 0.0 for value in values], np.float64)
 
     def end(self, guessed: bool) -> Raw:
-        x = np.array(self._values, np.float64).reshape(len(self._lines), len(self._features))
+        x = np.asarray(self._values, np.float64).reshape(len(self._lines), len(self._features))
         words = self._words
         label, part, group = self._columns.label, self._columns.part, self._columns.group
         return Raw(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Sequence
+from functools import lru_cache
 from itertools import compress
 from typing import Any, Final
 from unicodedata import normalize
@@ -30,6 +31,7 @@ def read_labels(raw: Raw, data: DataSection, findings: Findings) -> tuple[NDArra
     column = f"label {data.label!r}" if data.label is not None else "label"
     stated = data.classes or raw.class_names
     read = as_word if stated else _plain
+    read = lru_cache(CLASSES_MAX, typed=True)(read)
     values = [None if value is None or value != value else read(value) for value in raw.y]
     findings.at(column, _rows(values, {None}), "no value", "fill in or leave out these samples")
     held = {value for value in values if value is not None}

@@ -79,8 +79,8 @@ def marks(cells: Iterable[str], at_first_proof: bool = False) -> tuple[dict[Mark
     either = None
     for cell in cells:
         cell = cell.strip()
-        if "." not in cell and "," not in cell:
-            continue
+        if all(cell.count(mark) <= (mark in proven) for mark in ".,"):
+            continue  # It can prove nothing new.
         if _EITHER.fullmatch(cell):
             either = either or cell
             continue

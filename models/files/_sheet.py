@@ -24,7 +24,7 @@ from gossamer.models.files._text import Text
 Row = tuple[int, list[str]]  # its last line in the file, its cells
 
 _SEPARATORS: Final = ",;\t|"
-_LOOKED_AT: Final = 200  # rows that decide what the file looks like
+LOOKED_AT: Final = 200  # rows that decide what the file looks like
 _SAID_BY_EXCEL: Final = re.compile(r'"?sep=([,;|\t])"?;*,*\r?\n', re.IGNORECASE)
 _RULE: Final = re.compile(r"[-=_*+~. ]*|```\w*")  # a line drawn between rows, or the fence of a code block
 _WITH_COMMA: Final = re.compile(r"\d,\d")
@@ -49,13 +49,13 @@ class Sheet:
     @cached_property
     def head(self) -> dict[str, list[str]]:
         """Return the first cells of each column; nothing if there are no rows. Raises: csv.Error."""
-        rows = [cells for _, cells in islice(self.rows(), _LOOKED_AT)]
+        rows = [cells for _, cells in islice(self.rows(), LOOKED_AT)]
         names = self.names if rows else ()
         return {name: [row[place] for row in rows if place < len(row)] for place, name in enumerate(names)}
 
     def words(self) -> tuple[str, ...]:
         """Name the columns that begin with words, or hold nothing there. Raises: csv.Error."""
-        return tuple(name for name, cells in self.head.items() if not _is_numeric(cells))
+        return tuple(name for name, cells in self.head.items() if not is_numeric(cells))
 
     def rows(self) -> Iterator[Row]:
         """Yield every row of cells that may be a sample. Raises: csv.Error."""
@@ -113,7 +113,7 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True, k
         start = stream.read(_HEAD_LETTERS)
     said = _SAID_BY_EXCEL.match(start)
     separator, before = (said[1], 1) if said else (_separator(start), 0)
-    head = [row for row in islice(_rows(text, separator, before), _LOOKED_AT) if not _is_empty(row[1])]
+    head = [row for row in islice(_rows(text, separator, before), LOOKED_AT) if not _is_empty(row[1])]
     if not head:
         return Sheet(text, separator, (), [], frozenset(), before, ())
     width = Counter(len(cells) for _, cells in head).most_common(1)[0][0]
@@ -177,7 +177,7 @@ def _is_empty(cells: Sequence[str]) -> bool:
 
 def _separator(text: str) -> str:
     """Return what makes the most cells that are numbers, in rows of one width; else the commonest in the first line."""
-    head = text.splitlines()[:_LOOKED_AT]
+    head = text.splitlines()[:LOOKED_AT]
     first = next((line for line in head if line.strip()), "")
 
     def numbers(separator: str) -> tuple[int, int]:
@@ -249,7 +249,7 @@ def _is_sample(first: Sequence[str], body: Sequence[Sequence[str]]) -> bool:
         if below and is_moment(cell) and is_moment(below[0]):
             has_proof = True
         elif not is_number(cell) and cell not in below and not (has_proof and cell.lower() in MISSING):
-            return has_proof and not _is_numeric(below) and place == len(first) - 1  # a label that is rare
+            return has_proof and not is_numeric(below) and place == len(first) - 1  # a label that is rare
     has_fraction = any(is_number(cell) and not cell.isdecimal() for cell in first)
     return has_proof or (has_fraction and {"0", "1"} <= set(first) and first[-1] in ("0", "1"))
 
@@ -266,7 +266,7 @@ def _is_header(names: Sequence[str], body: Sequence[Sequence[str]], wanted: froz
     is_sample = len(set(names)) < len(names) and all(map(is_number, names))  # It may hold a wanted column's number.
     if not body or (wanted & {name.casefold() for name in names} and not is_sample):
         return True
-    numbers = [_is_numeric([row[place] for row in body if len(row) > place]) for place in range(len(names))]
+    numbers = [is_numeric([row[place] for row in body if len(row) > place]) for place in range(len(names))]
     if any(column and not is_number(name) for name, column in zip(names, numbers, strict=True)):
         return True  # a word, or nothing, above numbers
     if not any(numbers):
@@ -279,7 +279,8 @@ def _is_header(names: Sequence[str], body: Sequence[Sequence[str]], wanted: froz
     return bool(words) and not again  # years above numbers, with a name above words
 
 
-def _is_numeric(cells: Sequence[str]) -> bool:
+def is_numeric(cells: Sequence[str]) -> bool:
+    """Tell whether most of the filled cells are numbers."""
     held = [cell for cell in cells if cell.strip().lower() not in MISSING]
     return bool(held) and sum(map(is_number, held)) * 2 > len(held)
 
@@ -287,9 +288,7 @@ def _is_numeric(cells: Sequence[str]) -> bool:
 def _is_units(cells: Sequence[str], body: Sequence[Sequence[str]]) -> bool:
     """Tell whether a row has short words wherever the others have numbers."""
     own = [
-        cell.strip()
-        for place, cell in enumerate(cells)
-        if _is_numeric([row[place] for row in body if len(row) > place])
+        cell.strip() for place, cell in enumerate(cells) if is_numeric([row[place] for row in body if len(row) > place])
     ]
     return any(own) and not any(is_number(cell) or len(cell) > _UNITS_WIDTH for cell in own)
 

@@ -107,9 +107,8 @@ def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8] | None, find
             findings.note(f"{name} {CLOCK}, but is a feature; {hint}")
         if y is None or (values[0] != np.floor(values[0]) and values[-1] != np.floor(values[-1])):
             continue  # most columns of fractions, at no cost
-        held, numbers = np.unique(values, return_inverse=True)
-        pairs = len(np.unique(numbers.astype(np.int64) * 256 + y))
-        if 1 < len(held) == len(np.unique(y)) == pairs:
+        held = np.unique(values)
+        if 1 < len(held) == len(np.unique(y)) == len(np.unique(np.searchsorted(held, values) * 256 + y)):
             note = f"{name} determines the label of every row; if it is derived from the label, leave it out"
             findings.note(note)
             findings.doubts[bare(name)] = note

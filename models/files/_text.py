@@ -8,9 +8,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import IO, Final
 
+from gossamer.experiment import WORKBOOK_FIX
 from gossamer.models.files._findings import Findings, UnreadableError
 
 UTF16_MARKS: Final = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+_WORKBOOK_MARKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 _CHUNK: Final = 1 << 20
 
 
@@ -39,7 +41,11 @@ def find_text(source: Callable[[], IO[bytes]], findings: Findings, is_noisy: boo
     A noisy text, such as the log of a serial port, may contain bytes of no encoding. Raises: UnreadableError.
     """
     with source() as stream:
-        encoding = "utf-16" if stream.read(2) in UTF16_MARKS else "utf-8-sig"
+        start = stream.read(4)
+    if start in _WORKBOOK_MARKS:
+        findings.say("is a workbook or an archive", f"{WORKBOOK_FIX}, or unpack it")
+        raise UnreadableError
+    encoding = "utf-16" if start[:2] in UTF16_MARKS else "utf-8-sig"
     line, is_ended = _scan(source, encoding, "replace" if is_noisy else "strict")
     if line is not None:
         encoding = "cp1252"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -71,10 +71,16 @@ def write_fleet_file(path: Path, tables: Mapping[str, Mapping[str, Any]]) -> Non
     path.write_text("\n".join(lines), "utf-8", newline="\n")
 
 
-def write_readme(project: Path, run: str, *, is_blank: bool) -> None:
-    """Describe the project. Raises OSError."""
+def write_readme(project: Path, run: str, warnings: Sequence[str], *, is_blank: bool) -> None:
+    """Describe the project, and repeat the run's warnings. Raises OSError."""
     start = "Boards start with its layers, untrained." if is_blank else "Boards start from its weights."
-    (project / "README.md").write_text(_README.format(run=run, start=start), "utf-8", newline="\n")
+    text = _README.format(run=run, start=start)
+    if warnings:
+        text += (
+            "\nThe run gave these warnings. Those about its test samples also apply to the scores of `fleet try`.\n\n"
+        )
+        text += "".join(f"- {warning}\n" for warning in warnings)
+    (project / "README.md").write_text(text, "utf-8", newline="\n")
 
 
 def write_checks(fleet_file: Path, accuracy: float | None) -> None:

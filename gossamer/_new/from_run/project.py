@@ -22,6 +22,7 @@ from gossamer._new.from_run.reading import OWN_FLEET, Places, kept_of, read_samp
 from gossamer._new.signals import Request, inputs_of
 from gossamer._new.tables import DATA, listed, thinned
 from gossamer._new.with_samples import write_samples
+from gossamer._results.classes import ClassScores
 from gossamer._results.recorded import MODEL, Recorded
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
@@ -71,7 +72,8 @@ def write_run_project(
 ) -> Made:
     """Complete an empty project of the starter `arduino`. No rule file is run. Raises GossamerError, OSError."""
     project = fleet_file.parent
-    write_readme(project, run.experiment.experiment.name, is_blank=is_blank)
+    warnings = run.warnings  # They still apply to the weights, and to the scores on the run's test samples.
+    write_readme(project, run.experiment.experiment.name, warnings, is_blank=is_blank)
     try:
         if run.experiment.data.kind != "fleet":
             lines = _of_samples(fleet_file, run, request, is_blank, with_samples)
@@ -92,6 +94,7 @@ def write_run_project(
             raise
         what = error.what.removeprefix(f"model.weights: {run.folder.resolve()} ")
         raise RunError(f"cannot become a fleet: {what}", str(run.folder), error.mend) from error
+    lines += [f"warning from the run: {warning}" for warning in warnings]
     if rule_files := sorted(file.name for file in project.glob("*.py")):
         lines.append(f"copied {listed(rule_files)} from the run; the next commands run that Python code")
     return Made(tuple(lines), (project / "main").is_dir())
@@ -154,7 +157,7 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     chip_notes = [fewer_samples_note(keep, roomy)] if keep < roomy else list(memory.notes())
     most = min(form.lessons_max, keep - keep // _SPARE_SHARE)
     boards = [_mixed(thinned(places, samples.y, most)) for places in samples.boards]
-    tests = thinned(samples.tests, samples.y, _TESTS_MAX)
+    tests = thinned(samples.tests, samples.y, _TESTS_MAX, is_test=True)
     (fleet_file.parent / DATA).mkdir()
     options["traces"] |= form.write(fleet_file.parent, classes, boards, tests)
     fit = draft.finish(given, is_blank)
@@ -163,10 +166,11 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
 
     notes = [*given.notes, *samples.notes, *learning.notes]
     if longest > most:
-        notes.append(f"each board is taught an even sample of about {most} of its up to {longest:,} samples")
+        notes.append(f"each board is taught {most} of its up to {longest:,} samples, with rare classes first")
     if name := samples.interface.prescaled_set:
         notes.append(f"the set {name} has no original units, so boards take its values as they are")
-    accuracy = _board_accuracy(given, form, tests)
+    board = _board_scores(given, form, tests)
+    accuracy = board.accuracy
     write_checks(fleet_file, min(accuracy, run.final_accuracy.mean()) if is_blank else accuracy)
     return [
         form.describe(),
@@ -175,6 +179,7 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
         *(f"note: {note}" for note in notes),
         fit,
         *_scores(run, None if is_blank else accuracy, len(tests)),
+        *(() if is_blank else board.weak_lines("samples", ", on a board")),
         *chip_notes,
     ]
 
@@ -192,15 +197,15 @@ def _rehearsed(given: Given, form: Rows | Windows) -> dict[str, NDArray[np.uint8
     return choose_samples(samples, samples_that_fit(stored.shape[1]))
 
 
-def _board_accuracy(given: Given, form: Rows | Windows, tests: Places) -> float:
-    """Return the share of the tests that a board gets right before any lesson."""
+def _board_scores(given: Given, form: Rows | Windows, tests: Places) -> ClassScores:
+    """Count the tests that a board gets right before any lesson."""
     inputs = inputs_of(to_bytes(form.features(tests), *given.scaling)).T[:, :, None]
     network, widest = Network(given.network), max(shape.numbers for shape in given.network.shapes)
     answers = [
         forward(network, given.weights[:, None], np.ascontiguousarray(inputs[:, some]))[:, :, 0].argmax(axis=0)
         for some in blocks(len(tests), widest)
     ]
-    return float(np.mean(np.concatenate(answers) == form.samples.y[tests]))
+    return ClassScores.of_answers(form.samples.y[tests].tolist(), np.concatenate(answers).tolist(), given.classes)
 
 
 def _scores(run: Recorded, accuracy: float | None, tests: int) -> Iterator[str]:

@@ -12,7 +12,7 @@ import numpy as np
 
 from gossamer._new.signals.cutting import PAUSE_ADVICE, REPEATS_MIN, cuts_of_class
 from gossamer._new.signals.pauses import EVENT_MAX_S
-from gossamer._new.signals.recordings import DEFAULT_HZ, REST, Request, Signals
+from gossamer._new.signals.recordings import DEFAULT_HZ, REST, NotRecordingsError, Request, Signals
 from gossamer._new.tables import listed
 from gossamer.errors import RunError
 from gossamer.models.files import FOLDERNAME, by_class
@@ -23,9 +23,9 @@ _NUMBERED_CLASS: Final = re.compile(r"(?i).?|class|label|gesture|digit")
 _CODES_MAX: Final = 20
 
 
-def as_one_gesture(signals: Signals, files: Sequence[Path], request: Request) -> Signals:
+def as_one_gesture(signals: Signals, request: Request) -> Signals:
     """Name the only gesture, or leave several classes as they are. Raises RunError for one class of another kind."""
-    labels = list(by_class(signals.recordings))
+    labels, files = list(by_class(signals.recordings)), signals.files
     rate_hz = request.rate_hz or signals.recordings[0].rate_hz or DEFAULT_HZ
     lengths = [len(recording.readings) for recording in signals.recordings]
     are_short = len(lengths) >= REPEATS_MIN and np.median(lengths) <= EVENT_MAX_S * rate_hz
@@ -43,7 +43,8 @@ def as_one_gesture(signals: Signals, files: Sequence[Path], request: Request) ->
     is_repeated = are_short or cuts_of_class(signals.recordings, rate_hz)
     if request.kind != "events" and (request.kind or not is_repeated or _may_hold_classes(signals)):
         fix = f"{NAMING_ADVICE}; for a single gesture, {PAUSE_ADVICE}"
-        raise RunError("the recordings do not name two classes", str(files[0]), fix)
+        kind = NotRecordingsError if _may_hold_classes(signals) else RunError
+        raise kind("the recordings do not name two classes", str(files[0]), fix)
     if len(files) == 1:
         stem = names[0] if _NUMBERED_CLASS.fullmatch(stem) else stem
     name = labels[0] or (stem if stem and request.label != FOLDERNAME else files[0].parent.name)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -13,8 +12,9 @@ from gossamer._new.signals.logs import held_out_passages
 from gossamer._new.signals.planning import Plan
 from gossamer._new.signals.traces import UNTAUGHT, Stretch, as_trace
 from gossamer._new.signals.training import inputs_of
+from gossamer._results.classes import ClassScores
 from gossamer.experiment import Fleet
-from gossamer.fleet import Answers, Given, Line, Windows, judge_boards, read_recordings
+from gossamer.fleet import Answers, Given, Line, Windows, class_scores, judge_boards, read_recordings
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
@@ -36,6 +36,13 @@ class Preview:
     constant: float
     score: Score
     everyday: Score | None  # on the held-out recordings of everyday movement, if there are any
+    board_classes: ClassScores
+    forest_classes: ClassScores
+
+    @property
+    def behind_forest(self) -> float:
+        """How much lower the board's balanced accuracy is than the forest's."""
+        return self.forest_classes.balanced - (self.board_classes.balanced if self.count else 0)
 
 
 def preview(fleet: Fleet, plan: Plan, given: Given) -> Preview:
@@ -50,8 +57,10 @@ def preview(fleet: Fleet, plan: Plan, given: Given) -> Preview:
     forest = RandomForestClassifier(_TREES, max_samples=samples, random_state=0).fit(x, y)
     tests = [recording for recording in plan.split.tests if not (plan.has_events and recording.label == plan.rest)]
     x, y = _statistics(plan, tests)
-    shares = right / max(1, count), float(forest.score(x, y)), max(Counter(y).values()) / len(y)
-    return Preview(count, *shares, score, _everyday_score(fleet, plan, given))
+    names = fleet.own.classes
+    trees = ClassScores.of_answers(map(names.index, y), map(names.index, forest.predict(x)), names)
+    shares = right / max(1, count), trees.accuracy, trees.constant
+    return Preview(count, *shares, score, _everyday_score(fleet, plan, given), class_scores(fleet, [score]), trees)
 
 
 def _everyday_score(fleet: Fleet, plan: Plan, given: Given) -> Score | None:

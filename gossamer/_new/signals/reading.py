@@ -14,21 +14,21 @@ from typing import Final, TypeVar
 
 import numpy as np
 
-from gossamer._new.signals.files import find_files
 from gossamer._new.signals.one_gesture import NAMING_ADVICE, as_one_gesture, named_beside_rest
-from gossamer._new.signals.recordings import CHANNELS_MAX, Request, Signals
+from gossamer._new.signals.recordings import CHANNELS_MAX, NotRecordingsError, Request, Signals
 from gossamer._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
-from gossamer._new.tables import listed
+from gossamer._new.tables import find_files, labels_beside, listed
+from gossamer._util.memory import check_memory
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.fleet import split_name, stated_labels
+from gossamer.experiment import kind_of_all
+from gossamer.fleet import stated_labels
 from gossamer.models.files import (
     READINGS_MIN,
     Findings,
     Recording,
     Remedies,
     UnreadableError,
-    check_size,
     evidence,
     first_cells,
     folded,
@@ -36,11 +36,16 @@ from gossamer.models.files import (
     layouts,
     read_export,
     roles,
+    split_name,
+    too_large,
 )
 
 _T = TypeVar("_T")
 _EXPORTS: Final = (".json", ".cbor")
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
+_START_BYTES: Final = 1 << 21  # So much of all files together shows what they are.
+_START_BYTES_MIN: Final = 1 << 16
+_MEMORY_PER_BYTE: Final = 10
 _IN_LOGS_MIN: Final = 0.95
 _TUTORIAL_READINGS: Final = 119  # Arduino's gesture tutorial records one second at this rate.
 
@@ -49,35 +54,59 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
     """Return the recordings in files or folders, or None if each row is a sample. Raises RunError, OSError."""
     if request.kind == "rows":
         return None
-    files = find_files(given)
-    tables = [file for file in files if split_name(file)[1] not in _EXPORTS]
-    for file in tables:
-        check_size(file)
-    if request.kind or request.rate_hz or tables != files:
+    notes: list[str] = []
+    sizes = {Path(os.path.normpath(file.absolute())): size for file, size in find_files(given, notes).items()}
+    files = [file for file in sizes if split_name(file)[1] in _EXPORTS or kind_of_all((file.name,)) in ("csv", None)]
+    if request.kind or request.rate_hz or any(split_name(file)[1] in _EXPORTS for file in files):
         if not files:
             raise RunError("has no recordings", str(given[0]), "name CSV, JSON or CBOR files, or their folder")
-        return _read_all(files, request)
+        return _read_whole(files, sizes, request, notes)
     if not files:
         return None
+    largest, start_bytes = max(files, key=sizes.__getitem__), max(_START_BYTES // len(files), _START_BYTES_MIN)
     try:
-        signals = _read_all(files, request)
+        start = _read_all(files, request, [], start_bytes) if sizes[largest] > start_bytes else None
+        # A log of motion may begin with a long rest.
+        if start is None or _are_signals(start) or headers.names_motion(start.channels):
+            if _are_signals(signals := _read_whole(files, sizes, request, notes)):
+                return signals
     except RunError as error:
-        if headers.names_motion(first_cells(files[0])):
+        if not (isinstance(error, NotRecordingsError) or labels_beside(largest)) and _is_recording(largest, request):
+            raise RunError(error.what, error.where, f"{error.mend}; if each row is a sample, add --as rows") from error
+        if headers.names_motion(first_cells(largest)):
             say(f"note: each row is taken for a sample, because the files do not read as recordings: {error}")
             return None
-    else:
-        is_motion = headers.names_motion(signals.channels)
-        if evidence.are_signals(signals.recordings, signals.is_rate_stated, is_motion):
-            return signals
     say("note: each row is taken for a sample; for recordings of a fast signal, add --as events or --as states")
     return None
 
 
-def _open(path: Path) -> Signals | Columns:
+def _are_signals(signals: Signals) -> bool:
+    return evidence.are_signals(signals.recordings, signals.is_rate_stated, headers.names_motion(signals.channels))
+
+
+def _is_recording(file: Path, request: Request) -> bool:
+    """Judge one file by its start or, if it cannot be read, by the names of its columns."""
+    try:
+        start = _read_all([file], request, [], _START_BYTES)
+    except RunError as error:
+        return not isinstance(error, NotRecordingsError) and headers.names_motion(first_cells(file))
+    return _are_signals(start) or (headers.names_motion(start.channels) and not start.recordings[0].rate_hz)
+
+
+def _read_whole(files: Sequence[Path], sizes: Mapping[Path, int], request: Request, notes: list[str]) -> Signals:
+    try:
+        check_memory(_MEMORY_PER_BYTE * sum(sizes[file] for file in files))
+        return as_one_gesture(_read_all(files, request, notes), request)
+    except MemoryError as error:
+        what, fix = too_large(error)
+        raise RunError(what, str(files[0]), fix) from error
+
+
+def _open(path: Path, most_bytes: int | None) -> Signals | Columns:
     findings = Findings(str(path), remedies=_REMEDIES)
     try:
         if (suffix := split_name(path)[1]) not in _EXPORTS:
-            return read_columns(path, findings)
+            return read_columns(path, findings, most_bytes)
         channels, _, readings, interval_ms = read_export(path, suffix == ".json")
     except UnreadableError as error:
         problem = findings.problems()[0]
@@ -102,9 +131,9 @@ def _each(files: Sequence[Path], read: Callable[[Path], _T], total: int, notes: 
     return found
 
 
-def _read_all(files: Sequence[Path], request: Request) -> Signals:
-    notes: list[str] = []
-    opened = _each(files, _open, len(files), notes)
+def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_bytes: int | None = None) -> Signals:
+    """Read and join the files, or only their first `most_bytes`. Raises RunError."""
+    opened = _each(files, lambda file: _open(file, most_bytes), len(files), notes)
     columns = [name for one in opened.values() for name in (one.cells if isinstance(one, Columns) else one.channels)]
     choices = roles.chosen_columns(request.columns, list(dict.fromkeys(columns)))
 
@@ -124,7 +153,7 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
     channels = [name for name in usual if choices.get(name, True)]
     if not 0 < len(channels) <= CHANNELS_MAX:
         fix = f"keep 1 to {CHANNELS_MAX}; --column -NAME leaves one out"
-        raise RunError(f"has {len(channels)} channels", str(files[0]), fix)
+        raise NotRecordingsError(f"has {len(channels)} channels", str(files[0]), fix)
     if lost := [note for signals in read.values() for note in signals.notes]:
         notes.append(f"left out what is no whole reading: {listed(lost)}")
     warnings = _align(read, channels, choices)
@@ -134,7 +163,7 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
     in_logs = sum(len(recording.readings) for recording in whole if not recording.source)
     if 2 * len(whole) <= len(recordings) and in_logs < _IN_LOGS_MIN * sum(len(one.readings) for one in recordings):
         what = f"most recordings have fewer than {READINGS_MIN} consecutive readings of one class"
-        raise RunError(what, str(files[0]), "keep the readings in their order, or use --as rows")
+        raise NotRecordingsError(what, str(files[0]), "keep the readings in their order, or use --as rows")
     if short := [one.label or files[0].name for one in recordings if len(one.readings) < READINGS_MIN]:
         what = f"{counted(len(short), 'recording')} of {listed(sorted(set(short)))}"
         notes.append(f"left out {what} with fewer than {READINGS_MIN} readings")
@@ -145,8 +174,8 @@ def _read_all(files: Sequence[Path], request: Request) -> Signals:
     is_stated = all(signals.is_rate_stated for signals in read.values())
     scraps = [recording for recording in recordings if 0 < len(recording.readings) < READINGS_MIN]
     joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings, scraps)
-    joined = _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
-    return as_one_gesture(joined, list(read), request)
+    joined.files = list(read)
+    return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
 
 
 def _align(read: Mapping[Path, Signals], channels: Sequence[str], chosen: Container[str]) -> list[str]:
@@ -204,7 +233,7 @@ def _order(names: Sequence[str], channels: Sequence[str], file: Path) -> list[in
     if len(names) == len(channels) and ("".join(names).isdecimal() or "".join(channels).isdecimal()):
         return list(range(len(names)))
     what = f"has the channels {listed(names)}, but other files have {listed(channels)}"
-    raise RunError(what, str(file), "rename its columns, or remove it")
+    raise RunError(what, str(file), "rename its columns, or name only files of one kind")
 
 
 def _without_constants(signals: Signals, kept: Container[str]) -> Signals:

@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Final
 
+from gossamer.errors import RunError
 from gossamer.models.files import Recording
 
 CHANNELS_MAX: Final = 16
 DEFAULT_HZ: Final = 100
 REST: Final = "rest"
+
+
+class NotRecordingsError(RunError):
+    """Files can be read, but have the form of tables of samples."""
 
 
 @dataclass(frozen=True)
@@ -43,3 +49,4 @@ class Signals:
     notes: list[str] = field(default_factory=list)
     warnings: Sequence[str] = ()
     scraps: Sequence[Recording] = ()  # They are too short to learn, but belong to their logs.
+    files: Sequence[Path] = ()

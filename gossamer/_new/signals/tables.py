@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.signals.recordings import CHANNELS_MAX, REST, Piece, Signals
+from gossamer._new.signals.recordings import CHANNELS_MAX, REST, NotRecordingsError, Piece, Signals
+from gossamer._util.progress import report_progress
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.models.files import (
@@ -22,6 +24,7 @@ from gossamer.models.files import (
     Findings,
     Mark,
     Recording,
+    Row,
     Sheet,
     as_capture,
     clocks,
@@ -30,6 +33,7 @@ from gossamer.models.files import (
     find_text,
     folded,
     headers,
+    in_blocks,
     is_moment,
     is_number,
     is_time_of_day,
@@ -40,6 +44,7 @@ from gossamer.models.files import (
     open_unpacked,
     roles,
     seconds_of_day,
+    start_of,
     unix_time,
 )
 
@@ -125,8 +130,8 @@ def split_table(path: Path, columns: Columns, found: Roles) -> Signals:
     return Signals(recordings, found.channels, layout, clock.is_stated, notes)
 
 
-def _open(path: Path, findings: Findings) -> Sheet:
-    text = find_text(lambda: open_unpacked(path), findings)
+def _open(path: Path, findings: Findings, most_bytes: int | None) -> Sheet:
+    text = start_of(path, most_bytes, findings) if most_bytes else find_text(lambda: open_unpacked(path), findings)
     if all(chunk.isspace() for chunk in text.chunks()):
         raise RunError("is empty", str(path), "remove it")
     capture = as_capture(text)
@@ -138,33 +143,43 @@ def _open(path: Path, findings: Findings) -> Sheet:
     return sheet
 
 
-def read_columns(path: Path, findings: Findings) -> Columns:
-    """Read a text file. Raises RunError, UnreadableError, and what reading raises."""
-    sheet = _open(path, findings)
+def read_columns(path: Path, findings: Findings, most_bytes: int | None = None) -> Columns:
+    """Read a text file, or its start. Raises RunError, UnreadableError, and what reading raises."""
+    sheet = _open(path, findings, most_bytes)
     width = len(sheet.names)
     if width > 4 * CHANNELS_MAX:
-        raise RunError(f"has {width} columns", findings.where, "write one reading per line, or use --as rows")
-    rows = []
-    lines = []
-    garbled = 0
-    for line, cells in sheet.rows():
-        if not any(map(is_number, cells)):
-            continue  # A message between two recordings separates them as a blank line does.
-        if len(cells) < width or any(map(str.strip, cells[width:])):
-            garbled += 1
-        else:
-            rows.append(cells[:width])
-            lines.append(line - garbled)
-    if not rows:
-        raise RunError("has no readings", findings.where, "remove it")
-    texts = {name: column for name, column in zip(sheet.names, zip(*rows, strict=True), strict=True) if name}
+        raise NotRecordingsError(f"has {width} columns", findings.where, "write one reading per line, or use --as rows")
     words = sheet.words()
-    numeric = [name for name in texts if name not in words]
-    mark = sheet.mark(list(map(sheet.names.index, numeric)), "", findings)
-    steps = np.diff(lines)
+    places = {name: place for place, name in enumerate(sheet.names) if name}
+    numeric = [name for name in places if name not in words]
+    mark = sheet.mark([places[name] for name in numeric], "", findings)
+    garbled, total = 0, sum(chunk.count("\n") for chunk in sheet.text.chunks())
+
+    def whole_rows() -> Iterator[Row]:
+        nonlocal garbled
+        for line, cells in sheet.rows():
+            if not any(map(is_number, cells)):
+                continue  # A message between two recordings separates them as a blank line does.
+            if len(cells) < width or any(map(str.strip, cells[width:])):
+                garbled += 1
+            else:
+                yield line - garbled, cells[:width]
+
+    lines, texts, values = [], defaultdict(list), defaultdict(list)
+    for block in in_blocks(whole_rows()):
+        lines.append(np.array(block.lines))
+        for name, place in places.items():
+            column = cast("Sequence[str]", block.columns[place])
+            texts[name].append(np.char.strip(np.array(column)))
+            if name in numeric:
+                values[name].append(_numbers(column, mark))
+        report_progress("read", block.lines[-1] // 1000, total // 1000, "thousand lines")
+    if not lines:
+        raise RunError("has no readings", findings.where, "remove it")
+    steps = np.diff(np.concatenate(lines))
     return Columns(
-        {name: np.char.strip(np.array(column)) for name, column in texts.items()},
-        {name: _numbers(texts[name], mark) for name in numeric},
+        {name: np.concatenate(texts.pop(name)) for name in places},
+        {name: np.concatenate(values[name]) for name in numeric},
         steps > (np.median(steps) if len(steps) else 0),  # Some terminals put a blank line after every row.
         garbled,
     )

@@ -1,6 +1,7 @@
 """Turn a user's tables into the data of the starter `arduino` (docs/fleets/rows.md)."""
 
 from gossamer._new.tables.dealing import BoardTables, deal, example_tables, thinned
+from gossamer._new.tables.finding import find_files, labels_beside
 from gossamer._new.tables.reading import read_tables
 from gossamer._new.tables.samples import listed
 from gossamer._new.tables.writing import (
@@ -22,6 +23,8 @@ __all__ = [
     "board_file",
     "deal",
     "example_tables",
+    "find_files",
+    "labels_beside",
     "listed",
     "read_tables",
     "thinned",

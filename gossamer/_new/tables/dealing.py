@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
@@ -11,6 +11,8 @@ from numpy.typing import NDArray
 from gossamer._new.tables.samples import Samples
 from gossamer._util.text import counted
 from gossamer.errors import RunError
+from gossamer.fleet import fair_shares
+from gossamer.models.files import Order, choose_tests, places_of
 
 _Places = NDArray[np.intp]
 
@@ -18,6 +20,7 @@ _BOARDS: Final = 3  # A single table is dealt to so many.
 _BOARDS_MAX: Final = 12
 _TEST_SHARE: Final = 5
 _TESTS_MAX: Final = 2000  # `fleet try` scores no more.
+_RARE_TESTS: Final = 20
 _ROWS_MAX: Final = 500  # A burst draws each of so many rows about eight times.
 _ROWS_BYTES: Final = 40_000  # A board holds its rows in RAM, with one byte per feature.
 _SPARE_SHARE: Final = 5  # A fifth more than a table's rows fits, for later lessons.
@@ -68,7 +71,12 @@ class BoardTables:
 
 def deal(samples: Samples) -> BoardTables:
     """Give each file's rows to one board, or deal a single file to several. Raises RunError."""
-    is_test, told = _test_rows(samples)
+    is_test, which = samples.is_test, "those that the files set aside"
+    if not is_test.any():
+        order = Order.TIME if samples.is_log else Order.NONE
+        is_test, which = choose_tests(samples.y, samples.groups, order, is_reversed=samples.is_reversed)
+        which += ", as the rows look like a log" * samples.is_log
+    told = f"The test rows are {which}."
     if not is_test.any():
         fix = f"give each class {_TEST_SHARE} rows or more, or add a file named test.csv"
         raise RunError("has too few rows to test on", samples.source, fix)
@@ -84,9 +92,10 @@ def deal(samples: Samples) -> BoardTables:
         boards = [np.sort(np.concatenate(boards[board::_BOARDS_MAX])) for board in range(_BOARDS_MAX)]
     most = min(_ROWS_MAX, _ROWS_BYTES // len(samples.features))
     if (longest := max(map(len, boards))) > most:
-        sentences.append(f"Each board gets an even sample of about {most} of its up to {counted(longest, 'row')}.")
+        sentences.append(f"Each board gets {most} of its up to {counted(longest, 'row')}, with rare classes first.")
     boards = [thinned(rows, samples.y, most) for rows in boards]
-    return BoardTables(samples, boards, thinned(np.flatnonzero(is_test), samples.y, _TESTS_MAX), " ".join(sentences))
+    tests = thinned(np.flatnonzero(is_test), samples.y, _TESTS_MAX, is_test=True)
+    return BoardTables(samples, boards, tests, " ".join(sentences))
 
 
 def example_tables() -> BoardTables:
@@ -105,34 +114,13 @@ def example_tables() -> BoardTables:
     return BoardTables(samples, boards, np.flatnonzero(is_test), _IRIS)
 
 
-def _test_rows(samples: Samples) -> tuple[NDArray[np.bool_], str]:
-    """Mark the rows to test on, and say which they are. Neighbours in a log are too alike to be split."""
-    if samples.is_test.any():
-        return samples.is_test, "The test rows are those that the files set aside."
-    is_test = np.zeros(len(samples.y), np.bool_)
-    for group in np.unique(samples.groups):
-        rows = np.flatnonzero(samples.groups == group)
-        if samples.is_log:  # A log may have been recorded class by class, so each class gives its share.
-            for own in _by_class(rows, samples.y):
-                is_test[own[len(own) - len(own) // _TEST_SHARE :]] = True
-        else:
-            is_test[np.concatenate(_by_class(rows, samples.y))[_TEST_SHARE - 1 :: _TEST_SHARE]] = True
-    if not is_test.any() and samples.groups.any():  # Each file is too short to give a share.
-        return _test_rows(replace(samples, groups=np.zeros_like(samples.groups)))
-    which = (
-        "the last fifth of each class, as the rows look like a log" if samples.is_log else "every fifth of each class"
-    )
-    return is_test, f"The test rows are {which}."
+def thinned(rows: _Places, y: NDArray[np.uint8], most: int, is_test: bool = False) -> _Places:
+    """Keep `most` rows at even distances. Classes keep their proportions, except that a rare one keeps more.
 
-
-def _by_class(rows: _Places, y: NDArray[np.uint8]) -> list[_Places]:
-    return [rows[y[rows] == label] for label in np.unique(y[rows])]
-
-
-def thinned(rows: _Places, y: NDArray[np.uint8], most: int) -> _Places:
-    """Keep about `most` rows at even distances. Each class keeps its share, but at least two of its rows."""
-    kept = []
-    for own in _by_class(rows, y):
-        count = min(len(own), max(2, len(own) * most // len(rows)))
-        kept.append(own[np.arange(count) * len(own) // count])
+    It keeps half of an equal share to be learned, but only enough to be scored, since an accuracy needs true shares.
+    """
+    classes = [rows[own] for own in places_of(y[rows])]
+    floor = max(1, most // (2 * len(classes)))
+    counts = fair_shares(list(map(len, classes)), most, min(floor, _RARE_TESTS) if is_test else floor)
+    kept = [own[np.arange(count) * len(own) // max(1, count)] for own, count in zip(classes, counts, strict=True)]
     return np.sort(np.concatenate(kept))

@@ -158,7 +158,7 @@ def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], note
     # The readers word some notes to follow a file's name.
     read = [f"the table {note}" if note.startswith(("has ", "is ")) else note for note in dataset.notes]
     return Samples(
-        dataset.x.astype(np.float32),
+        dataset.x.astype(np.float32, copy=False),
         dataset.y,
         np.zeros(count, np.int64) if dataset.groups is None else dataset.groups,
         np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
@@ -167,6 +167,7 @@ def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], note
         f"each {data.group}" if data.group else listed([file.name for file in files]),
         dataset.is_log,
         (*notes, *read),
+        is_reversed=dataset.is_reversed,
     )
 
 

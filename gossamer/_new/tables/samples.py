@@ -27,9 +27,10 @@ class Samples:
     is_log: bool = False
     notes: tuple[str, ...] = ()
     class_copies: tuple[str, ...] = ()  # These columns were left out, but may be sensors without noise.
+    is_reversed: bool = False  # The newest row is the first.
 
 
-def listed(names: Sequence[str]) -> str:
-    """Join names, of which there may be too many for a line."""
-    shown = max(1, sum(length <= _LISTED_LETTERS for length in accumulate(len(name) + 2 for name in names)))
+def listed(names: Sequence[str], least: int = 1) -> str:
+    """Join names, of which there may be too many for a line. At `least` so many are shown."""
+    shown = max(least, sum(length <= _LISTED_LETTERS for length in accumulate(len(name) + 2 for name in names)))
     return ", ".join(names[:shown]) + (f" and {len(names) - shown} more" if shown < len(names) else "")

@@ -22,7 +22,7 @@ from gossamer._system import system
 from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.experiment import BURSTS_PLANNED, READING, Fleet, read_fleet, with_weights_named
+from gossamer.experiment import BURSTS_PLANNED, CLASSES_TESTED, READING, Fleet, read_fleet, with_weights_named
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet._building.given import image_of
 from gossamer.fleet._building.recorded_lessons import IDLE_APP, SLOW_STEP_MS, stored_samples
@@ -75,26 +75,27 @@ def board_samples(fleet: Fleet, sha256: str, with_weights: bool, reading: int = 
     folder.mkdir(exist_ok=True)
     # Boards share a table's test rows, so each must contribute other ones. The first row lies at the split.
     staggers = reading >= BURSTS_PLANNED and fleet.own.front.kind == "rows"
-    path = folder / f"{hashlib.sha256(f'{__version__} {sha256} {staggers}'.encode()).hexdigest()}.npz"
+    key = f"{__version__} {sha256} {staggers} {reading >= CLASSES_TESTED}"
+    path = folder / f"{hashlib.sha256(key.encode()).hexdigest()}.npz"
     with building(path):
         if reuse(path):
             with suppress(OSError, EOFError, ValueError, TypeError, BadZipFile), path.open("rb") as file:
                 return BoardSamples(**np.load(file))
-        samples = _collect(fleet, with_weights, staggers)
+        samples = _collect(fleet, with_weights, staggers, reading)
         with suppress(OSError), whole_file(path) as partial, partial.open("wb") as out:
             np.savez(out, **samples._asdict())
     forget_unused(folder)
     return samples
 
 
-def _collect(fleet: Fleet, with_weights: bool, staggers: bool) -> BoardSamples:
+def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> BoardSamples:
     where = str(fleet.path.parent / fleet.own.scaling)
     said: list[str] = []
-    recordings = read_recordings(fleet, Path(where), said.append)
+    recordings = read_recordings(fleet, Path(where), said.append, reading=reading)
     scaling = None
     if with_weights:
         scaling = scaling_of(image_of(read_fleet(fleet.path), recordings, say=lambda note: None))
-        recordings = _new_to_weights(fleet, recordings, said.append)
+        recordings = _new_to_weights(fleet, recordings, said.append, reading)
     traces = teach_run(fleet, list(recordings.values()), said.append)
     image = build_fleet_image(fleet, recordings, scaling)
     end_ms = max(int(trace.ms[-1]) for trace in traces)
@@ -130,11 +131,11 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool) -> BoardSamples:
     )
 
 
-def _new_to_weights(fleet: Fleet, recordings: Recordings, say: Callable[[str], None]) -> Recordings:
+def _new_to_weights(fleet: Fleet, recordings: Recordings, say: Callable[[str], None], reading: int) -> Recordings:
     """Leave out the rows that the fleet's weights were learned from, as a trial does, unless no lesson would remain."""
     if not fleet.own.features:
         return recordings
-    new = read_recordings(with_weights_named(fleet), None, say)
+    new = read_recordings(with_weights_named(fleet), None, say, reading=reading)
     if any((trace.said != NOBODY).any() for trace in new.values()):
         return new
     say(

@@ -13,14 +13,13 @@ from numpy.typing import NDArray
 
 from gossamer._util.files import sorted_paths
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.experiment import READING, Fleet
 from gossamer.fleet._building.front import front_features, without_darkness
 from gossamer.fleet._building.row_tables import row_scaling, row_traces
 from gossamer.fleet._building.voices import lacks_recordings, synthetic_traces
 from gossamer.fleet._traces.by_row import SampleTable, at_own_times, deal_rows, needs_dealing
 from gossamer.fleet._traces.columns import Reference, column_of
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
-from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.label_runs import with_runs_as_lessons
 from gossamer.fleet._traces.lessons import Clip, deal_clips
 from gossamer.fleet._traces.media import is_media, list_media, read_media
@@ -29,6 +28,7 @@ from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Rows, Spool, spans
 from gossamer.fleet._traces.sample_files import SampleFiles, has_class_columns, names_sample_files, read_sample_files
 from gossamer.fleet.trace import Trace, trace_of
+from gossamer.models.files import split_name
 from gossamer.spec.constants import SIGNATURE_BYTES
 
 F32 = NDArray[np.float32]
@@ -51,7 +51,8 @@ class Recordings(dict[Path, Trace]):
 class TraceReader:
     """Read files for one fleet: the first with named columns sets the order of the channels."""
 
-    def __init__(self, fleet: Fleet) -> None:
+    def __init__(self, fleet: Fleet, reading: int = READING) -> None:
+        self._reading = reading
         self._fleet, self._wanted = fleet, Wanted.of(fleet)
         self._reference: Reference | None = None
         self._gravity: tuple[Path, float] | None = None
@@ -105,7 +106,7 @@ class TraceReader:
         if not self._tables:
             return files
         if tests and len(self._tables) == len(files) and needs_dealing(self._tables.values(), self._tests):
-            traces, told = deal_rows(self._fleet, self._tables, self._tests, str(folder))
+            traces, told = deal_rows(self._fleet, self._tables, self._tests, str(folder), self._reading)
             say(told)
             return traces
         say("each row is a sample, and a label names only its own row")
@@ -199,11 +200,13 @@ def to_stderr(text: str) -> None:
     print(text, file=sys.stderr)
 
 
-def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling: bool = True) -> Recordings:
+def read_recordings(
+    fleet: Fleet, folder: Path | None, say: Say, *, with_scaling: bool = True, reading: int = READING
+) -> Recordings:
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
     if fleet.own.features:
-        return Recordings(row_traces(fleet, folder, say), {})
-    reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
+        return Recordings(row_traces(fleet, folder, say, reading), {})
+    reader, home = TraceReader(fleet, reading), fleet.path.parent / fleet.own.scaling
     if folder is None and lacks_recordings(fleet):
         words = "which say the typed commands" if fleet.own.commands.names else "with a made-up word for each class"
         say(f"there is no folder {home}, so the boards hear synthetic voices, {words}")

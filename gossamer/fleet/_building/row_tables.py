@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.experiment import READING, Fleet
 from gossamer.fleet._building.burst_plan import burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet._building.front import front_features
@@ -91,7 +91,9 @@ def _scaling(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F3
     return mean.astype(np.float32), (_STEPS_PER_SPREAD / np.maximum(spread, _SPREAD_MIN)).astype(np.float32)
 
 
-def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) -> dict[Path, Trace]:
+def row_traces(
+    fleet: Fleet, folder: Path | None, say: Callable[[str], None], reading: int = READING
+) -> dict[Path, Trace]:
     """Return what each board is taught and tested on, by default from `fleet.scaling`. Raises RunError."""
     own, home = fleet.own, fleet.path.parent / fleet.own.scaling
     if folder is None and own.ranges and "scaling" not in own.model_fields_set and not home.exists():
@@ -103,7 +105,7 @@ def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) ->
     found = _without_learned_rows(fleet, found, say)
     teachers = len(found.tables) if len(found.tables) > 1 else own.traces.boards
     settle_ms = _settle_ms(fleet, teachers, sum(len(table.rows) for table in found.tables.values()))
-    traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home), settle_ms)
+    traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home), reading, settle_ms)
     say(told)
     return traces
 

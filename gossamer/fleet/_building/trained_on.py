@@ -75,11 +75,11 @@ def samples_that_fit(features: int, len_bytes: int = SAMPLES_BYTES_MAX) -> int:
     return max(0, min(SAMPLES_MAX, words * _WORD_BYTES // (1 + features)))
 
 
-def fair_shares(sizes: Sequence[int], total: int) -> list[int]:
+def fair_shares(sizes: Sequence[int], total: int, floor: int | None = None) -> list[int]:
     """Divide `total` places among classes of these sizes: in proportion, except that a rare class gets a floor."""
     if sum(sizes) <= total:
         return list(sizes)
-    floor = total // (_FLOOR_DIVISOR * len(sizes)) or min(1, total // len(sizes))
+    floor = floor or total // (_FLOOR_DIVISOR * len(sizes)) or min(1, total // len(sizes))
     shares = [min(size, floor) for size in sizes]
     for _ in range(total - sum(shares)):  # Sainte-Laguë's method gives each place to the class that is furthest behind.
         waiting = (at for at, size in enumerate(sizes) if shares[at] < size)

@@ -19,6 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
+from gossamer.experiment import WORKBOOKS
 from gossamer.fleet._importing.finding import Found, Namer
 from gossamer.fleet._importing.memos import split_memo
 from gossamer.fleet._importing.target import ARRAYS, Example, Notes, Sense, Target
@@ -32,6 +33,7 @@ from gossamer.fleet._traces.reading import Wanted, read_recording
 from gossamer.fleet._traces.rows import NOBODY, Rows, is_gap
 from gossamer.fleet._traces.sounds import TRUTH
 from gossamer.fleet._traces.tracks import read_track
+from gossamer.models.files import refuse_sensors
 
 _GAP_ROWS: Final = 4  # between the recordings of one array
 _NOT_SQUARE: Final = (
@@ -44,7 +46,7 @@ _PHONES: Final = (*PHONE_AUDIO, *PHONE_PICTURES)
 _UNREAD: Final = {  # what phones record, and the format to convert it to
     Sense.SOUND: ((".mov", ".qta"), "WAV"),
     Sense.PICTURES: ((".avif", ".dng"), "JPEG"),
-    Sense.READINGS: ((".xls", ".xlsx", ".cbor"), "CSV"),
+    Sense.READINGS: ((*WORKBOOKS, ".cbor"), "CSV"),
 }
 _T = TypeVar("_T")
 _Marks = Sequence[tuple[int, int, str]]  # first reading, end, and label
@@ -82,6 +84,8 @@ class Cutter:
         tracks = {one.entry.path.with_suffix(""): one for one in files if one.kind == TRUTH}
         shelves: dict[object, list[tuple[Found, Found | None]]] = defaultdict(list)
         chosen = self._recordings(files)
+        if self._target.sense is Sense.READINGS:
+            refuse_sensors([one.entry.path for one in chosen], "fleet.traces.files")
         self._held_out = self._namer.held_out(chosen)
         self.changes += [
             (str(path), "is set aside for testing; to teach it, rename its path") for path in sorted(self._held_out)

@@ -14,7 +14,7 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._importing.cutting import spread
 from gossamer.fleet._importing.target import NORMAL, Example, Notes, Sense, Target
-from gossamer.fleet._traces.formats import split_name
+from gossamer.models.files import split_name
 
 _GROUPS_MAX: Final = 16  # more people than this share the boards, unless the user asks for more boards
 _BOARDS: Final = 4

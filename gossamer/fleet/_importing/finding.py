@@ -16,9 +16,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._importing.output import MANIFEST
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.entries import Entry
-from gossamer.fleet._traces.folders import in_order
-from gossamer.fleet._traces.formats import split_name
-from gossamer.models.files import layouts
+from gossamer.models.files import in_order, layouts, split_name
 
 _PAPERS: Final = re.compile(r"(?i)(readme|licen[cs]e|copying|credits|notice|thumbs\.db|desktop\.ini)")
 _SYSTEM: Final = re.compile(r"\..*|__MACOSX|__pycache__")

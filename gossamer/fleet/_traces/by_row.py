@@ -13,9 +13,10 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, FrontSection
+from gossamer.experiment import CLASSES_TESTED, Fleet, FrontSection
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, SPAN_ROWS, Rows, Spool, blank_rows
+from gossamer.models.files import Order, choose_tests, places_of
 
 _ROW_MS_MIN: Final = 100  # A board needs time to store a sample.
 SETTLE_MS: Final = 50_000  # The last burst usually ends within this time after the last lesson.
@@ -74,7 +75,12 @@ def at_own_times(name: str, rows: Rows, front: FrontSection, where: str) -> Trac
 
 
 def deal_rows(
-    fleet: Fleet, tables: Mapping[Path, SampleTable], tests: Rows | None, where: str, settle_ms: int = SETTLE_MS
+    fleet: Fleet,
+    tables: Mapping[Path, SampleTable],
+    tests: Rows | None,
+    where: str,
+    reading: int,
+    settle_ms: int = SETTLE_MS,
 ) -> tuple[dict[Path, Trace], str]:
     """Teach each board its own rows, and then test all on the same others. Also return a sentence that says so."""
     front, options = fleet.own.front, fleet.own.traces
@@ -83,13 +89,14 @@ def deal_rows(
     }
     source = "the test samples"
     if tests is None:
-        is_log = all(table.is_log for table in tables.values())
-        source = f"the last fifth of each {'table' if is_log else 'class'}"
-        held_out = {path: _last_part(rows["said"], is_log) for path, rows in taught.items()}
-        tests = np.concatenate(
-            [rows[held_out[path]] for path, rows in taught.items()], dtype=blank_rows(0, front.channels).dtype
-        )
-        taught = {path: rows[~held_out[path]] for path, rows in taught.items()}
+        rows = np.concatenate(list(taught.values()), dtype=blank_rows(0, front.channels).dtype)
+        boards = np.repeat(np.arange(len(taught)), list(map(len, taught.values())))
+        labels, order = rows["said"], Order.TIME if all(table.is_log for table in tables.values()) else Order.UNKNOWN
+        if order is Order.TIME and reading < CLASSES_TESTED:
+            labels, order = np.zeros_like(labels), Order.UNKNOWN
+        is_test, source = choose_tests(labels, boards, order)
+        tests = rows[is_test]
+        taught = {path: rows[~is_test & (boards == board)] for board, path in enumerate(taught)}
     if not len(tests):
         raise RunError("has too few rows to test on", where, f"give each class {_TEST_SHARE} rows or more")
     if len(taught) == 1 and "boards" in options.model_fields_set:
@@ -132,20 +139,8 @@ def _names(paths: Sequence[Path]) -> list[str]:
     return names if len(set(names)) == len(names) else [path.name for path in paths]
 
 
-def _last_part(labels: NDArray[np.uint8], is_log: bool) -> NDArray[np.bool_]:
-    """Mark the rows to test on. A table that is no log may be sorted by class, so each class gives its share."""
-    marked = np.zeros(len(labels), np.bool_)
-    for rows in [np.arange(len(labels))] if is_log else _by_class(labels):
-        marked[rows[len(rows) - len(rows) // _TEST_SHARE :]] = True
-    return marked
-
-
 def _at_most(labels: NDArray[np.uint8], count: int) -> _I64:
-    return np.sort(np.concatenate([np.arange(0), *(rows[_evenly(len(rows), count)] for rows in _by_class(labels))]))
-
-
-def _by_class(labels: NDArray[np.uint8]) -> list[_I64]:
-    return [np.flatnonzero(labels == label) for label in np.unique(labels)]
+    return np.sort(np.concatenate([np.arange(0), *(rows[_evenly(len(rows), count)] for rows in places_of(labels))]))
 
 
 def _evenly(total: int, most: int) -> _I64:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -13,11 +13,12 @@ from typing import Final
 from gossamer.errors import RunError
 from gossamer.experiment import read_text
 from gossamer.fleet._traces.cells import find_class
-from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_edge_impulse, is_imported, split_name
+from gossamer.fleet._traces.formats import CAPTURES, is_imported
 from gossamer.fleet._traces.plain import plain_layout
-from gossamer.models.files import layouts
+from gossamer.models.files import files_below, find_data, in_order, layouts, refuse_sensors, split_name
 
 _LABELS: Final = "info.labels"
+_NO_TRACES: Final = (".cbor", ".dat", ".data", ".train", ".test")
 _KINDS: Final = "a trace is a .csv, .tsv, .parquet, .json, .txt or .log file per board, or a folder per class"
 
 
@@ -95,40 +96,29 @@ def _are_plain(files: Sequence[Path]) -> bool:
     return bool(tables) and all(map(plain_layout, tables))
 
 
-def in_order(paths: Iterable[Path]) -> list[Path]:
-    """Sort by name, and numbers in names by value: 2.csv comes before 10.csv. Hidden files are left out."""
-
-    def key(path: Path) -> tuple[str, str]:
-        return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(24), path.name), path.name
-
-    return sorted((path for path in paths if not path.name.startswith((".", "__"))), key=key)
-
-
 def _folders(folder: Path) -> list[Path]:
     return in_order(path for path in folder.iterdir() if path.is_dir())
 
 
 def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
     """Return the recordings that are directly in a folder."""
-    files = in_order(path for path in folder.iterdir() if path.is_file())
+    files = files_below(folder, 1)
     if pattern:
         named = [path for path in files if fnmatchcase(path.name.casefold(), pattern.casefold())]
         return named or [path for path in files if is_imported(path)]
-    names = {path.name for path in files}
-    if ("Metadata.csv" in names or {"Accelerometer.csv", "Gyroscope.csv"} <= names) and not _are_plain(files):
-        fix = 'choose the sensor, such as fleet.traces.files = "Accelerometer.csv"'
-        raise RunError("is one recording of a phone, with a file per sensor", str(folder), fix)
-    kinds = {path: split_name(path)[1] for path in files}
-    found = [path for path, kind in kinds.items() if kind in TABLES or (kind == ".json" and is_edge_impulse(path))]
-    logs = [path for path, kind in kinds.items() if kind in CAPTURES and not re.match("(?i)readme|licen", path.name)]
-    if not found:
-        return logs or [path for path, kind in kinds.items() if kind == ".json"]
-    copies = [path for path in found if path.suffix != ".csv" and f"{split_name(path)[0]}.csv" in names]
-    listing.notes += [(path, "is not read, because there is a .csv file of the same name") for path in copies]
-    listing.notes += [
-        (path, "is not read when the folder has tables; if it is a trace, rename it to .csv") for path in logs
-    ]
-    return [path for path in found if path not in copies]
+    found = data_files([path for path in files if split_name(path)[1] not in _NO_TRACES], listing.notes)
+    return found or [path for path in files if split_name(path)[1] == ".json"]
+
+
+def data_files(files: Sequence[Path], notes: list[tuple[Path, str]]) -> list[Path]:
+    """Choose the data among a folder's files. Plain tables and serial logs are always traces. Raises RunError."""
+
+    def is_trace(path: Path) -> object:
+        return plain_layout(path) or (split_name(path)[1] in CAPTURES and not re.match("(?i)readme|licen", path.name))
+
+    found = find_data(files, notes, is_trace)
+    refuse_sensors([] if _are_plain(found) else found, "fleet.traces.files")
+    return found
 
 
 def _below(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:

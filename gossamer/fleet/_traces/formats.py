@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import gzip
-import zlib
 from collections.abc import Container, Iterator
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import Final
 
 import numpy as np
@@ -23,6 +21,7 @@ from gossamer.models.files import (
     parquet_table,
     read_export,
     sheet_table,
+    split_name,
 )
 
 TABLES: Final = (".csv", ".tsv", ".parquet")
@@ -30,22 +29,6 @@ CAPTURES: Final = (".txt", ".log")
 IMPORTED: Final = (
     "# Written by `gossamer fleet traces`: in counts and at the fleet's rate, so [fleet.traces] does not apply.\n"
 )
-
-
-def split_name(path: PurePath) -> tuple[str, str]:
-    """Return a file's name without its extensions, and its format: ("0", ".csv") for `0.CSV.gz`."""
-    plain = path.with_suffix("") if path.suffix.lower() == ".gz" else path
-    return plain.stem, plain.suffix.lower()
-
-
-def is_edge_impulse(path: Path) -> bool:
-    """Tell whether a JSON file begins as a recording of Edge Impulse does. Raises OSError."""
-    try:
-        with open_unpacked(path) as stream:
-            head = stream.read(4096).replace(b"\0", b"")
-    except (EOFError, gzip.BadGzipFile, zlib.error):
-        return True  # reading it as a table gives the message
-    return b'"payload"' in head or b'"interval_ms"' in head
 
 
 def is_imported(path: Path) -> bool:

@@ -10,10 +10,11 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.audio import AUDIO
 from gossamer.fleet._traces.board import Trace
-from gossamer.fleet._traces.folders import Listing, in_order
-from gossamer.fleet._traces.formats import TABLES, split_name
+from gossamer.fleet._traces.folders import Listing
+from gossamer.fleet._traces.formats import TABLES
 from gossamer.fleet._traces.pictures import INDEX, read_picture_trace
 from gossamer.fleet._traces.sounds import TOLD, TRUTH, read_sound_trace
+from gossamer.models.files import in_order, split_name
 
 _TABLE_HZ_MAX: Final = 1000  # a table's rows have whole milliseconds
 

@@ -20,4 +20,4 @@ def say_once(notes: Iterable[tuple[Path | str, str]], say: Callable[[str], None]
     for note, (first, *others) in list(paths.items())[:_WARNINGS_SHOWN]:
         say(f"{kind}: {first}{f' and {len(others):,} more' if others else ''}: {note}")
     if len(paths) > _WARNINGS_SHOWN:
-        say(f"{kind}: there are {counted(len(paths) - _WARNINGS_SHOWN, f'more {kind}')} about the traces")
+        say(f"{kind}: there are {counted(len(paths) - _WARNINGS_SHOWN, f'more {kind}')} about the files")

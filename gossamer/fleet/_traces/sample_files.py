@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -18,10 +18,10 @@ from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line,
 from gossamer.fleet._traces.by_row import SampleTable
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.columns import ColumnsError, Reference
-from gossamer.fleet._traces.folders import in_order
+from gossamer.fleet._traces.folders import data_files
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.models import Dataset
-from gossamer.models.files import Findings, Remedies, bare, read_noting
+from gossamer.models.files import Findings, Remedies, bare, files_below, read_noting
 from gossamer.spec import row_readings
 
 _HEADER_LETTERS: Final = 1 << 16
@@ -98,15 +98,16 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     option, channels = wanted_columns(fleet)
     named = {key: _found(folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
     others = {path for paths in named.values() for path in paths}
+    notes: list[str] = []
     if only_tests := _has_only_tests(fleet, folder):
         files = named.pop("test_file")
     else:
-        files = _found(folder, options.files, "files", others)
+        files = _found(folder, options.files, "files", others, notes)
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
     given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
     data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path(), _option)
-    findings = Findings(data.files[0], remedies=Remedies.for_classes(_option))
+    findings = Findings(data.files[0], notes=notes, remedies=Remedies.for_classes(_option))
     dataset, problems = (None, problems) if problems else read_noting(findings, data, inputs=channels)
     if problems or dataset is None:
         raise _as_error(problems[0], folder)
@@ -147,13 +148,16 @@ def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset,
     return SampleFiles(tables, rows[is_test] if is_test.any() else None, tuple(notes), names)
 
 
-def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | None = None) -> list[Path]:
+def _found(
+    folder: Path, pattern: str | None, option: str, others: Container[Path] = (), notes: list[str] | None = None
+) -> list[Path]:
     """Return the files that match in a folder, or else in its folders. Without a pattern, all tables match."""
+    unread: list[tuple[Path, str]] = []
 
-    def within(parent: Path) -> list[Path]:
-        paths = in_order(path for path in parent.iterdir() if path.is_file() and path not in (others or ()))
+    def within(depth: int) -> list[Path]:
+        paths = [path for path in files_below(folder, depth) if path not in others]
         if pattern is None:
-            return [path for path in paths if is_table_name(path.name)]
+            return data_files([path for path in paths if is_table_name(path.name)], unread)
         return [path for path in paths if fnmatchcase(path.name.casefold(), pattern.casefold())]
 
     try:
@@ -162,13 +166,14 @@ def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | N
         elif pattern is not None and "/" in pattern:
             found = [path for path in matching(folder, pattern, by_number=True) if path.is_file()]
         else:
-            inner = in_order(path for path in folder.iterdir() if path.is_dir())
-            found = within(folder) or [path for parent in inner for path in within(parent)]
+            found = within(1) or within(2)
     except OSError as error:
         raise RunError(f"cannot be read: {error.strerror}", str(folder)) from error
     if not found:
         what = f"has no files named {pattern}" if pattern else "has no tables"
         raise RunError(what, str(folder), f"correct fleet.scaling or fleet.traces.{option}")
+    if notes is not None:
+        notes += [f"{path.name} {note}" for path, note in unread]
     return found
 
 

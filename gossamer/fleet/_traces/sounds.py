@@ -17,9 +17,9 @@ from gossamer.fleet._traces.audio import frame_powers, read_audio
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.entries import Entry
-from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.rows import NOBODY, RELEASED
 from gossamer.fleet._traces.tracks import Span, read_track
+from gossamer.models.files import split_name
 
 TRUTH, TOLD = ".txt", ".told.txt"
 _ROW_MS: Final = 10

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Sequence
 from statistics import fmean
 from typing import Final
 
+from gossamer._results.classes import ClassScores
 from gossamer.experiment import Fleet
-from gossamer.fleet._trying.baseline import balanced_accuracy, count_commonest, is_like_constant, tells_classes_apart
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
 from gossamer.fleet._trying.results_wait import NO_RESULT
@@ -42,12 +42,22 @@ def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
     lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_answers(fleet, scores)]
     lines += _constant_warning(fleet, scores)
+    if not fleet.learner.learns_normal:
+        by_class = class_scores(fleet, [score for score in scores if not score.lacks_result])
+        unit = "events" if has_events(fleet) else unit_of(fleet)
+        lines += by_class.weak_lines(unit, ", on the average board" * (by_class.models > 1))
     if fleet.own.unknown_below and any(score.accuracy >= 0 for score in scores):
         lines.append('"held-out" is the accuracy that on_round reports, before fleet.unknown_below rejects any answer')
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         who = _boards(scores, lambda score: text in score.notes)  # noqa: B023 (called at once)
         lines.append(f"warning: {who}: {text}" if text.startswith(NO_RESULT) else f"{who}: {text}")
     return lines
+
+
+def class_scores(fleet: Fleet, scores: Sequence[Score]) -> ClassScores:
+    """Count by class what the scored boards of a classifying fleet found."""
+    pairs = [score.confusion.events if has_events(fleet) else score.confusion.windows for score in scores]
+    return ClassScores.of(sum(pairs, Counter[tuple[int, int]]()), fleet.own.classes, sum(map(bool, pairs)))
 
 
 def _boards(scores: Sequence[Score], is_meant: Callable[[Score], bool]) -> str:
@@ -148,23 +158,24 @@ def _constant_warning(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     if fleet.learner.learns_normal or has_events(fleet):
         return
     unit = unit_of(fleet)
-    affected = [score for score in scores if not score.lacks_result and is_like_constant(score)]
-    if blind := [score for score in affected if not tells_classes_apart(score)]:
+    scored = [(score, class_scores(fleet, [score])) for score in scores if not score.lacks_result]
+    affected = [(score, own) for score, own in scored if len(own.counts) > 1 and not own.beats_constant]
+    if blind := [(score, own) for score, own in affected if not own.tells_classes_apart]:
         fix = f"check that the {unit} tell the classes apart, teach more of each class, and test on more {unit}"
         yield f"warning: {_beside_constant(scores, blind)}; {fix}"
-    if others := [score for score in affected if tells_classes_apart(score)]:
-        balanced = fmean(map(balanced_accuracy, others))
+    if others := [(score, own) for score, own in affected if own.tells_classes_apart]:
+        balanced = fmean(own.balanced for _, own in others)
         yield (
             f"note: {_beside_constant(scores, others)}; but the answers do tell the classes apart, "
             f"and {balanced:.1%} are right if each class counts equally"
         )
 
 
-def _beside_constant(scores: Sequence[Score], affected: Sequence[Score]) -> str:
-    who = _boards(scores, lambda score: any(score is one for one in affected))
-    windows = sum(score.windows for score in affected)
-    right = share_text(sum(score.right for score in affected), windows)
-    constant = share_text(sum(map(count_commonest, affected)), windows)
+def _beside_constant(scores: Sequence[Score], affected: Sequence[tuple[Score, ClassScores]]) -> str:
+    who = _boards(scores, lambda score: any(score is one for one, _ in affected))
+    windows = sum(score.windows for score, _ in affected)
+    right = share_text(sum(score.right for score, _ in affected), windows)
+    constant = share_text(sum(max(one.tested for one in own.counts) for _, own in affected), windows)
     return (
         f"{who} got {right} right, which is not clearly above the constant answer of the commonest class ({constant})"
     )

@@ -153,10 +153,10 @@ def column_notes(dropped: Mapping[str, str], doubted: Sequence[Series]) -> list[
 
 def class_levels(values: NDArray[np.float32], y: NDArray[np.uint8]) -> int:
     """Count the distinct values of a column that is constant within each class. Return 0 for any other column."""
-    held, numbers = np.unique(values, return_inverse=True)
-    classes = np.unique(y)
+    classes, held = np.flatnonzero(np.bincount(y)), np.unique(values)
     if len(values) < max(ROWS_MIN, 2 * len(classes)) or len(held) > 2 * len(classes):
         return 0
+    numbers = np.searchsorted(held, values)
     counts = np.array([np.bincount(numbers[y == label], minlength=len(held)) for label in classes])
     is_constant = (counts.max(axis=1) >= _COPY_SHARE * counts.sum(axis=1)).all()
     return len(set(counts.argmax(axis=1))) if is_constant else 0

@@ -1,0 +1,36 @@
+"""Find out which classes the nodes' last weights recognize. Nodes report only how many of their answers were right."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import numpy as np
+
+from gossamer._results.classes import ClassScores
+from gossamer.job import Job
+from gossamer.spec.nn import F32
+from gossamer.spec.robust import liars
+from gossamer.spec.settings import Settings
+
+_NODES_MAX: Final = 16
+_PRODUCTS_MAX: Final = 200_000_000  # NumPy needs about half a second for so many.
+
+
+def class_scores(job: Job, weights: F32 | None) -> ClassScores | None:
+    """Score weights [P, N] on the common test samples: those of all honest nodes, or of some if that takes long."""
+    from gossamer.models import Inference
+
+    model = job.experiment.network
+    honest = np.flatnonzero(~liars(Settings.from_words(job.config)))
+    if weights is None or not (model.objective.has_classes and len(honest)):
+        return None
+    inference = Inference(job)
+    x, y = inference.test
+    outputs = (model.shapes[block.layer + 1].numbers for block in model.blocks)
+    products = len(y) * sum(
+        block.taps * block.inputs * count for block, count in zip(model.blocks, outputs, strict=True)
+    )
+    count = int(np.clip(_PRODUCTS_MAX // max(1, products), 1, min(_NODES_MAX, len(honest))))
+    guesses = inference.predict(x, weights[:, honest[np.arange(count) * len(honest) // count]])
+    names = job.interface().classes or tuple(map(str, range(model.classes)))
+    return ClassScores.of_answers(y.tolist() * count, guesses.ravel().tolist(), names, count)

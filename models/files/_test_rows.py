@@ -1,0 +1,87 @@
+"""Choose the rows to test on, for new projects, traces and experiments alike."""
+
+from __future__ import annotations
+
+import math
+from enum import Enum, auto
+from fractions import Fraction
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+_ROWS_MIN: Final = 50
+_PAIRS_MAX: Final = 2000
+_ALIKE: Final = 0.25  # Neighbours are alike if their squared distance is below this fraction of the usual one.
+_FAIR: Final = 0.25  # The end of a log may hold this much more or less of a class than its share, and one row.
+
+
+class Order(Enum):
+    """What is known about the order of rows. Neighbours in time are too alike to be split."""
+
+    TIME = auto()
+    UNKNOWN = auto()
+    NONE = auto()  # They are independent, but may be sorted by a feature.
+
+
+def has_alike_neighbours(x: NDArray[Any], kinds: NDArray[np.int64]) -> bool:
+    """Tell whether a row is much closer to the next one than to the other rows of its kind.
+
+    `kinds` tell classes and files apart, so that a table which is merely sorted by them does not count.
+    """
+    pairs = np.flatnonzero(kinds[1:] == kinds[:-1])
+    if len(pairs) < _ROWS_MIN:
+        return False
+    rows = pairs[:: max(1, len(pairs) // _PAIRS_MAX)]
+    rows = rows[np.argsort(kinds[rows], kind="stable")]
+    others = np.concatenate(
+        [np.roll(own, len(own) // 3) for own in np.split(rows, np.flatnonzero(np.diff(kinds[rows])) + 1)]
+    )
+    values = x[rows].astype(np.float64)
+    spread = values.std(axis=0)
+    spread[spread == 0] = 1
+    near, far = (np.median(np.square((x[at] - values) / spread).sum(axis=1)) for at in (rows + 1, others))
+    return bool(near < _ALIKE * far)
+
+
+def choose_tests(
+    labels: NDArray[Any],
+    groups: NDArray[Any],
+    order: Order,
+    fraction: float = 0.2,
+    is_reversed: NDArray[np.bool_] | bool = False,
+) -> tuple[NDArray[np.bool_], str]:
+    """Mark a `fraction` of each group's rows, and describe them. In rows that are `is_reversed`, time runs backwards.
+
+    A log gives its end if each class has its share of that. Otherwise each class gives its own end.
+    """
+    share = Fraction(str(fraction))
+    is_test = np.zeros(len(labels), np.bool_)
+    is_by_class = order is not Order.TIME
+    for group in places_of(groups):
+        rows = group[::-1] if np.broadcast_to(is_reversed, len(labels))[group[0]] else group
+        classes = [rows[own] for own in places_of(labels[rows])]
+        if order is Order.NONE:
+            is_test[np.concatenate(classes)[round(1 / share) - 1 :: round(1 / share)]] = True
+            continue
+        ends = np.concatenate([own[len(own) - math.floor(share * len(own)) :] for own in classes])
+        if order is Order.TIME:
+            is_test[rows[-max(1, math.floor(share * len(rows))) :]] = True
+            if not len(ends) or all(_is_fair(int(is_test[own].sum()), fraction * len(own)) for own in classes):
+                continue
+            is_test[rows], is_by_class = False, True
+        is_test[ends] = True
+    if not is_test.any() and groups.any():  # Each group is too short to give a share.
+        return choose_tests(labels, np.zeros_like(groups), order, fraction, is_reversed)
+    which = "an evenly spread" if order is Order.NONE else "the newest" if np.any(is_reversed) else "the last"
+    return is_test, f"{which} {fraction * 100:g} %{' of each class' * is_by_class}"
+
+
+def _is_fair(found: int, expected: float) -> bool:
+    return abs(found - expected) <= _FAIR * expected + 1 and (found > 0 or expected < 1)
+
+
+def places_of(values: NDArray[Any]) -> list[NDArray[np.intp]]:
+    """Return the places of each distinct value, in order."""
+    order = np.argsort(values, kind="stable")
+    return np.split(order, np.flatnonzero(np.diff(values[order])) + 1) if len(order) else []
