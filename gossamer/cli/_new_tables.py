@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import textwrap
 from pathlib import Path
-from statistics import fmean
 from typing import Any, Final
 
 from gossamer._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
@@ -120,7 +119,7 @@ def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder:
     import joblib
 
     lead = scores.balanced - boards.balanced
-    one_row = fmean(1 / one.tested for one in scores.counts) / len(scores.counts)
+    one_row = 1 / (min(one.tested for one in scores.counts) * len(scores.counts))
     if not _has_learned(scores) or lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS * one_row):
         return
     joblib.dump(forest, folder / _FOREST_FILE, compress=True)

@@ -79,7 +79,7 @@ def marks(cells: Iterable[str], at_first_proof: bool = False) -> tuple[dict[Mark
     either = None
     for cell in cells:
         cell = cell.strip()
-        if all(cell.count(mark) <= (mark in proven) for mark in ".,"):
+        if cell.count(".") <= ("." in proven) and cell.count(",") <= ("," in proven):
             continue  # It can prove nothing new.
         if _EITHER.fullmatch(cell):
             either = either or cell

@@ -18,6 +18,7 @@ from gossamer._new.signals.splitting import hold_out_events
 from gossamer._new.signals.traces import as_trace, held_out_events
 from gossamer._new.signals.writing import write_fleet_file
 from gossamer._new.tables import write_weights
+from gossamer._results.classes import ClassScores
 from gossamer.cli import main
 from gossamer.cli._new_signals import _choose_network, _false_alarms, _repeats
 from gossamer.errors import ExperimentError
@@ -185,7 +186,8 @@ def test_the_preview_warns_of_false_alarms(
     alarms: int, everyday: tuple[int, float] | None, is_doubted: bool, rate: str
 ) -> None:
     own = Score(alarms=everyday[0], quiet_h=everyday[1]) if everyday else None
-    said = " ".join(_false_alarms(Preview(9, 1, 1, 0.5, Score(alarms=alarms, quiet_h=0.5), own)))
+    none = ClassScores(())
+    said = " ".join(_false_alarms(Preview(9, 1, 1, 0.5, Score(alarms=alarms, quiet_h=0.5), own, none, none)))
     assert ("rest.csv" in said) == is_doubted and ("warning" in said) == bool(rate) and rate in said
 
 

@@ -167,7 +167,7 @@ def test_a_trial_names_the_boards_that_gain_nothing_over_the_constant_answer():
     # Answering `y` to 90 of 100 rows by chance gives a balanced accuracy of up to 56.2 %, and to 91 one of 55.9 %.
     constant = Counter({(0, 0): 8, (1, 0): 2})
     scores += [score(80, 20, 29), Score(told=1, windows=10, right=8, confusion=Confusion(windows=constant))]
-    warning, note = score_notes(load_fleet("fleet.toml"), scores)
+    warning, note, *_ = score_notes(load_fleet("fleet.toml"), scores)
     assert mentions(warning, "warning: boards 6, 7 got 33.6%", "constant answer", "80.0%")
     assert mentions(note, "note: boards 1, 2 got 58.0%", "constant answer", "80.0%", "73.8%")  # Of 91.25 and 56.25.
 

@@ -131,6 +131,61 @@ def test_rows_get_their_classes_in_any_layout_and_the_note_offers_the_others(see
     assert experiment_on("in/**/*.csv", label=option).class_names == PERSONS
 
 
+UNRELATED = {
+    "meta/device.csv": '"property","value"\nversion,1.1.12\nbuild,10112\nbrand,Pixel\n',
+    "meta/time.csv": "event,experiment time,system time\nSTART,0,1700000000\nPAUSE,32,1700000032\n",
+    "Metadata.csv": "version,device name,recording time\n3,Pixel,2027-01-02\n",
+    "Annotation.csv": "",
+    "Tags.csv": "\ufefftime,text\r\n",
+    "subjects.csv": "code,weight,height,age\n1,70,180,30\n2,60,170,25\n",
+    "files.csv": "file,remark\n" + "".join(f"take_{number}.csv,fine\n" for number in range(300)),
+    "model.h": "const unsigned char model[] = {\n  0x00, 0x00, 0x1c,\n  0x00, 0x54, 0x00,\n};\n",
+    "weights.h": "float w[2][2] = {{1, 2}, {3, 4}};\nfloat b[2] = {0, 1};\n",
+    "summary.xlsx": "PK\3\4",
+    "diary.txt": "Recorded on Monday.\nThe battery was low.\n",
+}
+UNMENTIONED = {
+    "README.txt": "Two classes.\n3 takes each.\n",
+    "settings.json": '{"rate": 100}',
+    "sketch.ino": "void setup() {}\n",
+    ".backup/1.csv": "a,b\n1,2\n3,4\n",
+    "project/fleet.toml": "",
+}
+
+
+def add_unrelated_files(rng):
+    """Put some files into random folders, and return the names of those that deserve a note."""
+    folders = [Path("in"), *sorted(path for path in Path("in").rglob("*") if path.is_dir())]
+    names = rng.choice(sorted(UNRELATED), 4, replace=False).tolist()
+    for name, text in ({name: UNRELATED[name] for name in names} | UNMENTIONED).items():
+        path = folders[rng.integers(len(folders))] / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(text, "utf-8")
+    write(path.parent / "data/board_0.csv", "a,b,label", rng.integers(2, size=(900, 3)))
+    return [Path(name).name for name in names]
+
+
+@pytest.mark.parametrize("seed", range(2 * len(LAYOUTS)))
+def test_unrelated_files_change_no_result(seed):
+    is_signal = seed >= len(LAYOUTS)
+    (write_gestures if is_signal else write_rows)(LAYOUTS[seed % len(LAYOUTS)], seed)
+
+    def result():
+        if (signals := signals_in()) is not None:
+            return [(one.label, one.person, one.readings.tolist()) for one in signals.recordings], signals.notes
+        samples = read_tables([Path("in")], None)
+        return [samples.classes, samples.x.tolist(), samples.y.tolist(), samples.groups.tolist()], samples.notes
+
+    before, _ = result()
+    assert isinstance(before[0][0], str) and (len(before) == 12) == is_signal
+    names = add_unrelated_files(np.random.default_rng(seed))
+    after, notes = result()
+    assert after == before
+    unread = [note for note in notes if "is not read" in note]
+    assert sum(1 + ("more:" in note and int(note.partition(" more:")[0].split()[-1])) for note in unread) == len(names)
+    assert all(any(name in note for name in names) for note in unread)
+
+
 @pytest.mark.parametrize(("per_class", "per_person"), [(4, 30), (1.5, 2), (0, 0.5)])
 def test_names_decide_unless_the_rows_clearly_contradict_them(per_class, per_person):
     write_rows("{person}/{kind}_{take}", 0, per_class, per_person)
@@ -299,9 +354,9 @@ def test_a_plotters_names_become_the_channels():
 def test_a_tenth_of_the_files_may_be_unusable_for_all_reasons_together():
     for name, take in product(["poke", "wave"], range(5)):
         write(f"in/{name}_{take}.csv", "ax,ay,az", gesture(name, take))
-    Path("in/poke_8.csv").touch()
+    Path("in/poke_8.csv").write_text('ax,ay,az\n1,2,3\n"1,2,3\n')
     assert len(signals_in(kind="events").recordings) == 10
-    write("in/poke_9.csv", "ms", 20 * np.arange(60))
+    write("in/poke_9.csv", "ms", 20 * np.arange(600))
     with pytest.raises(RunError, match="poke_9"):
         signals_in(kind="events")
 

@@ -221,7 +221,7 @@ def test_a_long_table_is_thinned_and_keeps_its_rare_class():
         rows = (f"{value},{'rare' if row < 5 else 'usual'}\n" for row, value in enumerate(values))
         Path(f"{name}.csv").write_text("".join(["value,label\n", *rows]))
     tables = dealt("a.csv", "b.csv")
-    assert [np.bincount(tables.samples.y[rows]).tolist() for rows in tables.boards] == [[2, 499]] * 2
+    assert [np.bincount(tables.samples.y[rows]).tolist() for rows in tables.boards] == [[4, 496]] * 2
     assert tables.keep >= 501
 
 

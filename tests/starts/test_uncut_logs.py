@@ -169,14 +169,16 @@ def test_a_file_of_rest_does_not_merge_the_gestures(names, rest):
     assert gestures_in(plan_of("in", f"{rest}.csv")) == {names[0]: 4, names[1]: 5}
 
 
-def test_a_table_with_codes_and_a_single_state_stay_rows():
+def test_tables_with_codes_stay_rows_but_a_single_state_is_refused():
     readings = repeated("poke", 5)
     coded = np.column_stack([readings, np.where(np.abs(readings[:, 0]) > 0.5, 10, 20)])
     write(Path("coded.csv"), lines(coded, "{time},{row}"), f"ms,{HEADER},k")
     write_log("walk", gesture("wave", 0, 900))
     rows = [f"{row},{'hit' if at % 200 == 99 else 'ok'}" for at, row in enumerate(lines(readings, "{time},{row}"))]
     write(Path("rare.csv"), rows, f"ms,{HEADER},label")
-    assert not any(read_signals([Path(f"{name}.csv")], Request(), print) for name in ("coded", "walk", "rare"))
+    assert not any(read_signals([Path(f"{name}.csv")], Request(), print) for name in ("coded", "rare"))
+    with pytest.raises(RunError, match="two classes.*--as rows"):
+        read_signals([Path("walk.csv")], Request(), print)
 
 
 @pytest.mark.parametrize(

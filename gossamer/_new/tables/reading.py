@@ -100,9 +100,11 @@ def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str]
     if guess != label:
         notes.append(f"the classes are taken from column {guess!r}; --label names another")
     if owner and not _has_few_owners(dataset):
-        findings = tables.findings()
-        findings.choices = {**tables.choices, owner: False}
-        data, dataset = tables.read(guess, None, findings)
+        if len(files) > 1 or np.any(dataset.groups):  # Otherwise its only group is the file's.
+            findings = tables.findings()
+            findings.choices = {**tables.choices, owner: False}
+            data, dataset = tables.read(guess, None, findings)
+        data = data.model_copy(update={"group": None})
         notes += roles.column_notes({owner: roles.OWNER}, ())
     elif owner:
         notes.append(f"column {owner!r} {roles.OWNER}, so it chooses the boards; --column +NAME makes it a feature")
