@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import Final, TypeVar
 
 _EVERY_S: Final = 5.0
+_FEW_LINES: Final = 100_000
 _Item = TypeVar("_Item")
 
 
@@ -46,6 +47,12 @@ def report_progress(verb: str, done: int, total: int, unit: str) -> None:
     """Report a line such as "compiled 3 of 200 files", unless the work has only one part."""
     if _printer is not None and total > 1:
         _printer.offer(f"{verb} {done:,} of {total:,} {unit}")
+
+
+def report_lines(done: int, total: int) -> None:
+    """Report how much of a file has been read, if that takes more than a moment."""
+    if total > _FEW_LINES:
+        report_progress("read", done, total, "lines")
 
 
 def with_progress(items: Sequence[_Item], verb: str, unit: str) -> Iterator[_Item]:

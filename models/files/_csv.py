@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.progress import report_progress
+from gossamer._util.progress import report_lines
 from gossamer._util.text import counted, from_cell
 from gossamer.experiment import HEADERS_CORRECTED, LOGS_CORRECTED, READING, DataSection
 from gossamer.models.files._bytes import open_unpacked
@@ -74,7 +74,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         rows = _whole_rows(sheet, capture is not None, findings, where)
         while batch := list(islice(rows, _BATCH_CELLS // len(sheet.names) + 1)):
             table.extend(*zip(*batch, strict=True))
-            report_progress("read", batch[-1][0] // 1000, lines // 1000, "thousand lines")
+            report_lines(batch[-1][0], lines)
         table.settle_faults(where)
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')

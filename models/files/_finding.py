@@ -15,6 +15,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import WORKBOOK_FIX, WORKBOOKS, is_table_name
 from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._csv import first_cells
+from gossamer.models.files._meaning.evidence import READINGS_MIN
 from gossamer.models.files._meaning.layouts import PROSE_NAME
 from gossamer.models.files._sheet import LOOKED_AT, is_numeric
 
@@ -31,7 +32,7 @@ _TABLE, _TEXT, _ARRAYS, _SOURCE, _WORKBOOK = _KINDS = (
 )
 _SENSOR: Final = re.compile(
     r"(?i)(?<![a-z])(?:linear ?|total|watch)?(?:acc|accel|acceler(?:ation|ometer)|gyro?|gyroscope|mag|magnetometer"
-    r"|gravity|orientation|barometer|compass)(?:uncalibrated)?(?![a-z])"
+    r"|gravity|orientation|barometer|compass|location|microphone)(?:uncalibrated)?(?![a-z])"
 )
 
 
@@ -123,7 +124,8 @@ def _without_data(kinds: dict[Path, str]) -> Iterator[tuple[Path, str]]:
     total, usual, _, _ = max(tables, key=lambda table: table[0], default=(0, {}, 0, []))
     for weight, columns, rows, files in tables:
         is_other = 2 * len(columns.items() & usual.items()) <= len(columns) and [*columns.values()] != [*usual.values()]
-        if is_other and rows < LOOKED_AT and weight <= _METADATA_SHARE * total:
+        are_recordings = all(columns.values()) and rows >= READINGS_MIN and len(files) > 1
+        if is_other and not are_recordings and rows < LOOKED_AT and weight <= _METADATA_SHARE * total:
             yield from ((file, "it is short and has other columns than the data, as metadata do") for file in files)
 
 

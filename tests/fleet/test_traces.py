@@ -165,7 +165,7 @@ def test_recordings_by_class_are_taught_or_tested_but_never_both(name: str, tmp_
     [
         (["idle/0.csv", "wave/0.csv"], r"its folders \(idle, wave\) are not classes"),
         (["knock/0.csv", "nothing/0.csv"], "has only one recording of 'nothing'"),
-        (["Accelerometer.csv", "Metadata.csv"], "with a file per sensor; .*fleet.traces.files"),
+        (["Accelerometer.csv", "Location.csv"], "several sensors.*; .*fleet.traces.files"),
     ],
 )
 def test_folders_that_cannot_be_played(names: list[str], says: str, tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from gossamer._new.signals import Request, read_signals, reading
 from gossamer._new.tables import read_tables
-from gossamer._util import memory
+from gossamer._util import memory, progress
 from gossamer._util.progress import showing_progress
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
@@ -110,12 +110,18 @@ def test_importing_refuses_a_phones_sensors(capsys):
     assert mentions(capsys.readouterr().err, "several sensors", "fleet.traces.files")
 
 
-@pytest.mark.parametrize(("rows", "header"), [(60, "ms,left,right,up"), (200, "ms,lux")], ids=["renamed", "long"])
-def test_a_file_that_may_be_data_is_reported_and_no_reason_for_rows(rows, header, capsys):
+@pytest.mark.parametrize(
+    ("rows", "header", "takes"),
+    [(60, "ms,left,right,up", 1), (200, "ms,lux", 1), (12, "ms,lux", 2)],
+    ids=["renamed", "long", "several"],
+)
+def test_a_file_that_may_be_data_is_reported_and_no_reason_for_rows(rows, header, takes, capsys):
     for take in range(8):
         record(f"in/poke_{take}.csv", "poke", 900)
-    write(Path("in/wave.csv"), lines(gesture("wave", 0, rows)[:, : header.count(",")], "{time},{row}"), header)
-    assert mentions(said_by_new(capsys, "in"), "wave.csv", "channels", "--as rows")
+    for take in range(takes):
+        readings = gesture("wave", take, rows)[:, : header.count(",")]
+        write(Path(f"in/wave_{take}.csv"), lines(readings, "{time},{row}"), header)
+    assert mentions(said_by_new(capsys, "in"), "wave_0.csv", "channels", "--as rows")
 
 
 def test_a_large_share_of_the_numbers_is_no_metadata(capsys):
@@ -211,12 +217,13 @@ def test_the_start_of_a_file_has_whole_lines(encoding):
 def test_a_table_is_parsed_once_with_progress(monkeypatch, capsys):
     rows = (f"{row * 7 % 11}.5,esp,{'xy'[row % 2]}" for row in range(3000))
     write(Path("t.csv"), rows, "a,device,label")
+    monkeypatch.setattr(progress, "_FEW_LINES", 3000)
     tables, original = [], _csv._Table
     monkeypatch.setattr(_csv, "_Table", lambda *arguments: tables.append(1) or original(*arguments))
     with showing_progress(every_s=0):
         samples = read_tables([Path("t.csv")], None)
     assert samples.x[:, 0].tolist() == [row * 7 % 11 + 0.5 for row in range(3000)] and not samples.groups.any()
-    assert len(tables) == 1 and "read 3 of 3 thousand lines" in capsys.readouterr().err
+    assert len(tables) == 1 and "read 3,001 of 3,001 lines" in capsys.readouterr().err
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._new.signals.recordings import CHANNELS_MAX, REST, NotRecordingsError, Piece, Signals
-from gossamer._util.progress import report_progress
+from gossamer._util.progress import report_lines
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.models.files import (
@@ -173,7 +173,7 @@ def read_columns(path: Path, findings: Findings, most_bytes: int | None = None) 
             texts[name].append(np.char.strip(np.array(column)))
             if name in numeric:
                 values[name].append(_numbers(column, mark))
-        report_progress("read", block.lines[-1] // 1000, total // 1000, "thousand lines")
+        report_lines(block.lines[-1], total)
     if not lines:
         raise RunError("has no readings", findings.where, "remove it")
     steps = np.diff(np.concatenate(lines))
