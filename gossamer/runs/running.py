@@ -89,7 +89,7 @@ def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
     try:
         return _run(request, watcher)
     except MemoryError as error:
-        mend = "use fewer nodes, a smaller model, or smaller arrays in the rules"
+        mend = "use fewer nodes or samples, a smaller model, or smaller arrays in the rules"
         raise RunError("this machine has too little memory for the run", str(request.experiment), mend) from error
 
 
