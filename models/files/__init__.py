@@ -34,7 +34,14 @@ from gossamer.models.files._dates import (
     unix_time,
 )
 from gossamer.models.files._edge_impulse import read_export
-from gossamer.models.files._finding import files_below, find_data, in_order, refuse_sensors, split_name
+from gossamer.models.files._finding import (
+    files_below,
+    find_data,
+    in_order,
+    refuse_sensors,
+    split_name,
+    without_projects,
+)
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._layout import with_file_groups, with_newest_held_out

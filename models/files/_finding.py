@@ -21,6 +21,7 @@ from gossamer.models.files._sheet import LOOKED_AT, is_numeric
 
 _SOURCES: Final = (".h", ".hpp", ".c", ".cc", ".cpp")
 _START_BYTES: Final = 1 << 16
+_RECORDING_ROWS: Final = 50  # A single file with so many rows of mere numbers may be a recording.
 _METADATA_SHARE: Final = 0.2  # A table with more numbers than this share of the data's is no mere metadata.
 # The kinds of files in the order of preference, each as the reason for passing it over.
 _TABLE, _TEXT, _ARRAYS, _SOURCE, _WORKBOOK = _KINDS = (
@@ -32,8 +33,9 @@ _TABLE, _TEXT, _ARRAYS, _SOURCE, _WORKBOOK = _KINDS = (
 )
 _SENSOR: Final = re.compile(
     r"(?i)(?<![a-z])(?:linear ?|total|watch)?(?:acc|accel|acceler(?:ation|ometer)|gyro?|gyroscope|mag|magnetometer"
-    r"|gravity|orientation|barometer|compass|location|microphone)(?:uncalibrated)?(?![a-z])"
+    r"|magnetic|gravity|orientation|barometer|compass|location|microphone|wristmotion)(?:uncalibrated)?(?![a-z])"
 )
+_SURELY_SENSOR: Final = re.compile("meter|gyroscope|linear")  # The other words may also name classes or persons.
 
 
 def split_name(path: PurePath) -> tuple[str, str]:
@@ -51,27 +53,34 @@ def in_order(paths: Iterable[Path]) -> list[Path]:
     return sorted((path for path in paths if not path.name.startswith((".", "__"))), key=key)
 
 
+def without_projects(paths: Sequence[Path]) -> Sequence[Path]:
+    """Leave out the folders of fleets, which hold copies of their data, unless there is nothing else."""
+    return [path for path in paths if not (path / "fleet.toml").is_file()] or paths
+
+
 def files_below(folder: Path, depth: int) -> list[Path]:
-    """Return the files of so many levels of folders, without the projects that were made there. Raises OSError."""
-    entries = in_order(folder.iterdir()) if depth else []
-    entries = [entry for entry in entries if not (entry / "fleet.toml").is_file()] or entries
+    """Return the files of so many levels of folders. Raises OSError."""
+    entries = without_projects(in_order(folder.iterdir())) if depth else []
     found = (files_below(entry, depth - 1) if entry.is_dir() else [entry] for entry in entries)
     return [file for files in found for file in files if file.is_file()]
 
 
-def find_data(files: Iterable[Path], notes: list[tuple[Path, str]], is_data: Callable[[Path], object]) -> list[Path]:
+def find_data(
+    files: Iterable[Path], notes: list[tuple[Path, str]], is_data: Callable[[Path], object], are_named: bool = False
+) -> list[Path]:
     """Choose a folder's tables, or else its text files, or else its C arrays. Raises RunError, OSError.
 
     `notes` gets the reason for each file that is passed over. Those for which `is_data` holds are taken on trust.
+    Files that the user has named, perhaps with a wildcard, can be tables whatever their extension.
     """
-    kinds = {file: kind for file in files if (kind := _kind(file, is_data))}
+    kinds = {file: kind for file in files if (kind := _kind(file, is_data, are_named))}
     unread = {file: why for file, why in _without_data(kinds) if not is_data(file)}
     best = min((kind for file, kind in kinds.items() if file not in unread), key=_KINDS.index, default=_SOURCE)
     if best == _WORKBOOK:
         raise RunError("is a workbook", str(next(file for file in kinds if kinds[file] == best)), WORKBOOK_FIX)
     for file, kind in kinds.items():
         copy = file.with_name(f"{split_name(file)[0]}.csv")
-        if kind != best or (copy != file and copy in kinds and copy not in unread):
+        if kind != best or (not are_named and copy != file and copy in kinds and copy not in unread):
             unread.setdefault(file, kind)
     if not (found := [file for file in kinds if file not in unread]):
         return list(kinds)[:1]  # Its reader says what is wrong with it.
@@ -88,13 +97,13 @@ def _start(file: Path) -> bytes | None:
         return None
 
 
-def _kind(file: Path, is_data: Callable[[Path], object]) -> str | None:
+def _kind(file: Path, is_data: Callable[[Path], object], is_named: bool) -> str | None:
     suffix = split_name(file)[1]
     if suffix == ".json":  # Only Edge Impulse's recordings count.
         return _TABLE if re.search(rb'"payload"|"interval_ms"|\A\Z', (_start(file) or b"")[:4096]) else None
     if suffix in _SOURCES:
         return _ARRAYS if re.search(rb"\]\s*\[.*\][\w\s]*=", _start(file) or b"") else _SOURCE
-    if suffix == ".cbor" or is_table_name(file.name):
+    if suffix == ".cbor" or is_table_name(file.name) or (is_named and suffix not in WORKBOOKS):
         return _TABLE
     if is_table_name(file.name, may_be_vague=True) and (is_data(file) or not PROSE_NAME.search(file.name)):
         return _TEXT
@@ -121,10 +130,11 @@ def _without_data(kinds: dict[Path, str]) -> Iterator[tuple[Path, str]]:
         elif columns:
             weight = sum(map(os.path.getsize, files)) * sum(columns.values()) / len(columns)
             tables.append((weight, columns, max(map(len, head.values())), files))
-    total, usual, _, _ = max(tables, key=lambda table: table[0], default=(0, {}, 0, []))
+    total, usual, _, data = max(tables, key=lambda table: table[0], default=(0, {}, 0, []))
     for weight, columns, rows, files in tables:
-        is_other = 2 * len(columns.items() & usual.items()) <= len(columns) and [*columns.values()] != [*usual.values()]
-        are_recordings = all(columns.values()) and rows >= READINGS_MIN and len(files) > 1
+        is_renamed = [*columns.values()] == [*usual.values()] and kinds[files[0]] == kinds[data[0]]
+        is_other = 2 * len(columns.items() & usual.items()) <= len(columns) and not is_renamed
+        are_recordings = all(columns.values()) and rows >= (READINGS_MIN if len(files) > 1 else _RECORDING_ROWS)
         if is_other and not are_recordings and rows < LOOKED_AT and weight <= _METADATA_SHARE * total:
             yield from ((file, "it is short and has other columns than the data, as metadata do") for file in files)
 
@@ -137,7 +147,8 @@ def refuse_sensors(files: Sequence[PurePath], option: str | None = None) -> None
         if words := _SENSOR.findall("/".join(file.parts[common:])):
             sensors[words[-1].casefold()].append((words[-1], file))
     first = min(sensors, key=lambda word: (not word.startswith("acc"), word), default="")
-    if len(sensors) > 1 and any("acc" in word or "gyr" in word for word in sensors):
+    are_all_motion = sum(map(len, sensors.values())) == len(files) and first.startswith("acc")
+    if len(sensors) > 1 and (are_all_motion or any(map(_SURELY_SENSOR.search, sensors))):
         word, file = sensors[first][0]
         parts = zip(*(own.parts for _, own in sensors[first]), strict=False)
         pattern = [own[0] if len(set(own)) == 1 else f"*{word}*" if word in own[0] else "*" for own in parts]

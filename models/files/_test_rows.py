@@ -73,6 +73,11 @@ def choose_tests(
         is_test[ends] = True
     if not is_test.any() and groups.any():  # Each group is too short to give a share.
         return choose_tests(labels, np.zeros_like(groups), order, fraction, is_reversed)
+    if order is not Order.UNKNOWN and len(classes := places_of(labels)) > 1:
+        for own in classes:  # A rare class may have too few rows in each group, but enough in all.
+            if not _is_fair(found := int(is_test[own].sum()), fraction * len(own)) and found < fraction * len(own):
+                others = own[~is_test[own]][:: 1 if np.all(is_reversed) else -1]
+                is_test[others[: math.floor(share * len(own)) - found]], is_by_class = True, True
     which = "an evenly spread" if order is Order.NONE else "the newest" if np.any(is_reversed) else "the last"
     return is_test, f"{which} {fraction * 100:g} %{' of each class' * is_by_class}"
 

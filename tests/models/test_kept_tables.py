@@ -194,7 +194,7 @@ def test_a_log_is_tested_on_its_newest_rows(tmp_path):
 def test_each_group_of_a_log_gives_its_last_rows(tmp_path):
     text = table("{board},{noise},{label},hall", header="a,b,label,room\n") + table("1,{noise},{label},lab", header="")
     found, _ = dealt(tmp_path, {"t.csv": text}, partition="groups", group="room", hold_out="last", test_fraction=0.1)
-    assert sorted(found.test.tolist()) == [18, 19, 38, 39]
+    assert sorted(found.test.tolist()) == [18, 19, 37, 38, 39]  # Only row 37 is of class 0.
 
 
 def test_arrays_in_a_c_header(tmp_path):

@@ -50,6 +50,8 @@ def said_by_new(capsys, *arguments):
         ("in/{kind}/{sensor}.csv", ("Gyroscope", "Accelerometer"), "in/*/Accelerometer.csv"),
         ("in/{kind}/{sensor}.csv", ("Accelerometer", "AccelerometerUncalibrated"), "in/*/Accelerometer.csv"),
         ("in/{kind}/{sensor}.csv", ("Linear Acceleration", "Gyroscope"), "in/*/Gyroscope.csv"),
+        ("in/{kind}/{sensor}.csv", ("Gravity", "Magnetometer"), "in/*/Gravity.csv"),
+        ("in/{kind}/{sensor}.csv", ("Acceleration", "Magnetic"), "in/*/Acceleration.csv"),
         ("in/{kind}_{sensor}.csv", ("acc", "gyro"), "in/*acc*"),
         ("in/{sensor}/{kind}.csv", ("accel", "mag"), "in/accel/*"),
     ],
@@ -64,11 +66,14 @@ def test_sensors_are_never_persons_or_classes_and_the_advice_works(layout, senso
     assert [one.label.partition("_")[0] for one in signals_in(pattern).recordings] == ["poke", "wave"]
 
 
-@pytest.mark.parametrize("names", [("acceleration", "braking"), ("gravity", "compass"), ("a_acc_gyro", "b_acc_gyro")])
+@pytest.mark.parametrize(
+    "names",
+    [("accelerometer", "braking"), ("gravity", "compass"), ("a_acc_gyro", "b_acc_gyro"), ("accel", "gyro", "brake")],
+)
 def test_one_sensor_may_be_named(names):
-    for name, kind in zip(names, ["poke", "wave"], strict=True):
+    for name, kind in zip(names, ["poke", "wave", "lift"], strict=False):
         record(f"gyro/{name}.csv", kind)
-    assert len(signals_in("gyro").recordings) == 2
+    assert len(signals_in("gyro").recordings) == len(names)
 
 
 def test_traces_skip_the_same_files_and_name_their_option():
@@ -112,7 +117,7 @@ def test_importing_refuses_a_phones_sensors(capsys):
 
 @pytest.mark.parametrize(
     ("rows", "header", "takes"),
-    [(60, "ms,left,right,up", 1), (200, "ms,lux", 1), (12, "ms,lux", 2)],
+    [(30, "ms,left,right,up", 1), (50, "ms,lux", 1), (12, "ms,lux", 2)],
     ids=["renamed", "long", "several"],
 )
 def test_a_file_that_may_be_data_is_reported_and_no_reason_for_rows(rows, header, takes, capsys):
@@ -125,8 +130,8 @@ def test_a_file_that_may_be_data_is_reported_and_no_reason_for_rows(rows, header
 
 
 def test_a_large_share_of_the_numbers_is_no_metadata(capsys):
-    record("in/poke.csv", "poke", 190)
-    write(Path("in/wave.csv"), lines(gesture("wave", 0, 100)[:, :2]), "u,v")
+    record("in/poke.csv", "poke", 90)
+    write(Path("in/wave.csv"), lines(gesture("wave", 0, 49)[:, :2]), "u,v")
     assert mentions(said_by_new(capsys, "in"), "wave.csv", "channels")
 
 
@@ -139,6 +144,34 @@ def test_an_unreadable_recording_is_reported_and_a_table_goes_to_its_reader(caps
     write(Path("x_0.csv"), lines(gesture("wave", 0, 300)))
     write(Path("y_0.csv"), ["0", "1"] * 150, "label")
     assert signals_in("wide.csv") is None and signals_in("x_0.csv") is None
+
+
+def test_a_wildcard_of_the_shell_gives_what_its_folder_does():
+    Path("in/meta").mkdir(parents=True)
+    Path("in/mine").mkdir()
+    others = {"README.md": "# Rows\nOf two boards.\n", "model.h": "int m[] = {1};", "book.xlsx": "PK", "empty.csv": ""}
+    others |= {"meta/device.csv": "property,value\nbuild,1\n", "mine/fleet.toml": "", "mine/0.csv": table()}
+    for name, text in {"a.csv": table(board=0), "b.csv": table(board=1), **others}.items():
+        Path("in", name).write_text(text)
+    whole, named = (read_tables(paths, None) for paths in ([Path("in")], sorted(Path("in").iterdir())))
+    assert named.x.tolist() == whole.x.tolist() and named.groups.tolist() == [0] * 20 + [1] * 20
+    for name in "a.txt", "a.out":
+        Path(name).write_text(table(board=2))
+    Path("a.csv").write_text(table())
+    assert len(read_tables([Path("a.csv"), Path("a.txt"), Path("a.out")], None).y) == 60
+
+
+def test_a_table_of_persons_does_not_displace_captures():
+    for kind in "poke", "wave":
+        record(f"in/{kind}.txt", kind)
+    write(Path("in/subjects.csv"), ["1,20,160,60", "2,31,175,80"], "subject,age,height,weight")
+    assert len(signals_in().recordings) == 2
+
+
+def test_slow_tables_of_motion_need_not_read_as_recordings():
+    for name, header in ("a", HEADER), ("b", "ax,ay,k"):
+        write(Path(f"in/{name}.csv"), lines(gesture("wave", 0, 300), "{time},{row}", step=1000), f"ms,{header}")
+    assert signals_in() is None
 
 
 def test_arrays_count_only_without_tables_and_other_sources_never():

@@ -100,6 +100,14 @@ def test_the_end_of_a_log_must_have_about_its_share_of_a_class(late, is_end):
     assert is_test[320:].all() == is_end != ("each class" in which) and is_test.sum() == 80
 
 
+@pytest.mark.parametrize(("order", "is_reversed"), [(Order.TIME, False), (Order.TIME, True), (Order.NONE, False)])
+def test_a_class_that_is_rare_in_every_file_is_tested(order, is_reversed):
+    labels = np.tile([0] * 48 + [1] * 2 + [0] * 2, 10)
+    is_test, _ = choose_tests(labels, np.arange(520) // 52, order, is_reversed=is_reversed)
+    wanted = [48, 49, 100, 101] if is_reversed else [464, 465, 516, 517]
+    assert np.flatnonzero(is_test & (labels == 1)).tolist() == wanted and is_test.sum() == 104
+
+
 def test_a_class_of_five_rows_is_tested_and_a_tiny_log_gives_its_end():
     labels = np.r_[[1] * 5, [0] * 95]
     assert np.flatnonzero(choose_tests(labels, labels * 0, Order.TIME)[0]).tolist() == [4, *range(81, 100)]

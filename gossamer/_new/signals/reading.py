@@ -90,7 +90,8 @@ def _is_recording(file: Path, request: Request) -> bool:
         start = _read_all([file], request, [], _START_BYTES)
     except RunError as error:
         return not isinstance(error, NotRecordingsError) and headers.names_motion(first_cells(file))
-    return _are_signals(start) or (headers.names_motion(start.channels) and not start.recordings[0].rate_hz)
+    is_slow = 0 < (start.recordings[0].rate_hz or 0) < evidence.SLOW_HZ
+    return _are_signals(start) or (headers.names_motion(start.channels) and not is_slow)
 
 
 def _read_whole(files: Sequence[Path], sizes: Mapping[Path, int], request: Request, notes: list[str]) -> Signals:

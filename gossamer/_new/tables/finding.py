@@ -12,7 +12,15 @@ from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.experiment import matching
 from gossamer.fleet import AUDIO, say_once
-from gossamer.models.files import check_size, files_below, find_data, layouts, refuse_sensors, split_name
+from gossamer.models.files import (
+    check_size,
+    files_below,
+    find_data,
+    layouts,
+    refuse_sensors,
+    split_name,
+    without_projects,
+)
 
 _DEPTH_MAX: Final = 4
 _FIX: Final = "name CSV files, or their folder"
@@ -27,7 +35,7 @@ def find_files(given: Sequence[Path], notes: list[str], is_shallow: bool = False
     deeper: list[Path] = []
     sounds: list[Path] = []
     unread: list[tuple[Path, str]] = []
-    for path in given:
+    for path in without_projects(given):
         if path.suffix.lower() == ".zip" and path.is_file():
             raise RunError("is an archive", str(path), "unpack it, and name its folder")
         found = files_below(path, _DEPTH_MAX) if path.is_dir() else matching(Path(), str(path), by_number=True)
@@ -44,6 +52,8 @@ def find_files(given: Sequence[Path], notes: list[str], is_shallow: bool = False
         command = quoted("gossamer", "fleet", "traces", *sources, "-o", "NAME/traces")
         fix = f"run `gossamer new NAME --from words`, list your classes in NAME/words.toml, and run `{command}`"
         raise RunError("is sound, which the starter `words` learns", str(sounds[0]), fix)
+    if len(files) > 1 and not (len(given) == 1 and given[0].is_dir()):
+        files = find_data(files, unread, _is_file_of_labels, are_named=True) or files
     if not files:
         raise RunError("has no tables or recordings", str(given[0]), _FIX)
     refuse_sensors([*files, *deeper])

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 F64 = NDArray[np.float64]
 READINGS_MIN: Final = 12  # Fewer readings are no recording.
-_SLOW_HZ: Final = 8
+SLOW_HZ: Final = 8
 _FAST_HZ: Final = 15  # Between the two rates, the readings decide.
 _REPEATS_MIN: Final = 3  # recordings per class
 _LOG_READINGS_MIN: Final = 128  # per class
@@ -74,7 +74,7 @@ def are_signals(recordings: Sequence[Recording], is_rate_stated: bool, is_motion
     rates = [recording.rate_hz for recording in recordings if recording.rate_hz]
     if sum(len(recording.readings) for recording in recordings) < _LOG_READINGS_MIN * len(activity):
         return False
-    if rates and np.median(rates) < _SLOW_HZ:
+    if rates and np.median(rates) < SLOW_HZ:
         return False
     if rates and np.median(rates) >= _FAST_HZ and (is_rate_stated or is_motion):
         return True
