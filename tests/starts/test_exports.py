@@ -174,6 +174,13 @@ def test_slow_tables_of_motion_need_not_read_as_recordings():
     assert signals_in() is None
 
 
+@pytest.mark.parametrize("names", [HEADER, "a,b,c"])
+def test_the_names_decide_about_files_that_cannot_be_read(names):
+    write(Path("in/a.csv"), [*lines(gesture("wave", 0, 300)), '"1,2,3'], names)
+    with pytest.raises(RunError, match="a.csv") if names == HEADER else ExitStack():
+        assert signals_in() is None
+
+
 def test_arrays_count_only_without_tables_and_other_sources_never():
     Path("in").mkdir()
     for name, text in {
@@ -239,12 +246,12 @@ def test_a_long_recording_is_read_whole(has_clock, read_lengths):
     assert sum(len(one.readings) for one in signals_in().recordings) == 60 * len(kinds) == read_lengths[1]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "cp1252", "utf-16", "utf-16-be"])
 def test_the_start_of_a_file_has_whole_lines(encoding):
     text = "\ufeff" * (encoding == "utf-16-be") + "é,b\n" + "10,20\n" * 100
     Path("t.csv").write_bytes(text.encode(encoding))
     start = "".join(start_of(Path("t.csv"), 101, Findings("")).chunks())
-    assert start == "é,b\n" + "10,20\n" * (16 if encoding == "utf-8" else 7)
+    assert start == "é,b\n" + "10,20\n" * (7 if "16" in encoding else 16)
 
 
 def test_a_table_is_parsed_once_with_progress(monkeypatch, capsys):

@@ -108,6 +108,12 @@ def test_a_class_that_is_rare_in_every_file_is_tested(order, is_reversed):
     assert np.flatnonzero(is_test & (labels == 1)).tolist() == wanted and is_test.sum() == 104
 
 
+def test_a_class_gets_its_share_if_only_one_file_gives_a_row():
+    labels = np.r_[[0] * 45, [1] * 5, np.tile([0] * 46 + [1] * 4, 5)]
+    is_test, _ = choose_tests(labels, np.arange(300) // 50, Order.TIME)
+    assert np.flatnonzero(is_test & (labels == 1)).tolist() == [49, 296, 297, 298, 299]
+
+
 def test_a_class_of_five_rows_is_tested_and_a_tiny_log_gives_its_end():
     labels = np.r_[[1] * 5, [0] * 95]
     assert np.flatnonzero(choose_tests(labels, labels * 0, Order.TIME)[0]).tolist() == [4, *range(81, 100)]
@@ -151,6 +157,10 @@ def scores_of(matrix, models=1):
 def test_a_weak_class_is_described(matrix, lines):
     found = scores_of(matrix).weak_lines("rows")
     assert len(found) == len(lines) and all(part in line for part, line in zip(lines, found, strict=True))
+
+
+def test_halving_the_mistakes_of_the_constant_answer_counts_in_a_tiny_test():
+    assert scores_of([[2, 0], [1, 1]]).beats_constant and not scores_of([[2, 0], [2, 0]]).beats_constant
 
 
 def test_the_weakest_classes_come_first_and_the_rest_are_named():
