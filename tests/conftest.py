@@ -43,6 +43,7 @@ if "PYTEST_XDIST_WORKER" in os.environ:
     os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
 
 # Zig compiles its run-time library into its cache, and would do so again for each test that has a cache of its own.
+os.environ.pop("GITHUB_STEP_SUMMARY", None)  # The commands under test would write into our own job's summary.
 os.environ.setdefault("ZIG_GLOBAL_CACHE_DIR", str(cache_folder().with_name("zig")))
 
 # Typer evaluates the annotations of all commands in each call of `main`, which takes longer than most tests.

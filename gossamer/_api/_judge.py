@@ -40,6 +40,8 @@ def judge(
     min_found: float | None = None,
     max_false_alarms: float | None = None,
     cases: Sequence[str] = (),
+    check_boards: bool = False,
+    accept: Sequence[str] = (),
 ) -> Verdict:
     """Check a run, a run folder, a study or a fleet against thresholds, as the flags of the same names do.
 
@@ -58,6 +60,7 @@ def judge(
         max_lost=max_lost,
         min_found=min_found,
         max_false_alarms=max_false_alarms,
+        **runs.of_boards(check_boards, accept),
     )
     if isinstance(result, StudyResult):
         return runs.judge_study(result.ending, thresholds, [cases] if isinstance(cases, str) else cases)
@@ -67,7 +70,7 @@ def judge(
         return runs.judge_run(_as_run(result), thresholds)
     if not hasattr(result, "scores"):
         raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
-    return runs.judge_fleet(result.fleet, result.scores, thresholds)
+    return runs.judge_fleet(result.fleet, result.scores, thresholds, obstacles=getattr(result, "obstacles", None))
 
 
 def _as_run(run: Run | str | Path) -> Run:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal, get_args
 
 from gossamer._api._given import overrides
+from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import aligned
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet
@@ -39,6 +40,8 @@ class FleetResult:
     """The fleet file as it was read."""
     traces: list[str] = field(repr=False)
     """The name of each board's trace."""
+    obstacles: Sequence[Obstacle] | None = field(default=None, repr=False)
+    """The findings behind `gossamer.judge(check_boards=True)`; not a supported interface."""
 
     def __str__(self) -> str:
         table = aligned(score_rows(self.fleet, self.traces, self.scores))
@@ -88,7 +91,9 @@ def try_fleet(
         say(f"warning: {warning}")
     say(f"report: {write_trial_report(tried)}")
     figures = fleet_figures(tried.fleet, tried.scores)
-    return FleetResult(tried.folder, **figures, scores=tried.scores, fleet=tried.fleet, traces=tried.traces)
+    return FleetResult(
+        tried.folder, **figures, scores=tried.scores, fleet=tried.fleet, traces=tried.traces, obstacles=tried.obstacles
+    )
 
 
 def try_request(

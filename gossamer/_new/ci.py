@@ -40,7 +40,7 @@ _JOB: Final = """
         if: ${{{{ !cancelled() }}}}
         with:
           name: {name}
-          path: "{kept}"
+          path: runs
 """
 _WITH_PYTHON: Final = f"""\
     steps:
@@ -58,31 +58,25 @@ _CHIP: Final = """\
       # `pytest --gossamer-fleet-on chip` runs your tests there too, if they are short enough for an emulator.
       - run: gossamer fleet try {file} --on chip --seconds 120 --junit runs/chip.xml"""
 _PYTEST: Final = "      - run: pytest --junitxml runs/tests.xml"
-_TRY: Final = "      - run: gossamer fleet try {file} {thresholds} --junit runs/scores.xml"
-_NETWORK: Final = "--set experiment.rounds=8 --set experiment.pace=free --set link.loss=0.1 --set link.delay_ms=5"
+_TRY: Final = "      - run: gossamer fleet try {file} {thresholds} --check-boards --junit runs/scores.xml"
 _CLUSTER: Final = """\
-      # Nodes run freely over links that lose and delay frames. In virtual time, the firmware must equal the simulation.
-      - run: gossamer run {file} {network} --out runs/sim
-      - run: gossamer emu manifest {file} compose {network} --set emu.clock=modelled --out cluster
-      - uses: docker/setup-buildx-action@v3
-      - uses: docker/build-push-action@v6
-        with:
-          context: cluster
-          tags: gossamer:latest
-          load: true
-          cache-from: type=gha
-          cache-to: type=gha,mode=max
-      - id: coordinator
-        run: docker compose -f cluster/compose.yaml run --rm coordinator
-      - run: gossamer run cluster/runs/run --equal-to runs/sim --junit cluster/runs/cluster.xml
-        if: ${{{{ !cancelled() && steps.coordinator.outcome != 'skipped' }}}}"""
+      # This fails for what boards cannot do. To allow a finding, add `--accept NAME`.
+      - run: gossamer run {file} --check-boards --out runs/sim --junit runs/boards.xml
+      - run: gossamer toolchain install
+      # The same experiment, as firmware in containers. With `exec`, a cancellation reaches the command.
+      - id: nodes
+        run: >-
+          exec gossamer run {file} --on emu --set emu.backend=docker --set emu.broker=auto
+          --set emu.clock=modelled --equal-to runs/sim --out runs/emu --junit runs/cluster.xml
+      - run: gossamer emu clean --images
+        if: ${{{{ always() && steps.nodes.outcome != 'skipped' }}}}"""
 
 
 def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: bool = True) -> None:
     """Write the workflow and what it installs. Only a fleet has `thresholds`, for `fleet try`. Raises OSError."""
     jobs = [_job("tests", _PYTEST)]
     if thresholds is None:
-        jobs.append(_job("cluster", _CLUSTER.format(file=file, network=_NETWORK), kept="cluster/runs"))
+        jobs.append(_job("cluster", _CLUSTER.format(file=file)))
         add_lines(folder / ".gitignore", "Results, and a cluster's files with their key.", ["/runs/", "/cluster/"])
     else:
         jobs.append(_job("scores", _TRY.format(file=file, thresholds=thresholds)))
@@ -101,8 +95,8 @@ def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: b
         (folder / name).write_text(text, "utf-8", newline="\n")
 
 
-def _job(name: str, steps: str, *, setup: str = _WITH_PYTHON, kept: str = "runs") -> str:
-    return _JOB.format(name=name, setup=setup, steps=steps, kept=kept)
+def _job(name: str, steps: str, *, setup: str = _WITH_PYTHON) -> str:
+    return _JOB.format(name=name, setup=setup, steps=steps)
 
 
 def _source() -> str | None:

@@ -92,7 +92,7 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
         print(f"warning: {warning}")
     print(f"report: {write_trial_report(tried)}")
     found["timed"] = tried.strain.is_timed
-    return judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain), found | fleet_figures(
+    return judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain, tried.obstacles), found | fleet_figures(
         tried.fleet, tried.scores
     )
 

@@ -13,7 +13,7 @@ import typer
 
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import GossamerError
-from gossamer.runs import Case, Verdict, describe_verdict, junit_cases, write_junit
+from gossamer.runs import Case, UnfitError, Verdict, append_summary, describe_verdict, junit_cases, write_junit
 
 Results = list[tuple[Verdict, Mapping[str, Any]]]  # Each verdict with the other keys of its JSON object.
 
@@ -23,20 +23,25 @@ def judging(command: str, subject: Path, for_programs: bool, junit: Path | None)
     """Yield a list for the command's results, and report them afterwards. Raises typer.Exit if a check failed.
 
     The JUnit file holds an error until then, so a job that is killed does not leave the report of an earlier success.
+    In GitHub Actions, its final contents also go into the job's summary.
     """
     results: Results = []
     checked: list[Case] = []
 
-    def write(error: str | None) -> None:
+    def write(error: str | None, *, is_final: bool = True) -> None:
         errors = [] if error is None else [Case(subject.stem, "finished", "error", error)]
         if junit is not None:
+            if is_final:
+                append_summary(f"gossamer {command} {subject}", [*checked, *errors])
             write_junit(junit, f"gossamer {command}", [*checked, *errors])
 
-    write("the command ended before it had a result")
+    write("the command ended before it had a result", is_final=False)
     try:
         try:
             with aside(for_programs):
                 yield results
+        except UnfitError as error:
+            results.append((error.verdict, {}))
         finally:  # Of several studies, some may have results although another was refused.
             for verdict, values in results:
                 checked += junit_cases(verdict)
@@ -56,8 +61,10 @@ def report_refusal(arguments: Sequence[str], command: str, text: str) -> None:
     for option, value in pairwise(words):
         # After `--junit` without a value, the next word may be the user's experiment, which must not be overwritten.
         if option == "--junit" and value.lower().endswith(".xml"):
+            cases = [Case("arguments", "finished", "error", text)]
+            append_summary(command, cases)
             with suppress(GossamerError):
-                write_junit(Path(value), command, [Case("arguments", "finished", "error", text)])
+                write_junit(Path(value), command, cases)
 
 
 def _print(verdict: Verdict, values: Mapping[str, Any], for_programs: bool) -> None:

@@ -91,6 +91,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._releases.rollout import Plan, Rollout
     from gossamer.fleet._releases.signing import HEAD_BYTES
     from gossamer.fleet._releases.store import Store
+    from gossamer.fleet._stacks.fit import stack_obstacles
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
     from gossamer.fleet._traces.by_row import takes_rows
     from gossamer.fleet._traces.entries import Entry

@@ -69,6 +69,19 @@ _FOLDERS: Final = ("fleet", "fleet/include", "port/bare", "port/pc", "port/pc/in
 _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS), f"-I{_IDF}", "-pthread")
 
 
+def app_sources(app: Path) -> list[Path]:
+    """List the C files of an application. Raises RunError if it has none."""
+    own = sorted(app.glob("*.c")) if app.is_dir() else [app]
+    if not own or not own[0].exists():
+        raise RunError("has no .c file with app_main()", str(app), "name the main/ of an ESP-IDF project")
+    return own
+
+
+def app_flags(app: Path, kind: BoardKind | None) -> list[str]:
+    """Return the include folders and macros with which this PC compiles an application. Raises RunError."""
+    return [*_FLAGS, f"-I{pins_folder(kind)}", *option_flags(app)]
+
+
 def build_board(
     app: Path, rules: Sequence[Path] = (), takes_releases: bool = False, kind: BoardKind | None = None
 ) -> Path:
@@ -78,15 +91,12 @@ def build_board(
     The `kind` of board gives the application its pins; the default is the XIAO ESP32S3 Sense.
     Raises RunError, BuildError.
     """
-    own = sorted(app.glob("*.c")) if app.is_dir() else [app]
-    if not own or not own[0].exists():
-        raise RunError("has no .c file with app_main()", str(app), "name the main/ of an ESP-IDF project")
+    own = app_sources(app)
     parts = [*fleet_sources(), *(FIRMWARE / "port/pc").glob("*.c")]
     parts.append(FIRMWARE / "port/pc/digests/gs_digests.c")
     core = [source for source in core_sources() if source.name not in ("gs_crc.c", "gs_sha256.c")]
     sources = [*core, *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
-    flags = [*FAST, *_FLAGS, *LINE_TABLES, f"-I{pins_folder(kind)}"]
-    flags += option_flags(app)
+    flags = [*FAST, *app_flags(app, kind), *LINE_TABLES]
     if any(_THREAD_LOCAL.search(file.read_bytes()) for file in (*own, *own[0].parent.glob("*.h"))):
         sources.append(FIRMWARE / "port/pc/threads/gs_threads.c")
     if takes_releases:

@@ -26,7 +26,7 @@ class RayWorkers:
     """Work wherever a Ray cluster has a free core (`gossamer.runs.cores.Workers`); a context manager.
 
     Every machine of it has gossamer installed. If the first argument of a call is an experiment, its files are sent
-    along. Raises RunError: Ray is missing, or no cluster answers at the address.
+    along. Raises RunError: Ray is missing or does not start, or no cluster answers at the address.
     """
 
     def __init__(self, address: str | None) -> None:
@@ -42,6 +42,11 @@ class RayWorkers:
                 ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, include_dashboard=False)
         except (ConnectionError, ValueError, RuntimeError) as error:
             raise RunError(f"no cluster: {error}", f"--ray-address {address}", _MEND) from error
+        except Exception as error:  # Ray raises a bare Exception if its own processes do not come up in time.
+            ray.shutdown()
+            why = " ".join(str(error).split()) or type(error).__name__
+            mend = "try again when the machine is less busy, or leave out --engine ray to use this machine's cores"
+            raise RunError(f"Ray did not start: {why}", "--engine ray", mend) from error
         self._sender = Sender(ray.put)
 
     def __enter__(self) -> Self:

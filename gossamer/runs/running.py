@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -66,6 +67,7 @@ class RunRequest:
     stop_at: float | None = None  # Finish as soon as the mean score reaches this value.
     references: bool = False  # Also train on the pooled samples, and the nodes alone.
     untold: tuple[str, ...] = ()  # Warnings that the file does not show, and that were not given yet.
+    gives_up: Callable[[RunReader], bool] = lambda reader: False  # It is asked after each round, and interrupts.
 
 
 @dataclass(frozen=True)
@@ -145,7 +147,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
                     measured(opened, job, callbacks, request.on, folder, tell, workload) as place,
                 ):
-                    drive(place, recorder, stop, partial(_follow, recorder, watcher), is_reached)
+                    follow = partial(_follow, recorder, watcher)
+                    drive(place, recorder, stop, follow, lambda rows: is_reached(rows) or request.gives_up(reader))
                     weights = place.weights()
             is_early = recorder.committed < experiment.experiment.rounds
             if is_early and is_reached():

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 from gossamer._network.shaping import LinkModel
 from gossamer._system import system
 from gossamer._util.keys import new_secret
+from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import counted
 from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet, has_independent_frames, load_fleet
@@ -61,6 +62,7 @@ from gossamer.fleet import (
     rules_sources,
     settle_bits,
     sketch_radio_options,
+    stack_obstacles,
     takes_rows,
     teach_run,
     weigh_lessons,
@@ -78,6 +80,7 @@ from gossamer.native import BuildError
 from gossamer.record import read_run
 from gossamer.report import write_report
 from gossamer.runs._asking import Asked, Questions, load_teacher
+from gossamer.runs._judging.boards import require_fit
 
 if TYPE_CHECKING:  # Only the runs that use emulators import them.
     from gossamer.fleet import ChipAir, ChipProgram, Margins
@@ -129,6 +132,7 @@ class TryRequest:
     idle_boards: int | None = None  # So many boards sense nothing, in the place of one board per trace.
     chip: bool = False  # The boards are whole emulated chips, which run the project as ESP-IDF builds it.
     weighs_lessons: bool = False  # If a fleet with starting weights is taught, a further run scores those weights.
+    accepted: tuple[str, ...] | None = None  # With `--check-boards`, any other finding ends the trial before it begins.
 
 
 @dataclass(frozen=True)
@@ -147,6 +151,7 @@ class Tried:
     sent_bytes: Sequence[int] = ()
     strain: Strain | None = None
     lessons: LessonSummary | None = None
+    obstacles: Sequence[Obstacle] = ()
 
 
 @dataclass(frozen=True)
@@ -166,6 +171,7 @@ class _Setup:
     teacher: Teacher | None
     folder: Path
     ids: tuple[int, ...]  # The numbers of a sketch's boards. Those of other fleets have their positions.
+    obstacles: Sequence[Obstacle]
 
 
 class Trying:
@@ -292,7 +298,19 @@ class Trying:
         sent_bytes = [meter.sent_bytes for meter in air.meters]
         strain = self.strain()
         return Tried(
-            fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes, strain, lessons
+            fleet,
+            names,
+            scores,
+            costs,
+            radio,
+            asked,
+            draws,
+            self.folder,
+            margins,
+            sent_bytes,
+            strain,
+            lessons,
+            setup.obstacles,
         )
 
 
@@ -389,7 +407,7 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         from gossamer.fleet import build_for_chip, find_chip_tools
 
         chip_tools = find_chip_tools()
-    app, image, traces, is_synthetic = _read_scene(request, fleet, say)
+    app, image, traces, is_synthetic, obstacles = _read_scene(request, fleet, say)
     rules = rules_sources(fleet, image)
     chips = build_for_chip(chip_tools, fleet, app, image, len(traces), say) if chip_tools else ()
     try:
@@ -416,7 +434,9 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept, ids)
+    return _Setup(
+        fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept, ids, obstacles
+    )
 
 
 def _is_of_sketch(fleet: Fleet) -> bool:
@@ -449,13 +469,25 @@ def _tests_follow_lessons(fleet: Fleet, app: Path) -> bool:
     return has_weights and app == IDLE_APP and fleet.own.traces.scored_from_s == 0
 
 
-def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
-    """Return the application, the image, each board's trace, and whether those are synthetic. Raises GossamerError."""
+def _read_scene(
+    request: TryRequest, fleet: Fleet, say: Callable[[str], None]
+) -> tuple[Path, bytes, list[Trace], bool, list[Obstacle]]:
+    """Return the application, the image, each board's trace, whether those are synthetic, and what boards cannot do.
+
+    Raises GossamerError.
+    """
     app = request.app or fleet.path.parent / "main"
     if request.app is None and not app.exists() and not request.chip:
         taken = "rows" if takes_rows(fleet.own.front) else "signal"
         say(f"there is no folder {app}, so the boards run an application that only takes the {taken}")
         app = IDLE_APP
+    overflows = stack_obstacles(fleet, app)
+    if request.accepted is None:
+        for overflow in overflows:
+            if overflow.needed is not None:
+                say(f"warning: {overflow.message}")
+    else:
+        require_fit(fleet.name, overflows, request.accepted)
     check_backbone(fleet)
     if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
         read = Recordings({}, {})  # Neither the boards nor the scaling need any.
@@ -479,14 +511,17 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
 
         for line in check_kept_scaling(fleet):
             say(line)
-    say(check_fit(fleet, image, len(traces)).report())
+    fit = check_fit(fleet, image, len(traces))
+    say(fit.report())
+    if request.accepted is not None:
+        require_fit(fleet.name, fit.obstacles(), request.accepted)
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces), untaught):
         say(line)
     if fleet.tuning_obstacles:
         say(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles)))
     for line in describe_boards(fleet, app):
         say(line)
-    return app, image, traces, read.is_synthetic and request.idle_boards is None
+    return app, image, traces, read.is_synthetic and request.idle_boards is None, [*overflows, *fit.obstacles()]
 
 
 def _count_untaught(fleet: Fleet, traces: Sequence[Trace]) -> int:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.timing._cost import NOMINAL_MAH, capacities_j, cost_of
     from gossamer.timing._memory import memory_wait_s
     from gossamer.timing._network import Counts
-    from gossamer.timing._oversize import parts_if_large
+    from gossamer.timing._oversize import parts_if_large, ungrouped_nodes
     from gossamer.timing._power import Currents
     from gossamer.timing._silence import longest_work_s
     from gossamer.timing._speeds import Speeds

@@ -146,7 +146,7 @@ class Clock:
         has_turn = True if self._experiment.burst.speakers is None else counts.frames_sent > 0
         steps = steps * (has_turn & (numbers < self._experiment.training_rounds))
         saves = here & np.vectorize(self._experiment.time.is_checkpoint_due, [bool])(numbers + 1)
-        slowed = here * self._slowed(numbers)
+        slowed = here * self.slowed(numbers)
         cycle_s, waits_s = slowed * self._cycle_s, slowed * (steps * work.step_wait_s + work.round_wait_s)
         before_s = cycle_s * (steps * work.step + has_turn * work.before + counts.bytes_sent * work.byte_sent) + waits_s
         receive_s = cycle_s * counts.bytes_received * work.byte_received
@@ -176,7 +176,7 @@ class Clock:
         }
         return {cause: mas * self._experiment.energy.volts / 1000 for cause, mas in charges.items()}
 
-    def _slowed(self, numbers: NDArray[np.int64]) -> F64:
+    def slowed(self, numbers: NDArray[np.int64]) -> F64:
         """Return the factors of the faults `slow`, [R, N]."""
         factors = np.ones((len(numbers), len(self._cycle_s)))
         for slow in self._slowdowns:

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer._network import Timetable
 from gossamer._util.flash_chip import CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES, SECTOR_ERASES_MAX
+from gossamer._util.obstacle import Obstacle
 from gossamer._util.quantities import duration
 from gossamer._util.text import counted
 from gossamer.errors import RunError
@@ -22,6 +23,7 @@ from gossamer.timing._clock import Clock, Rounds, checkpoint_sectors
 from gossamer.timing._earlier import EarlierFreeClock, earlier_bill, earlier_warnings
 from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts
+from gossamer.timing._obstacles import battery_obstacles, period_obstacles, stated_period_s, transmitter_obstacles
 from gossamer.timing._oversize import oversize_warnings
 from gossamer.timing._workload import Workload
 
@@ -73,6 +75,8 @@ class Cost:
     those of each round's busiest node, and otherwise those of all nodes' rounds together."""
     accounts: Accounts | None = field(default=None, repr=False)
     """For free-running nodes, the data behind `Run.at`; not a supported interface."""
+    obstacles: tuple[Obstacle, ...] = field(default=(), repr=False)
+    """The findings behind `gossamer.judge(check_boards=True)`; not a supported interface."""
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -169,6 +173,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         final_j = np.minimum(spent_j[-1] + sum(waiting.values()), np.maximum(capacity_j, spent_j[-1]))
         accounts = Accounts(ended_s, spent_j, final_j, min(overdrawn_s, default=math.inf))
         spent_j = accounts.joules_at(elapsed_s)
+    slowed = clock.slowed(np.arange(len(each_j))[:, None]) > 1
     return Cost(
         network=clock.network.name,
         elapsed_s=elapsed_s,
@@ -191,6 +196,12 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         fits_a_module=not workload.oversize_bytes.any(),
         time_shares=_time_shares(rounds, powered, float(elapsed_s[-1]), accounts),
         accounts=accounts,
+        obstacles=(
+            *period_obstacles(experiment, rounds, powered & counts.present, slowed),
+            *clock.network.obstacles(),
+            *transmitter_obstacles(rounds.airtime_s.sum(axis=0), float(elapsed_s[-1])),
+            *battery_obstacles(experiment, empty),
+        ),
     )
 
 
@@ -215,9 +226,8 @@ def _time_shares(rounds: Rounds, powered: NDArray[np.bool_], end_s: float, free:
 
 
 def _period_warnings(experiment: Experiment, busy_s: F64, checkpoints: NDArray[np.bool_]) -> list[str]:
-    every_s, rounds_s = experiment.time.round_every_s, busy_s.max(axis=1)
-    is_planned = experiment.data.kind == "fleet" and experiment.burst.on  # Boards choose the period, and may be late.
-    if every_s is None or is_planned or not (late := np.count_nonzero(rounds_s > every_s)):
+    every_s, rounds_s = stated_period_s(experiment), busy_s.max(axis=1)
+    if every_s is None or not (late := np.count_nonzero(rounds_s > every_s)):
         return []
     is_for_flash = checkpoints[rounds_s > every_s].any(axis=1).all()
     mend = "they wrote checkpoints, so raise it or time.checkpoint_every" if is_for_flash else "raise it, or remove it"

@@ -23,7 +23,7 @@ class EarlierFreeClock(Clock):
         steps = work.steps if counts.local_steps is None else counts.local_steps
         before_s, receive_s, after_s, flash_s = self._busy(counts, first)
         exchange = self.network.exchange(counts, before_s, first)
-        slowed = counts.present * self._slowed(numbers)
+        slowed = counts.present * self.slowed(numbers)
         virtual_s = slowed * self._virtual_s(numbers, steps) + slowed * (steps * work.step_wait_s + work.round_wait_s)
         duration_s, radio_s = self._free_running(counts, before_s + after_s + flash_s - virtual_s)
         computing_s = before_s + receive_s + after_s

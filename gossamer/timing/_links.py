@@ -10,6 +10,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.obstacle import Obstacle
 from gossamer.experiment import Experiment, drains
 from gossamer.spec import rng
 from gossamer.spec.constants import PolicyKind, Stream
@@ -63,6 +64,10 @@ class SeparateLinks:
 
     def warnings(self) -> list[str]:
         """Return none: links carry whatever they are given."""
+        return []
+
+    def obstacles(self) -> list[Obstacle]:
+        """Return none, for the same reason."""
         return []
 
     def _paired_byte_s(self, counts: Counts, first: int) -> F64:

@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._network import Channel
+from gossamer._util.obstacle import Obstacle
 from gossamer.experiment import COSTS_CORRECTED, WIFI_LOSSLESS, Experiment, sends_over_wifi
 from gossamer.place import Row
 from gossamer.spec.constants import PolicyKind
@@ -135,16 +136,10 @@ class SharedChannel:
 
     def warnings(self) -> list[str]:
         """Say where lockstep, which delivers every frame, is faster than such a radio would be."""
-        experiment, found = self._experiment, []
+        experiment, found = self._experiment, [f"radio: {obstacle.message}" for obstacle in self.obstacles()]
         head, radio = experiment.experiment, experiment.radio
         if head.pace == "free" or experiment.policy.kind is PolicyKind.LOCAL:
             return []
-        if self._collides and (dropped := self._channel.contention(head.nodes).dropped) > _DROPPED:
-            mend = "use fewer nodes, or separate links" if radio.kind or radio.retries >= 7 else "raise radio.retries"
-            found.append(
-                f"radio: {head.nodes} nodes on one channel would lose {dropped:.0%} of their frames to collisions, "
-                f"but lockstep delivers them, so the modelled seconds and joules are too low; {mend}"
-            )
         places_m = experiment.field.first_places(head.seed, head.nodes)
         if radio.range_m is not None and (span_m := math.hypot(*np.ptp(places_m, axis=0))) > radio.range_m:
             found.append(
@@ -152,3 +147,17 @@ class SharedChannel:
                 'raise radio.range_m, or choose experiment.pace = "free"'
             )
         return found
+
+    def obstacles(self) -> list[Obstacle]:
+        """Return a finding if lockstep delivers frames that would collide."""
+        head, radio = self._experiment.experiment, self._experiment.radio
+        if head.pace == "free" or self._experiment.policy.kind is PolicyKind.LOCAL or not self._collides:
+            return []
+        if (dropped := self._channel.contention(head.nodes).dropped) <= _DROPPED:
+            return []
+        mend = "use fewer nodes, or separate links" if radio.kind or radio.retries >= 7 else "raise radio.retries"
+        what = (
+            f"{head.nodes} nodes on one channel would lose {dropped:.0%} of their frames to collisions, "
+            f"but lockstep delivers them, so the modelled seconds and joules are too low; {mend}"
+        )
+        return [Obstacle("radio", what, dropped, _DROPPED)]

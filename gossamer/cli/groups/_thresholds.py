@@ -68,6 +68,16 @@ MaxChannelLoad = Annotated[
 MaxGaps = Annotated[
     int | None, _limit("Exit with code 4 if writes to flash leave more gaps than this in all boards' readings.")
 ]
+CheckBoards = Annotated[
+    bool,
+    typer.Option("--check-boards", help="Exit with code 4 for what real boards cannot do, such as for lack of RAM."),
+]
+Accept = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="NAME", help="Let --check-boards pass with this finding. Can be repeated.", show_default=False
+    ),
+]
 Junit = Annotated[
     Path | None, typer.Option(metavar="FILE.xml", help="Also write a JUnit report to this file.", show_default=False)
 ]

@@ -10,7 +10,16 @@ from typing import Annotated
 import typer
 
 from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds
-from gossamer.cli.groups._thresholds import FleetAccuracy, Junit, MaxChannelLoad, MaxFalseAlarms, MaxGaps, MinFound
+from gossamer.cli.groups._thresholds import (
+    Accept,
+    CheckBoards,
+    FleetAccuracy,
+    Junit,
+    MaxChannelLoad,
+    MaxFalseAlarms,
+    MaxGaps,
+    MinFound,
+)
 
 app = typer.Typer(
     cls=Commands,
@@ -128,6 +137,8 @@ def try_fleet(
     logs: Annotated[
         bool, typer.Option("--logs", help="Print what the boards do and log, also in a terminal, instead of progress.")
     ] = False,
+    check_boards: CheckBoards = False,
+    accept: Accept = None,
 ) -> None:
     """Run a fleet on this PC, with recorded sensor data.
 
@@ -151,6 +162,8 @@ def try_fleet(
             "--max-false-alarms": max_false_alarms is not None,
             "--max-channel-load": max_channel_load is not None,
             "--max-gaps": max_gaps is not None,
+            "--check-boards": check_boards,
+            "--accept": bool(accept),
             "--junit": junit is not None,
             "--logs": logs,
         }
@@ -158,9 +171,10 @@ def try_fleet(
             raise typer.BadParameter(f"--live plays no traces and writes no results; leave out {', '.join(given)}")
         try_live(fleet, set_ or [])
         return
+    from gossamer._util.obstacle import OF_FLEETS
     from gossamer.cli._fleet import print_tried
     from gossamer.cli._verdicts import judging
-    from gossamer.runs import Thresholds
+    from gossamer.runs import Thresholds, of_boards
     from gossamer.runs.trying import TryRequest
 
     thresholds = Thresholds(
@@ -169,8 +183,10 @@ def try_fleet(
         max_false_alarms=max_false_alarms,
         max_channel_load=max_channel_load,
         max_gaps=max_gaps,
+        **of_boards(check_boards, accept),
     )
     with judging("fleet try", fleet, json_, junit) as results:
+        thresholds.check_accepted(OF_FLEETS)
         request = TryRequest(
             fleet,
             set_ or [],
@@ -183,6 +199,7 @@ def try_fleet(
             on is Machine.EMU,
             teacher,
             chip=on is Machine.CHIP,
+            accepted=tuple(accept or ()) if check_boards else None,
         )
         results.append(print_tried(request, thresholds, logs))
 

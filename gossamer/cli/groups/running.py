@@ -25,6 +25,8 @@ from gossamer.cli._options import (
     Where,
 )
 from gossamer.cli.groups._thresholds import (
+    Accept,
+    CheckBoards,
     EqualTo,
     Junit,
     MaxBytes,
@@ -232,13 +234,17 @@ def run(
         ),
     ] = False,
     figures: Figures = False,
+    check_boards: CheckBoards = False,
+    accept: Accept = None,
 ) -> None:
     """Run an experiment and record the results.
 
     Given a run folder instead, it runs nothing and judges the recorded results.
     """
+    from gossamer._util.obstacle import OF_EXPERIMENTS
     from gossamer.cli._run import (
         RunRequest,
+        check_needs,
         check_thresholds,
         judged,
         run_experiment,
@@ -250,6 +256,7 @@ def run(
     from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
     from gossamer.report import check_matplotlib
+    from gossamer.runs import of_boards, watch_rounds
 
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
@@ -263,6 +270,8 @@ def run(
         raise typer.BadParameter(f"{experiment} is a run folder, which is only judged: {mend}")
     with judging("run", experiment, json_, junit) as results:
         thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
+        thresholds = replace(thresholds, **of_boards(check_boards, accept))
+        thresholds.check_accepted(OF_EXPERIMENTS)
         if figures:
             check_matplotlib()
         if is_recorded:
@@ -282,8 +291,12 @@ def run(
             thresholds.check_reference(out)
         request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
         stop_at = stop_score(thresholds, stop_at_target)
+        job = None
+        if check_boards:
+            job = check_needs(thresholds, experiment, sets)
+            request = replace(request, gives_up=watch_rounds(thresholds.accept))
         ending = run_experiment(replace(request, stop_at=stop_at, references=references))
-        results.append(judged(ending.read(), thresholds, ending.may_lose))
+        results.append(judged(ending.read(), thresholds, ending.may_lose, job))
         if figures and ending.finished:
             write_figures(ending.read())
 

@@ -13,6 +13,7 @@ from gossamer._util.flash_chip import (
     CHECKPOINT_PLACES_MIN,
     SECTOR_BYTES,
 )
+from gossamer._util.obstacle import Obstacle
 from gossamer.errors import RunError
 from gossamer.experiment import (
     BLOCK_BYTES_WITH_CAMERA,
@@ -54,6 +55,14 @@ class Fit:
     def report(self) -> str:
         """Return one line for each finding."""
         return "\n".join(map(str, self.findings))
+
+    def obstacles(self) -> list[Obstacle]:
+        """Return the findings with which boards would not start."""
+        return [
+            Obstacle(found.excess[0], str(found).removeprefix("warning: "), *found.excess[1:])
+            for found in self.findings
+            if found.excess is not None
+        ]
 
 
 @cache
@@ -135,7 +144,7 @@ def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOC
     if flash_bytes <= FREE_FLASH_BYTES_WITH_WIFI:
         return Fit([*findings, Finding(what)])
     what += f"; with Wi-Fi the program's partition has only about {FREE_FLASH_BYTES_WITH_WIFI:,} free"
-    return Fit([*findings, Finding(what, _CUT, warns=True)])
+    return Fit([*findings, Finding(what, _CUT, warns=True, excess=("flash", flash_bytes, FREE_FLASH_BYTES_WITH_WIFI))])
 
 
 def _check_groups(fleet: Fleet, image: bytes, arena_bytes: int, count: int, room_bytes: int) -> Iterator[Finding]:
@@ -195,11 +204,13 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
     if is_external:
         return Finding(f"{needs}{note}; all but the backbone goes into the PSRAM that the project enables")
     if heap_bytes > room_bytes:
-        return Finding(
-            f"{needs}, and with Wi-Fi only about {room_bytes:,} are free", smaller, warns=True, lacks_ram=True
-        )
+        uses_psram = arena_bytes <= room_bytes and not has_camera and enables_psram(fleet.path.parent)
+        excess = None if uses_psram else ("ram", heap_bytes, room_bytes)
+        what = f"{needs}, and with Wi-Fi only about {room_bytes:,} are free"
+        return Finding(what, smaller, warns=True, lacks_ram=True, excess=excess)
     if has_camera and heap_bytes > BLOCK_BYTES_WITH_CAMERA:
         note += f"; beside a camera about {BLOCK_BYTES_WITH_CAMERA:,} are free, so the program must enable PSRAM"
-    elif heap_bytes > (left_bytes := fleet_room("MQTT with TLS", fleet.rules.link.mtu_bytes).usual_bytes):
+        return Finding(needs + note, excess=("ram", heap_bytes, BLOCK_BYTES_WITH_CAMERA))
+    if heap_bytes > (left_bytes := fleet_room("MQTT with TLS", fleet.rules.link.mtu_bytes).usual_bytes):
         note += f"; at a broker with TLS, only about {left_bytes:,} are free"
     return Finding(needs + note)

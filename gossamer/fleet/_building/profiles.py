@@ -68,6 +68,7 @@ class Finding:
     fix: str | None = None
     warns: bool = False
     lacks_ram: bool = False
+    excess: tuple[str, int, int] | None = None  # For `--check-boards`: the memory, the bytes needed, and those free.
 
     def __str__(self) -> str:
         text = f"{self.what}; {self.fix}" if self.fix else self.what
@@ -90,12 +91,16 @@ def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> Finding
     tight = f"with Wi-Fi only about {room_bytes:,} are free"
     if profile.psram_bytes and needs.backbone_bytes > room_bytes:
         inside = f"its backbone needs {needs.backbone_bytes:,} bytes of internal RAM"
-        return Finding(f"{group}: {inside}, and {tight}", "choose a smaller backbone or input", warns=True)
+        excess = "ram", needs.backbone_bytes, room_bytes
+        return Finding(
+            f"{group}: {inside}, and {tight}", "choose a smaller backbone or input", warns=True, excess=excess
+        )
     if profile.psram_bytes and needs.ram_bytes > min(profile.ram_bytes, room_bytes):
         return Finding(f"{group}: {what}, which {profile} takes from its PSRAM")
     if needs.ram_bytes > room_bytes:
         mend = ", or ".join([*remedies(replace(profile, stated_ram_bytes=room_bytes), 0, needs.fits), smaller])
-        return Finding(f"{group}: {what}, and {tight}", mend, warns=True, lacks_ram=True)
+        excess = "ram", needs.ram_bytes, room_bytes
+        return Finding(f"{group}: {what}, and {tight}", mend, warns=True, lacks_ram=True, excess=excess)
     return Finding(f"{group}: {what}, of {profile.ram_bytes:,} on {profile}")
 
 

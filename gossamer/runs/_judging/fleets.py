@@ -7,10 +7,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer._util.obstacle import OF_FLEETS, Obstacle
 from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet import NOBODY, Strain, describe_driver, has_events, rate_bound, unit_of
 from gossamer.fleet.score import Score
+from gossamer.runs._judging.boards import board_checks
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import Check, Verdict
 
@@ -60,15 +62,26 @@ def fleet_figures(fleet: Fleet, scores: Sequence[Score]) -> dict[str, float | No
     }
 
 
-def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds, strain: Strain | None = None) -> Verdict:
+def judge_fleet(
+    fleet: Fleet,
+    scores: Sequence[Score],
+    thresholds: Thresholds,
+    strain: Strain | None = None,
+    obstacles: Sequence[Obstacle] | None = None,
+) -> Verdict:
     """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have."""
     ratios = {"min_accuracy": _accuracy, "min_found": _found, "max_false_alarms": _false_alarms}
-    thresholds.check_among([*ratios, *(("max_channel_load", "max_gaps") if strain else ())], "a fleet")
+    of_strain = ("max_channel_load", "max_gaps") if strain else ()
+    of_boards = () if obstacles is None else ("check_boards", "accept")
+    thresholds.check_among([*ratios, *of_strain, *of_boards], "a fleet")
+    thresholds.check_accepted(OF_FLEETS)
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
     for name in filter(ratios.__contains__, thresholds.given()):
         checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
     if strain is not None:
         checks += _check_strain(strain, thresholds)
+    if thresholds.check_boards and obstacles is not None:
+        checks += board_checks(obstacles, thresholds.accept)
     if not fleet.own.features:
         checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))

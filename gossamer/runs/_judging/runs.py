@@ -3,32 +3,42 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from typing import Final
 
 from gossamer._results.comparison import compare, mean
 from gossamer._results.recorded import corrections_between
+from gossamer._util.obstacle import OF_EXPERIMENTS
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.record import Run, read_events
+from gossamer.job import Job
+from gossamer.record import Run, different_keys, read_events, recorded_reading
+from gossamer.runs._judging.boards import board_checks, obstacles_in_rounds
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds
 from gossamer.runs._judging.verdict import FAILED_EXIT, LOST_EXIT, UNFINISHED_EXIT, Check, Verdict
+from gossamer.runs._needs import unmet_needs
 
 DIFFERS: Final = "differs_from_simulator"  # A fact of a run's record.
 
 
-def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) -> Verdict:
+def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, job: Job | None = None) -> Verdict:
     """Check that a run finished, kept its nodes and meets the thresholds. Raises GossamerError if these do not suit.
 
     `may_lose` replaces what the recorded experiment says about lost nodes, since a resumed run may say otherwise.
+    `job` saves preparing the experiment again for `check_boards`.
     """
     if run.of_fleet:
         mend = "give the thresholds to `gossamer fleet try`"
         raise RunError("is the record of a fleet, whose scores need its traces", str(run.folder), mend)
-    thresholds.check_among((*FIGURE_THRESHOLDS, "equal_to", "max_lost"), "a run")
+    thresholds.check_among((*FIGURE_THRESHOLDS, "equal_to", "max_lost", "check_boards", "accept"), "a run")
+    thresholds.check_accepted(OF_EXPERIMENTS)
     thresholds.check_metric(run.metric)
     thresholds.check_reference(run.folder)
     name = run.experiment.experiment.name
+    of_boards = _check_boards(run, thresholds.accept, job) if thresholds.check_boards else []
+    if not run.is_finished and not all(check.passed for check in of_boards):
+        return Verdict(name, tuple(of_boards))
     if not run.is_finished:
         message = f"the run has only {run.progress()} rounds, so it is not judged"
         return Verdict(name, (Check("finished", False, message, exit_code=UNFINISHED_EXIT),))
@@ -37,10 +47,18 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) ->
         check_nodes(run, thresholds.max_lost, may_lose),
         *check_against_simulator(run),
         *check_figures(_figures(run, thresholds.score), thresholds),
+        *of_boards,
     ]
     if thresholds.equal_to is not None:
         checks.append(_check_equal(thresholds.equal_to, run))
     return Verdict(name, tuple(checks))
+
+
+def _check_boards(run: Run, accepted: Sequence[str] | None, job: Job | None) -> list[Check]:
+    from gossamer import models
+
+    job = job or models.prepare(run.experiment, reading=recorded_reading(run.folder))
+    return board_checks([*unmet_needs(job), *obstacles_in_rounds(run)], accepted)
 
 
 def lost_nodes(run: Run) -> list[int]:
@@ -108,7 +126,16 @@ def _figures(run: Run, until: float | None) -> Figures:
     return Figures(run.metric, score, run.bytes_sent, has_cost, until, seconds, joules, is_reached=rounds is not None)
 
 
+def _was_simulated_with_its_secret(run: Run) -> bool:
+    """Tell whether no other run can equal this one, but the simulator has confirmed the weights of its nodes."""
+    is_secret = not run.info.get("privacy", {}).get("repeatable", True)
+    return is_secret and run.place != "sim" and not lost_nodes(run) and run.weights() is not None
+
+
 def _check_equal(other: Run, run: Run) -> Check:
+    if _was_simulated_with_its_secret(run) and not different_keys(other.experiment, run.experiment):
+        message = f"the same bits as the simulator with this run's secret noise, which --equal-to {other.folder} lacks"
+        return Check("--equal-to", True, message)
     (found,) = compare([other, run])
     same = "the same bits" if found.free is None else f"statistically the same final {run.metric.label}"
     message = f"{same} as --equal-to {other.folder}"

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
+from typing import Any, Literal
 
 from gossamer.errors import GossamerError
 from gossamer.record import Run
@@ -26,6 +27,8 @@ class Thresholds:
     max_false_alarms: float | None = None  # Per board and hour.
     max_channel_load: float | None = None
     max_gaps: int | None = None
+    check_boards: Literal[True] | None = None
+    accept: tuple[str, ...] | None = None  # The names of the findings that `check_boards` lets pass.
 
     @property
     def score(self) -> float | None:
@@ -46,6 +49,14 @@ class Thresholds:
             if name not in names:
                 raise GossamerError(f"does not apply to {kind}", flag(name), f"use {', '.join(map(flag, names))}")
 
+    def check_accepted(self, names: Collection[str]) -> None:
+        """Refuse to accept a finding that is not among `names`, or that is not looked for. Raises GossamerError."""
+        if self.accept and not self.check_boards:
+            raise GossamerError("has no effect without --check-boards", "--accept", "add that, or leave it out")
+        for name in self.accept or ():
+            if name not in names:
+                raise GossamerError(f"there is no finding {name!r}", "--accept", f"choose among: {', '.join(names)}")
+
     def check_metric(self, metric: Metric) -> None:
         """Refuse thresholds that do not suit a task's metric. Raises GossamerError."""
         if self.min_accuracy is not None and metric != ACCURACY:
@@ -58,6 +69,12 @@ class Thresholds:
         if self.equal_to is not None and folder.resolve() == self.equal_to.folder.resolve():
             what = f"{self.equal_to.folder} is the judged run itself, so the check cannot fail"
             raise GossamerError(what, "--equal-to", "name the folder of another run")
+
+
+def of_boards(check_boards: bool, accept: Sequence[str] | None) -> dict[str, Any]:
+    """Return the fields of `Thresholds` for the arguments of the same names."""
+    names = (accept,) if isinstance(accept, str) else tuple(accept or ())
+    return {"check_boards": check_boards or None, "accept": names or None}
 
 
 def flag(name: str) -> str:

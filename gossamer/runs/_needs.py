@@ -1,0 +1,100 @@
+"""Find what an experiment asks of boards that they do not have. This needs no run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from gossamer import native
+from gossamer._util.obstacle import Obstacle
+from gossamer.experiment import (
+    BLOCK_BYTES_WITH_WIFI,
+    MAPPED_FLASH_BYTES,
+    MODULES,
+    Experiment,
+    NodeLink,
+    Placement,
+    Profile,
+    node_room_bytes,
+)
+from gossamer.job import Job
+from gossamer.timing import ungrouped_nodes
+
+_CLOCK_MHZ_MAX: Final = 240.0
+_SMALLER: Final = "choose a smaller model, batch or FIFO (see `gossamer experiment size`)"
+_UNKNOWN: Final = "a node's memory was not checked, because that needs a C compiler; install gcc or clang"
+
+
+def unmet_needs(job: Job) -> list[Obstacle]:
+    """Return the findings about memory, the clock and the size of frames. Raises GossamerError."""
+    return [*_of_memory(job), *_of_clock(job.experiment), *_of_frames(job.experiment)]
+
+
+def _room(experiment: Experiment) -> tuple[str, int]:
+    """Return what connects the experiment's boards, and the internal RAM that it leaves for a node."""
+    radio, broker = experiment.radio, experiment.hil.broker
+    is_at_broker = radio.kind == "wifi" or experiment.hil.backend == "remote"
+    if radio.on and not is_at_broker:  # Any radio needs the Wi-Fi driver.
+        return "ESP-NOW" if radio.kind else "the radio", BLOCK_BYTES_WITH_WIFI
+    link: NodeLink = "a serial line"
+    if is_at_broker:
+        link = "MQTT with TLS" if broker.startswith("mqtts:") else "MQTT"
+    return f"Wi-Fi and {link}" if is_at_broker else link, node_room_bytes(link, experiment.link.mtu_bytes)
+
+
+def _of_memory(job: Job) -> Iterator[Obstacle]:
+    for at, placement in job.placements.items():
+        yield from _of_placement(job.experiment, placement, f"a node of boards[{at}]", f"boards[{at}].module = ")
+    if not (nodes := ungrouped_nodes(job)):
+        return
+    if not native.available():
+        yield Obstacle("ram", _UNKNOWN)
+        return
+    placement = Placement(Profile(), native.memory_plan(job.image, nodes[0]), len(job.image))
+    if job.placements:
+        yield from _of_placement(job.experiment, placement, "a node in no group", "a further [[boards]] with module = ")
+    else:
+        yield from _of_placement(job.experiment, placement, "a node", "boards.module = ")
+
+
+def _of_placement(experiment: Experiment, whole: Placement, who: str, option: str) -> Iterator[Obstacle]:
+    link, room_bytes = _room(experiment)
+    placement = whole.within(room_bytes)
+    if placement.fits:
+        return
+    module = next((name for name in MODULES if replace(whole, profile=Profile.of(name)).within(room_bytes).fits), None)
+    fix = f'set {option}"{module}", the smallest that fits, or {_SMALLER}'
+    if module is None:
+        fix = f"no module holds it, so {_SMALLER}"
+    profile = placement.profile
+    if placement.fits_memory:
+        flash_bytes = min(profile.flash_bytes, MAPPED_FLASH_BYTES)
+        what = f"{who} needs {placement.flash_bytes:,} bytes of flash for its program, data and checkpoints"
+        yield Obstacle("flash", f"{what}, but has {flash_bytes:,}; {fix}", placement.flash_bytes, flash_bytes)
+        return
+    what = (
+        f"{who} needs {sum(whole.parts.values()):,} bytes of RAM, or {whole.least_ram_bytes:,} with its samples in "
+        f"flash, but a board with {link} has about {profile.memory_bytes:,} free"
+    )
+    yield Obstacle("ram", f"{what}; {fix}", whole.least_ram_bytes, profile.memory_bytes)
+
+
+def _of_clock(experiment: Experiment) -> Iterator[Obstacle]:
+    is_free = experiment.experiment.pace == "free"
+    factor = experiment.time.cycles_per_instruction if is_free else 1.0
+    if (fastest_mhz := max(experiment.clocks_mhz()) / factor) > _CLOCK_MHZ_MAX:
+        what = f"nodes are modelled at {fastest_mhz:g} MHz, but an ESP32-S3 has at most {_CLOCK_MHZ_MAX:g}"
+        fix = "raise time.cycles_per_instruction to 1" if factor < 1 else "lower clock_mhz"
+        yield Obstacle("clock", f"{what}; {fix}", fastest_mhz, _CLOCK_MHZ_MAX)
+
+
+def _of_frames(experiment: Experiment) -> Iterator[Obstacle]:
+    if experiment.radio.kind != "esp_now" or not native.available():
+        return
+    from gossamer.fleet import fits_radio
+
+    if not fits_radio(mtu_bytes := experiment.link.mtu_bytes):
+        most_bytes = next(filter(fits_radio, range(mtu_bytes, 0, -1)))
+        what = f"link.mtu_bytes is {mtu_bytes:,}, but a frame over ESP-NOW has at most {most_bytes:,} bytes; lower it"
+        yield Obstacle("radio", what, mtu_bytes, most_bytes)
