@@ -25,6 +25,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_emu._checks.selftest import on_esp_emu, on_qemu
     from gossamer.twin_emu._checks.sizes import line_bytes
     from gossamer.twin_emu._checks.sizes import sizes as image_sizes
+    from gossamer.twin_emu._clusters._manifest_image import FILES_VARIABLE, files_digest
+    from gossamer.twin_emu._clusters.failures import report_failure
     from gossamer.twin_emu._clusters.gateway import BROKER_WAIT_S, serve
     from gossamer.twin_emu._clusters.lone import run_nodes
     from gossamer.twin_emu._clusters.manifest import CODE_VARIABLE, cluster_name, code_digest
@@ -43,6 +45,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
     from gossamer.twin_emu._machines.espressif import EspressifPlace
     from gossamer.twin_emu._machines.virtual import VirtualBench
-    from gossamer.twin_emu.firmware import has_counted_clock
+    from gossamer.twin_emu.firmware import DATA_BYTES, has_counted_clock
 
 share_lazily(globals())

@@ -45,8 +45,9 @@ def judge(
 ) -> Verdict:
     """Check a run, a run folder, a study or a fleet against thresholds, as the flags of the same names do.
 
-    A run must also have finished without losing a node. `cases` selects the cases of a study that are judged. The
-    verdict is true if every check passed, so a test can say `assert gs.judge(run, min_accuracy=0.9)`.
+    A run must also have finished without losing a node. `accept` names findings that `check_boards` lets pass.
+    `cases` selects the cases of a study that are judged. The verdict is true if every check passed, so a test can say
+    `assert gs.judge(run, min_accuracy=0.9)`.
 
     Raises: GossamerError if a threshold does not apply to this kind of result.
     """
@@ -66,8 +67,10 @@ def judge(
         return runs.judge_study(result.ending, thresholds, [cases] if isinstance(cases, str) else cases)
     if cases:
         raise GossamerError("only a study has cases", "cases", "leave the argument out")
-    if isinstance(result, Run | str | Path):
-        return runs.judge_run(_as_run(result), thresholds)
+    if isinstance(result, Run):
+        return runs.judge_run(result, thresholds)
+    if isinstance(result, str | Path):
+        return runs.naming_newer_run(runs.judge_run(_as_run(result), thresholds), Path(result))
     if not hasattr(result, "scores"):
         raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
     return runs.judge_fleet(result.fleet, result.scores, thresholds, obstacles=getattr(result, "obstacles", None))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 import signal
 import sys
@@ -13,10 +12,13 @@ from typing import TYPE_CHECKING, Final
 
 from gossamer._util.broker import Address
 from gossamer.cli._check import prepare
-from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.cli._cluster_parts import folder_for, note_code, prepare_part, watch_edits
+from gossamer.cli._options import SHARED_IMAGE
+from gossamer.errors import GossamerError
 from gossamer.experiment import ranges
-from gossamer.job import Job
+from gossamer.runs import check_cluster
 from gossamer.runs.jobs import load
+from gossamer.spec.constants import SERVER
 
 if TYPE_CHECKING:
     from gossamer.runs.running import Ending
@@ -34,19 +36,6 @@ def ending_on_signals() -> Iterator[None]:
         signal.signal(signal.SIGTERM, before)
 
 
-def prepare_part(path: Path, overrides: Sequence[str]) -> Job:
-    """Load the experiment of a cluster. Raises RunError: it cannot be read by the code of this image."""
-    try:
-        return prepare(path, overrides)
-    except ExperimentError as error:
-        from gossamer.twin_emu import CODE_VARIABLE, code_digest
-
-        if os.environ.get(CODE_VARIABLE, "") in ("", code_digest()):
-            raise
-        mend = "build it again: docker build, in the folder that `gossamer emu manifest` wrote"
-        raise RunError("the image and its files come from different versions of gossamer", str(path), mend) from error
-
-
 def start_nodes(
     path: Path, overrides: Sequence[str], nodes: str, gateway: str, keep: Path | None, group_size: int = 1
 ) -> int:
@@ -55,31 +44,52 @@ def start_nodes(
         from gossamer._util.keys import given_key
         from gossamer.twin_emu import run_nodes
 
-        job = prepare_part(path, overrides)
         host, port = split_address(gateway, "--gateway")
-        chosen = parse_nodes(nodes, job.experiment.experiment.nodes, group_size)
-        print(f"running node {ranges(chosen)} whenever the gateway {gateway} can be reached", file=sys.stderr)
-        return run_nodes(job, chosen, host, port, given_key(), keep)
+        status = None
+        while status is None:
+            is_edited = watch_edits(path)
+            with _reporting_failure(nodes, group_size, host, port):
+                job = prepare_part(path, overrides)
+                chosen = parse_nodes(nodes, job.experiment.experiment.nodes, group_size)
+                print(f"running node {ranges(chosen)} whenever the gateway {gateway} can be reached", file=sys.stderr)
+                status = run_nodes(job, chosen, host, port, given_key(), keep, is_edited)
+        return status
 
 
-def coordinate(path: Path, overrides: Sequence[str], out: Path, stop_at: float | None = None) -> Ending:
+@contextmanager
+def _reporting_failure(nodes: str, group_size: int, host: str, port: int) -> Iterator[None]:
+    """Pass an error on to the coordinator, which would otherwise wait for these nodes without knowing why."""
+    from gossamer._util.keys import given_key
+    from gossamer.twin_emu import report_failure
+
+    try:
+        yield
+    except (GossamerError, OSError) as error:
+        with suppress(GossamerError):  # The gateway turns away numbers that the experiment lacks.
+            report_failure(parse_nodes(nodes, SERVER, group_size), host, port, given_key(), str(error))
+        raise
+
+
+def coordinate(
+    path: Path, overrides: Sequence[str], out: Path, stop_at: float | None = None, code: str | None = None
+) -> Ending:
     """Begin the run of a cluster, or go on with it.
 
-    A record of another experiment is left alone: this one's is then `out` with a number.
+    A record of another experiment, or one that other code has finished, is left alone: this one's is then `out` with a
+    number. `code` is the digest that this code must have.
     """
     with ending_on_signals():
         from gossamer.cli._run import RunRequest, run_experiment
-        from gossamer.record import different_keys, is_run, read_run
+        from gossamer.record import is_run
 
-        experiment = prepare_part(path, overrides).experiment.resolved()
-        folder, number = out, 1
-        while is_run(folder) and different_keys(read_run(folder).experiment, experiment):
-            number += 1
-            folder = out.with_name(f"{out.name}-{number}")
+        experiment = prepare_part(path, overrides, code).experiment.resolved()
+        folder = folder_for(experiment, out)
         if is_run(folder):
             print(f"resuming {folder}", file=sys.stderr)
         request = RunRequest(path, tuple(overrides), "emu", "auto", folder, is_run(folder), None, stop_at=stop_at)
         ending = run_experiment(request)
+        if ending.finished:
+            note_code(folder)
         if ending.finished and experiment.emu.backend == "remote":
             from gossamer.link.mqtt import announce_finished
 
@@ -90,10 +100,19 @@ def coordinate(path: Path, overrides: Sequence[str], out: Path, stop_at: float |
 def start_gateway(
     path: Path, overrides: Sequence[str], listen: str, logs: Path, *, batches: bool = False, once: bool = False
 ) -> None:
-    """Carry frames between nodes and the experiment's broker, until a signal comes."""
+    """Carry frames between nodes and the experiment's broker, until a signal comes. Edits count between runs."""
+    with suppress(KeyboardInterrupt), ending_on_signals():
+        while True:
+            _serve_until_edited(path, overrides, listen, logs, batches=batches, once=once)
+
+
+def _serve_until_edited(
+    path: Path, overrides: Sequence[str], listen: str, logs: Path, *, batches: bool, once: bool
+) -> None:
     from gossamer._util.keys import given_key
     from gossamer.twin_emu import serve
 
+    is_edited = watch_edits(path)
     job = prepare_part(path, overrides)
     emu = job.experiment.emu
     if emu.run is None or emu.broker in ("none", "auto"):
@@ -102,21 +121,21 @@ def start_gateway(
     if job.plan.nodes >= _MANY_NODES and not batches:
         print("note: --batch carries the frames of so many nodes with much less CPU time", file=sys.stderr)
     key = given_key() if job.config["auth"] else None
-    with suppress(KeyboardInterrupt), ending_on_signals():
-        serve(
-            split_address(listen, "--listen"),
-            Address.parse(emu.broker),
-            emu.run,
-            key,
-            job.plan,
-            int(job.config["mtu"]),
-            emu.shaping == "gateway",
-            logs,
-            told=lambda text: print(text, file=sys.stderr, flush=True),
-            batches=batches,
-            once=once,
-            is_lockstep=job.experiment.experiment.pace == "lockstep",
-        )
+    serve(
+        split_address(listen, "--listen"),
+        Address.parse(emu.broker),
+        emu.run,
+        key,
+        job.plan,
+        int(job.config["mtu"]),
+        emu.shaping == "gateway",
+        logs,
+        told=lambda text: print(text, file=sys.stderr, flush=True),
+        batches=batches,
+        once=once,
+        is_lockstep=job.experiment.experiment.pace == "lockstep",
+        is_outdated=is_edited,
+    )
 
 
 def clean(images: bool) -> None:
@@ -161,6 +180,11 @@ _NEXT: Final = {
     "swarm": "docker stack deploy -c {folder}/stack.yaml {name}",
     "kubernetes": "kubectl apply -f {folder}/cluster.yaml",
 }
+_REMOVE: Final = {
+    "compose": "docker compose -f {folder}/compose.yaml down --remove-orphans --volumes",
+    "swarm": "docker stack rm {name}",
+    "kubernetes": "kubectl delete -f {folder}/cluster.yaml",
+}
 
 
 def write_manifest(
@@ -178,13 +202,18 @@ def write_manifest(
     from gossamer.twin_emu import write_manifest as write
 
     job = prepare(path, overrides)
+    check_cluster(job)
     for file in write(job.experiment, kind, folder, image, flags, group_size=group_size, job=job, batches=batches):
         print(f"wrote {file}")
     if job.plan.nodes >= _MANY_NODES and group_size == 1:
         print("note: each node has a container of its own; --group-size 25 needs much less memory", file=sys.stderr)
     here, run = shlex.quote(str(folder)), load(folder / "experiment.toml", ()).emu.run
+    if image == SHARED_IMAGE:
+        fix = f"for a tag of its own, pass --image gossamer:{run}"
+        print(f"warning: every job that builds {image} replaces this cluster's image; {fix}", file=sys.stderr)
     print(f"\nimage: docker build -t {shlex.quote(image)} {here}")
     print(f"run:   {_NEXT[kind].format(folder=here, name=cluster_name(str(run)))}")
+    print(f"remove: {_REMOVE[kind].format(folder=here, name=cluster_name(str(run)))}")
 
 
 def write_renode(path: Path, overrides: Sequence[str], folder: Path, first_port: int, start: bool) -> int:

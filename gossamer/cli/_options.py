@@ -11,6 +11,7 @@ import typer
 ERROR_EXIT = 2
 PARTED_EXIT = 1
 INTERRUPTED_EXIT = 130
+SHARED_IMAGE = "gossamer:latest"  # Workflows from before 0.22 build this tag, and do not name it to `emu manifest`.
 
 
 class Hurt(StrEnum):

@@ -160,6 +160,11 @@ class End:
             mend = "start it again; --resume continues from the last committed round"
             raise RunError(what, str(self.client.address), mend)
 
+    @property
+    def has_heard_frames(self) -> bool:
+        """Whether the other end has sent any frame."""
+        return bool(self._got)
+
     def has_all(self, other: End) -> bool:
         """Whether all that the other end sent has come."""
         return all(self._got.get(stream, (0, 0))[1] >= number for stream, number in other._sent.items())

@@ -13,7 +13,7 @@ from typing import Protocol, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.errors import CoreError, NodeLostError, RunError
+from gossamer.errors import CoreError, GossamerError, NodeLostError, RunError
 from gossamer.link._in_process import InProcess
 from gossamer.link.session import Sessions
 from gossamer.spec.constants import (
@@ -44,6 +44,7 @@ _QUIET_S = 30.0  # until it is said what is waited for; then after twice that, a
 _LATE_S = 0.25  # A deadline that is noticed later than this shows that this process, or its broker, was held up.
 _CATCH_UP_S = 2.0  # the least time to read what has come meanwhile
 _OTHER_RULES = CORE_ERRORS["RULES"][0]
+_OUTSIDE_CORE = CORE_ERRORS["OK"][0]  # What starts a node has failed, and the text says it all.
 _ARENA = CORE_ERRORS["ARENA"][0]
 _MENDS = {
     _ARENA: "choose a smaller model, batch, shard or FIFO, or nodes with more memory (boards.module)",
@@ -122,6 +123,7 @@ class Dialogue:
     ) -> None:
         self.gone: set[int] = set()
         self.returned: dict[int, bytes] = {}  # by node: its HELLO
+        self._failed_starts: dict[int, str] = {}  # By lost node, the error that was last told.
         self.hellos: dict[int, Hello] = {}  # By node: that of its present start.
         self.run_id = 0  # WELCOME tells nodes to mark their checkpoints with this.
         self.key = key if settings.auth else None
@@ -480,6 +482,8 @@ class Dialogue:
             if node in self.gone:
                 if frame.type == MessageType.HELLO and not self.is_refused(node):
                     self.returned[node] = message
+                elif frame.type == MessageType.ERROR:
+                    self._note_failed_start(node, frame.round, message)
                 continue
             if frame.type == MessageType.ERROR:
                 self._fail(node, frame.round, message)
@@ -519,10 +523,22 @@ class Dialogue:
             if not self._is_in_process:
                 self.data_heard_s[node] = self._clock_s()
 
-    def _fail(self, node: int, round_: int, message: bytes) -> None:
-        failure = Failure.parse(message)
+    def _error_of(self, node: int, round_: int, failure: Failure) -> GossamerError:
+        where = f"node {node}, round {round_}"
+        if failure.code == _OUTSIDE_CORE:
+            return RunError(failure.text, where)
         mend = self._mends.get(failure.code, "--resume continues from the last committed round")
-        error = CoreError(failure.code, f"node {node}, round {round_}", mend, failure.text)
+        return CoreError(failure.code, where, mend, failure.text)
+
+    def _note_failed_start(self, node: int, round_: int, message: bytes) -> None:
+        """Say once why a lost node cannot come back."""
+        failure, hello = Failure.parse(message), self.hellos.get(node)
+        if hello is not None and hello.nonce != failure.nonce and self._failed_starts.get(node) != failure.text:
+            self._failed_starts[node] = failure.text
+            self._say(f"a lost node cannot start again: {self._error_of(node, round_, failure)}")
+
+    def _fail(self, node: int, round_: int, message: bytes) -> None:
+        error = self._error_of(node, round_, Failure.parse(message))
         if self._on_lost is None:
             raise error
         self.lose(NodeLostError([node], error.what, error.where, error.mend))

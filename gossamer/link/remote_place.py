@@ -88,6 +88,17 @@ class RemotePlace(RoutedPlace):
         self._closing.callback(self._mqtt.announce)
         return self._mqtt
 
+    def start(self, committed: int) -> int:
+        """Wait for the nodes, and start them. Raises RunError."""
+        try:
+            return super().start(committed)
+        except NodeLostError as error:
+            if not (self._has_gateway and error.what.startswith("experiment image")):
+                raise
+            what = f"it was started with another experiment: {error.what}"
+            mend = "give all services the same file, and restart the gateway and the nodes"
+            raise NodeLostError(error.nodes, what, mend=mend) from error
+
     def new_key(self) -> bytes:
         """Return the key that the nodes have."""
         return self._run_key

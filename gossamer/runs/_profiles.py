@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import get_args
+from typing import Final, get_args
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import (
@@ -20,6 +20,8 @@ from gossamer.experiment import (
 from gossamer.job import Job
 from gossamer.native import rules_sources
 from gossamer.timing import parts_if_large
+
+_PROGRAM_BYTES_MAX: Final = 64 << 10  # An emulated node's variables and stack take far less RAM than this.
 
 
 def misfits(job: Job, where: str = "hil") -> list[Problem]:
@@ -41,17 +43,45 @@ def check_profiles(job: Job, where: str = "hil") -> None:
         raise ExperimentError(problems)
 
 
-def place_misfits(job: Job, where: str) -> list[Problem]:
-    """Return a problem if nodes without a group are too large for the processor emulator. This builds its firmware."""
-    emu = job.experiment.emu
-    if where != "emu" or emu.machine in ("esp32s3", "renode") or emu.backend == "remote":
-        return []
-    from gossamer.twin_emu import has_counted_clock, line_bytes, node_image
+def check_cluster(job: Job) -> None:
+    """Refuse an experiment that a cluster's nodes cannot run, before its files are written. Raises GossamerError."""
+    from gossamer.link import check_virtual_clock
+    from gossamer.link.free import check_real_time
+    from gossamer.link.remote_place import check_remote_faults
 
+    (check_virtual_clock if job.experiment.has_virtual_clock else check_real_time)(job.experiment)
+    check_remote_faults(job.experiment)
+    if problems := _emulator_misfits(job):
+        raise ExperimentError(problems)
+
+
+def place_misfits(job: Job, where: str) -> list[Problem]:
+    """Return a problem if nodes without a group are too large for the processor emulator."""
+    return _emulator_misfits(job) if where == "emu" and job.experiment.emu.machine == "kc705" else []
+
+
+def _emulated_room_bytes(job: Job) -> int:
+    """Return the RAM beside an emulated node's program, which this builds. Without a toolchain, return all its RAM."""
+    from gossamer.toolchain import ToolchainError, find
+    from gossamer.twin_emu import DATA_BYTES, has_counted_clock, node_image
+
+    try:
+        find()
+    except ToolchainError:  # The nodes of a cluster run elsewhere.
+        return DATA_BYTES
     symbols = node_image(rules_sources(job), counted=has_counted_clock(job.experiment)).symbols
-    free_bytes = symbols["gs_memory_end"][0] - symbols["gs_memory_begin"][0] - line_bytes(int(job.config["mtu"]))
-    parts = parts_if_large(job, free_bytes)
-    if parts is None or (arena_bytes := sum(parts.values()) - parts["node"]) <= free_bytes:
+    return symbols["gs_memory_end"][0] - symbols["gs_memory_begin"][0]
+
+
+def _emulator_misfits(job: Job) -> list[Problem]:
+    from gossamer.twin_emu import DATA_BYTES, line_bytes
+
+    buffer_bytes = line_bytes(int(job.config["mtu"]))
+    certain_bytes = DATA_BYTES - _PROGRAM_BYTES_MAX - buffer_bytes
+    parts = parts_if_large(job, certain_bytes)
+    if parts is None or (arena_bytes := sum(parts.values()) - parts["node"]) <= certain_bytes:
+        return []
+    if arena_bytes <= (free_bytes := _emulated_room_bytes(job) - buffer_bytes):
         return []
     what = f"a node needs {arena_bytes:,} bytes of RAM, but an emulated one without a module has {free_bytes:,}"
     mend = "choose a smaller model, shard or FIFO (see `gossamer experiment size`)"

@@ -45,7 +45,7 @@ def period_obstacles(experiment: Experiment, rounds: Rounds, present: Mask, slow
     work_s = np.where(judged, rounds.busy_s - flash_s, 0)
     may_idle = is_free and bool(experiment.virtual_only or experiment.time.wait_messages)
     if may_idle:
-        usual_s = np.ma.median(np.ma.masked_array(work_s, ~judged), axis=0).filled(0)
+        usual_s = [np.median(own_s[own]) if own.any() else 0 for own_s, own in zip(work_s.T, judged.T, strict=True)]
         work_s = np.minimum(work_s, np.maximum(usual_s, computing_s))
     if work_s.max() > period_s:
         worst = np.unravel_index(work_s.argmax(), work_s.shape)

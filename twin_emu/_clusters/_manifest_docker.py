@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any, Final
 
+from gossamer.twin_emu._clusters._manifest_image import PLACE
 from gossamer.twin_emu._clusters._manifest_needs import Memory
 from gossamer.twin_emu._clusters._manifest_parts import (
     BROKER_FILE,
@@ -24,6 +25,7 @@ from gossamer.twin_emu._clusters._manifest_yaml import Mapped, dump
 
 USER_VARIABLE: Final = "GOSSAMER_USER"
 _COORDINATOR_RESTARTS: Final = 6
+_RESTARTS: Final = 20  # Of the other services. One that cannot start would otherwise try for ever.
 _GRACE: Final = "1m"  # for the round that the coordinator is in
 _TEMPORARY: Final = {"type": "tmpfs", "target": "/tmp"}  # a stack's `tmpfs` is passed over
 _SOURCES: Final = {"experiment": EXPERIMENT, "mosquitto": BROKER_FILE}
@@ -32,7 +34,7 @@ _COMPOSE_SAYS: Final = """\
 {nodes} emulated nodes, a gateway that has their lines, an MQTT broker, and the coordinator, which records the run.
 
   run:     docker compose -f compose.yaml run --rm coordinator      (Ctrl-C ends it after a round; again: it goes on)
-  remove:  docker compose -f compose.yaml down
+  remove:  docker compose -f compose.yaml down --remove-orphans --volumes
 
 The record is in ./runs, and belongs to you. All but the broker run as the owner of ./run.key, whom .env names."""
 _SWARM_SAYS: Final = """\
@@ -48,7 +50,9 @@ The record is in a volume of the machine that ran the coordinator: copy it there
 
 def compose(cluster: Cluster) -> dict[str, str]:
     """Return the files for Docker Compose: every group of nodes is a service."""
-    experiment = f"./{EXPERIMENT}:{EXPERIMENT_INSIDE}:ro"
+    # The whole folder, since a container keeps seeing the old file if an editor replaces one that is mounted alone.
+    experiment = f"./:{PLACE}:ro"
+    again = f"on-failure:{_RESTARTS}"
     ours = {
         "image": cluster.image,
         "user": f"${{{USER_VARIABLE}}}",  # Compose gives a secret with the owner and the mode of its file
@@ -62,13 +66,11 @@ def compose(cluster: Cluster) -> dict[str, str]:
         "volumes": [experiment, f"./runs:{RUNS}"],
     }
     part = Mapped(ours, "part")
-    node = part.like(
-        "node", restart="on-failure", mem_limit=f"{cluster.needs.nodes.limit_mib}m", depends_on=["gateway"]
-    )
+    node = part.like("node", restart=again, mem_limit=f"{cluster.needs.nodes.limit_mib}m", depends_on=["gateway"])
     nodes = {f"node{number}": node.like(command=node_words(cluster, str(number))) for number in range(cluster.groups)}
     broker = {
         "image": BROKER_IMAGE,
-        "restart": "unless-stopped",
+        "restart": again,
         "volumes": [f"./{BROKER_FILE}:{BROKER_FILE_INSIDE}:ro"],
     }
     coordinator = part.like(
@@ -76,7 +78,7 @@ def compose(cluster: Cluster) -> dict[str, str]:
         stop_grace_period=_GRACE,
         depends_on=["broker", "gateway", *nodes],  # and so it is the first to be stopped
     )
-    gateway = part.like(command=gateway_words(cluster, once=False), restart="on-failure", depends_on=["broker"])
+    gateway = part.like(command=gateway_words(cluster, once=False), restart=again, depends_on=["broker"])
     project = {
         "x-part": part,
         "x-node": node,
@@ -95,12 +97,12 @@ def swarm(cluster: Cluster) -> dict[str, str]:
         "init": True,
         "read_only": True,
         "cap_drop": ["ALL"],
-        "environment": environment(),
+        "environment": environment(cluster.files),
         "secrets": [KEY],
         "configs": [{"source": "experiment", "target": EXPERIMENT_INSIDE}],
         "volumes": [_TEMPORARY],
     }
-    again = {"restart_policy": {"condition": "on-failure"}}
+    again = {"restart_policy": {"condition": "on-failure", "max_attempts": _RESTARTS}}
     # A run that lost nodes or missed a threshold fails again at every start.
     limited = {"condition": "on-failure", "max_attempts": _COORDINATOR_RESTARTS}
     # Virtual addresses need more of the kernel than all have, and cut lines that are silent for long.
@@ -125,7 +127,7 @@ def swarm(cluster: Cluster) -> dict[str, str]:
             "node": {
                 **ours,
                 "entrypoint": ["sh", "-c", " ".join(["exec", "python", "-m", "gossamer.cli", *words])],
-                "environment": {**environment(), "SLOT": "{{.Task.Slot}}"},
+                "environment": {**environment(cluster.files), "SLOT": "{{.Task.Slot}}"},
                 "volumes": [_TEMPORARY, f"runs:{RUNS}"],
                 "deploy": {"replicas": cluster.groups, **again, "resources": _resources(cluster.needs.nodes)},
             },

@@ -13,7 +13,7 @@ import importlib.metadata
 import io
 import shlex
 import tarfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -27,6 +27,7 @@ from gossamer.twin_sim.native_nodes import prebuild
 CODE: Final = "code.tar.gz"
 INSTALLER: Final = "installer.tar"
 CODE_VARIABLE: Final = "GOSSAMER_CODE"  # names the code that wrote the files
+FILES_VARIABLE: Final = "GOSSAMER_FILES"  # The digest of the experiment's own files, which the image must hold.
 REQUIREMENTS: Final = "requirements.txt"
 DATA: Final = "data"
 PLACE: Final = "/etc/gossamer"  # of the experiment, and of its data beside it
@@ -40,7 +41,7 @@ _INSTALLER_MODULES: Final = (
 )
 
 DOCKERFILE: Final = f"""\
-# All parts of the cluster but the broker: docker build -t gossamer:latest DIR
+# All parts of the cluster but the broker: docker build -t IMAGE DIR
 FROM python:{PYTHON}-slim-trixie
 ENV PYTHONPATH=/opt/gossamer PYTHONUNBUFFERED=1 XDG_CACHE_HOME=/var/cache/tools HOME=/tmp
 
@@ -130,8 +131,22 @@ def code_digest() -> str:
         files = glob.glob(f"{part}/**", root_dir=FIRMWARE.parent, recursive=True)  # follows links
         for name in sorted(files):
             path = FIRMWARE.parent / name
-            if path.is_file() and path.suffix != ".pyc" and not Path(name).is_relative_to(_LEFT_OUT):
+            if path.is_file() and "__pycache__" not in name and not Path(name).is_relative_to(_LEFT_OUT):
                 digest.update(f"{name}\0".encode() + path.read_bytes())
+    return digest.hexdigest()[:16]
+
+
+def files_digest(folder: Path) -> str:
+    """Return what tells the data, weights and rules in a cluster's folder from those of another. Raises OSError."""
+    return digest_of({path.name: path for path in (folder / DATA).glob("*") if path.is_file()})
+
+
+def digest_of(files: Mapping[str, Path | str]) -> str:
+    """Return the same for files that will have these names there. Raises OSError."""
+    digest = hashlib.sha256()
+    for name in sorted(files):
+        with open(files[name], "rb") as file:
+            digest.update(f"{name}\0".encode() + hashlib.file_digest(file, "sha256").digest())
     return digest.hexdigest()[:16]
 
 

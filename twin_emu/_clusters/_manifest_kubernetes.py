@@ -64,9 +64,9 @@ _SECRET_SAYS: Final = "Anyone with this key can impersonate any node: protect th
 def kubernetes(cluster: Cluster) -> dict[str, str]:
     """Return the files for Kubernetes: nodes are an indexed Job, and the index of a pod names its group."""
     name, image = cluster.name, cluster.image
-    gateway = _pod(name, image, "gateway", gateway_words(cluster, once=True), cluster.needs.gateway)
-    node = _pod(name, image, "node", node_words(cluster, _INDEX, f"{name}-gateway"), cluster.needs.nodes)
-    coordinator = _pod(name, image, "coordinator", coordinator_words(cluster), cluster.needs.coordinator)
+    gateway = _pod(cluster, "gateway", gateway_words(cluster, once=True), cluster.needs.gateway)
+    node = _pod(cluster, "node", node_words(cluster, _INDEX, f"{name}-gateway"), cluster.needs.nodes)
+    coordinator = _pod(cluster, "coordinator", coordinator_words(cluster), cluster.needs.coordinator)
     coordinator["terminationGracePeriodSeconds"] = _GRACE_S
     configs = {EXPERIMENT: cluster.experiment.dumps(), BROKER_FILE: BROKER_CONTENTS}
     coordinator_job = _job(name, "coordinator", coordinator, 1, "Never")
@@ -161,7 +161,8 @@ def _claimed(name: str) -> dict[str, Any]:
     return {"name": "runs", "persistentVolumeClaim": {"claimName": f"{name}-runs"}}
 
 
-def _pod(name: str, image: str, part: str, words: list[str], memory: Memory) -> Pod:
+def _pod(cluster: Cluster, part: str, words: list[str], memory: Memory) -> Pod:
+    name, image = cluster.name, cluster.image
     mounts = [
         _mount("config", EXPERIMENT_INSIDE, subPath=EXPERIMENT, readOnly=True),
         _mount("key", str(PurePosixPath(KEY_INSIDE).parent), readOnly=True),
@@ -180,7 +181,7 @@ def _pod(name: str, image: str, part: str, words: list[str], memory: Memory) -> 
         "image": image,
         "imagePullPolicy": "IfNotPresent",  # else `latest` is pulled, though it is there
         "args": words,
-        "env": [{"name": variable, "value": value} for variable, value in environment().items()],
+        "env": [{"name": variable, "value": value} for variable, value in environment(cluster.files).items()],
         "resources": _resources(memory),
         "securityContext": {**_SHUT_IN, "readOnlyRootFilesystem": True},
         "volumeMounts": mounts,

@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.experiment import Experiment
-from gossamer.twin_emu._clusters._manifest_image import CODE_VARIABLE, PLACE, code_digest
+from gossamer.twin_emu._clusters._manifest_image import CODE_VARIABLE, FILES_VARIABLE, PLACE, code_digest
 from gossamer.twin_emu._clusters._manifest_needs import Needs
 
 BROKER_IMAGE: Final = "eclipse-mosquitto:2"
@@ -43,6 +43,7 @@ class Cluster:
     group_size: int  # Nodes per container.
     needs: Needs
     batches: bool  # Whether the gateway puts many frames into one MQTT message.
+    files: str | None = None  # The digest of the experiment's own files, if it has any.
 
     @property
     def groups(self) -> int:
@@ -70,9 +71,9 @@ def cluster_name(run: str) -> str:
     return "-".join(filter(None, words))
 
 
-def environment() -> dict[str, str]:
-    """Return the variables of all parts but the broker."""
-    return {KEY_FILE_VARIABLE: KEY_INSIDE, CODE_VARIABLE: code_digest()}
+def environment(files: str | None = None) -> dict[str, str]:
+    """Return the variables of all parts but the broker. `files` is for parts that find them in the image."""
+    return {KEY_FILE_VARIABLE: KEY_INSIDE, CODE_VARIABLE: code_digest(), **({FILES_VARIABLE: files} if files else {})}
 
 
 def gateway_words(cluster: Cluster, *, once: bool) -> list[str]:
@@ -92,5 +93,8 @@ def node_words(cluster: Cluster, group: str, gateway: str = "gateway") -> list[s
 
 
 def coordinator_words(cluster: Cluster) -> list[str]:
-    """Return the command of the coordinator: it begins the run, or goes on with it."""
-    return ["emu", "coordinator", EXPERIMENT_INSIDE, "--out", f"{RUNS}/run", *cluster.flags]
+    """Return the command of the coordinator: it begins the run, or goes on with it.
+
+    Versions before 0.22 pass over the variable with the code's digest, but refuse the option.
+    """
+    return ["emu", "coordinator", EXPERIMENT_INSIDE, "--out", f"{RUNS}/run", f"--code={code_digest()}", *cluster.flags]

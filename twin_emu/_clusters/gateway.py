@@ -44,7 +44,7 @@ class Guest(NamedTuple):
 
 
 class Door:
-    """Listen for nodes; each is known by its HELLO, whose tag only a holder of the run key can make.
+    """Listen for nodes; each is known by its HELLO or ERROR, whose tag only a holder of the run key can make.
 
     Raises RunError: the port is in use, or not ours to take.
     """
@@ -87,7 +87,7 @@ class Door:
                 stranger.close()
 
     def _meet(self, stranger: socket.socket) -> None:
-        """Wait for a HELLO; hang up on who says anything else for too long."""
+        """Wait for a HELLO or an ERROR; hang up on who says anything else for too long."""
         stranger.settimeout(_INTRODUCTION_S)
         stream = CobsStream(self._mtu)
         try:
@@ -113,7 +113,8 @@ class Door:
             frame = parse_frame(data, self._key)
         except FrameError:
             return None
-        told = frame.type == MessageType.HELLO and frame.dst == COORDINATOR and frame.src < self._nodes
+        is_first = frame.type in (MessageType.HELLO, MessageType.ERROR)  # A node that cannot start only says why.
+        told = is_first and frame.dst == COORDINATOR and frame.src < self._nodes
         return frame.src if told else None
 
 
@@ -181,11 +182,13 @@ def serve(
     batches: bool = False,
     once: bool = False,
     is_lockstep: bool = False,
+    is_outdated: Callable[[], bool] = lambda: False,
 ) -> None:
     """Carry frames between nodes that connect and a broker, `until` says enough. Raises RunError.
 
     When a coordinator leaves, or another takes its place, all nodes are hung up on: they come again for the next one.
     With `once`, they are sent away when the run has finished. For `batches`, see `gossamer.link.mqtt`.
+    It also returns if the experiment `is_outdated` while no run goes on.
     """
     logs.mkdir(parents=True, exist_ok=True)
     allow_files(plan.nodes + _STRANGERS_MAX)
@@ -208,6 +211,8 @@ def serve(
                     told(f"nodes connect to {_host_and_port(listen[0], door.port)}; run {run} at {broker}")
                 door.ring = ring
                 while not until() and not gateway.end.is_over:
+                    if not gateway.end.has_heard_frames and is_outdated():
+                        return
                     if once and gateway.end.is_finished:
                         _send_away(door, lines)
                     else:

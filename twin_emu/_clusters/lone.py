@@ -16,7 +16,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -25,6 +25,7 @@ from gossamer.job import Job
 from gossamer.link.processes import allow_files, die_with, memory_file
 from gossamer.native import rules_sources
 from gossamer.toolchain import Image, find_emulator
+from gossamer.twin_emu._clusters.failures import report_failure
 from gossamer.twin_emu._clusters.gateway import FINISHED
 from gossamer.twin_emu._machines._ethernet import relay
 from gossamer.twin_emu._machines.boot import Boot, arguments
@@ -39,11 +40,20 @@ _HUNG_UP: Final = 0x2000  # POLLRDHUP, which Python does not name everywhere
 _CHECKPOINT: Final = struct.Struct("<12xI")  # its rounds are behind the slot's length, its own, and its magic number
 
 
-def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, keep: Path | None = None) -> int:
+def run_nodes(
+    job: Job,
+    nodes: Sequence[int],
+    host: str,
+    port: int,
+    key: bytes,
+    keep: Path | None = None,
+    is_outdated: Callable[[], bool] = lambda: False,
+) -> int | None:
     """Run nodes until their part of the run is over; they connect to the gateway, again and again while it is away.
 
-    With `keep`, checkpoints are in that folder, also for a later start. Returns the worst exit status. What comes
-    between here and the gateway can read shards: keep it a network of yours.
+    With `keep`, checkpoints are in that folder, also for a later start. Returns the worst exit status, or None if
+    the experiment `is_outdated` when a node would start. What comes between here and the gateway can read shards: keep
+    it a network of yours.
     """
     allow_files(2 * len(nodes))  # A node takes three files, where a local one takes two.
     with contextlib.ExitStack() as stack:
@@ -66,13 +76,18 @@ def run_nodes(job: Job, nodes: Sequence[int], host: str, port: int, key: bytes, 
             stack.callback(node.stop)
         status = 0
         while left:
+            if any(not node.files() for node in left.values()) and is_outdated():
+                return None
             for node in left.values():
                 node.start(host, port)
                 if keep is not None:
                     node.save_if_due()
             for number in _happened(left):
                 if left[number].is_over():
-                    status = max(status, left.pop(number).status)
+                    if ended := left.pop(number).status:
+                        why = f"its emulator ended with status {ended}; see the output of `gossamer emu node`"
+                        report_failure([number], host, port, key, why)
+                    status = max(status, ended)
         return status
 
 

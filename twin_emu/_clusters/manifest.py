@@ -30,6 +30,7 @@ from gossamer.twin_emu._clusters._manifest_image import (
     REQUIREMENTS,
     build_nodes,
     code_digest,
+    digest_of,
     dockerfile,
     ignored_files,
     requirements,
@@ -104,7 +105,9 @@ def write(
     key = secrets.token_hex(KEY_BYTES)
     group_size = min(group_size, experiment.experiment.nodes)
     needs = Needs.of(job or models.prepare(experiment), group_size)
-    texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags), group_size, needs, batches))
+    texts = _WRITERS[kind](
+        Cluster(remote, image, key, tuple(flags), group_size, needs, batches, digest_of(files) if files else None)
+    )
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
     table = experiment.data.table_format

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, ExperimentFile, Json, Manifest, Overrides
+from gossamer.cli._options import PARTED_EXIT, SHARED_IMAGE, Commands, ExperimentFile, Json, Manifest, Overrides
 from gossamer.cli.groups._thresholds import (
     EqualTo,
     Junit,
@@ -96,6 +96,10 @@ def emu_coordinator(
     max_lost: MaxLost = None,
     stop_at_target: StopAtTarget = False,
     junit: Junit = None,
+    code: Annotated[
+        str | None,
+        typer.Option(metavar="DIGEST", help="Refuse to run unless Gossamer's code has this digest. Manifests set it."),
+    ] = None,
 ) -> None:
     """Run an experiment on remote nodes.
 
@@ -108,7 +112,7 @@ def emu_coordinator(
     with judging("emu coordinator", experiment, json_, junit) as results:
         thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
         check_thresholds(thresholds, experiment, set_ or [])
-        ending = coordinate(experiment, set_ or [], out, stop_score(thresholds, stop_at_target))
+        ending = coordinate(experiment, set_ or [], out, stop_score(thresholds, stop_at_target), code)
         results.append(judged(ending.read(), thresholds, ending.may_lose))
 
 
@@ -132,7 +136,9 @@ def emu_manifest(
     out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="Output folder, which must be new.")] = Path(
         "cluster"
     ),
-    image: Annotated[str, typer.Option(help="Container image in which Gossamer is installed.")] = "gossamer:latest",
+    image: Annotated[
+        str, typer.Option(help="Container image in which Gossamer is installed. Give each job its own tag.")
+    ] = SHARED_IMAGE,
     set_: Overrides = None,
     min_accuracy: MinAccuracy = None,
     max_bytes: MaxBytes = None,

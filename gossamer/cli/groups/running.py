@@ -256,7 +256,7 @@ def run(
     from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
     from gossamer.report import check_matplotlib
-    from gossamer.runs import of_boards, watch_rounds
+    from gossamer.runs import naming_newer_run, of_boards, watch_rounds
 
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
@@ -279,7 +279,8 @@ def run(
 
             stored = read_run(experiment)
             warn_of_corrections(stored)
-            results.append(judged(stored, thresholds))
+            verdict, figures_found = judged(stored, thresholds)
+            results.append((naming_newer_run(verdict, experiment), figures_found))
             if figures:
                 write_figures(stored)
             return
