@@ -76,7 +76,7 @@ DEPRECATIONS: Final = (
 REALTIME_FILES: Final = {
     f"tests/{folder}/test_{name}.py"
     for folder, names in {
-        "emu": ["cluster_docker", "containers", "tutorial"],
+        "emu": ["cluster_docker", "containers", "tutorial", "workflow"],
         "esphome": ["host"],
         "fleet": ["on_usb", "releases_idf"],
         "hil": ["bench", "check", "commands", "flash", "stream", "virtual"],

@@ -89,7 +89,7 @@ def coordinate(
         request = RunRequest(path, tuple(overrides), "emu", "auto", folder, is_run(folder), None, stop_at=stop_at)
         ending = run_experiment(request)
         if ending.finished:
-            note_code(folder)
+            note_code(ending.folder)
         if ending.finished and experiment.emu.backend == "remote":
             from gossamer.link.mqtt import announce_finished
 

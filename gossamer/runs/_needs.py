@@ -13,6 +13,7 @@ from gossamer.experiment import (
     MAPPED_FLASH_BYTES,
     MODULES,
     Experiment,
+    NodeBuffers,
     NodeLink,
     Placement,
     Profile,
@@ -22,13 +23,14 @@ from gossamer.job import Job
 from gossamer.timing import ungrouped_nodes
 
 _CLOCK_MHZ_MAX: Final = 240.0
+_USUAL_MTU_BYTES: Final = 1024  # The free RAM beside Wi-Fi was measured with frames of this size.
 _SMALLER: Final = "choose a smaller model, batch or FIFO (see `gossamer experiment size`)"
 _UNKNOWN: Final = "a node's memory was not checked, because that needs a C compiler; install gcc or clang"
 
 
 def unmet_needs(job: Job) -> list[Obstacle]:
-    """Return the findings about memory, the clock and the size of frames. Raises GossamerError."""
-    return [*_of_memory(job), *_of_clock(job.experiment), *_of_frames(job.experiment)]
+    """Return the findings about memory and the clock. Raises GossamerError."""
+    return [*_of_memory(job), *_of_clock(job.experiment)]
 
 
 def _room(experiment: Experiment) -> tuple[str, int]:
@@ -36,7 +38,8 @@ def _room(experiment: Experiment) -> tuple[str, int]:
     radio, broker = experiment.radio, experiment.hil.broker
     is_at_broker = radio.kind == "wifi" or experiment.hil.backend == "remote"
     if radio.on and not is_at_broker:  # Any radio needs the Wi-Fi driver.
-        return "ESP-NOW" if radio.kind else "the radio", BLOCK_BYTES_WITH_WIFI
+        inbox_bytes = NodeBuffers().inbox * max(experiment.link.mtu_bytes - _USUAL_MTU_BYTES, 0)
+        return "ESP-NOW" if radio.kind else "the radio", max(BLOCK_BYTES_WITH_WIFI - inbox_bytes, 1000)
     link: NodeLink = "a serial line"
     if is_at_broker:
         link = "MQTT with TLS" if broker.startswith("mqtts:") else "MQTT"
@@ -77,6 +80,8 @@ def _of_placement(experiment: Experiment, whole: Placement, who: str, option: st
         f"{who} needs {sum(whole.parts.values()):,} bytes of RAM, or {whole.least_ram_bytes:,} with its samples in "
         f"flash, but a board with {link} has about {profile.memory_bytes:,} free"
     )
+    if experiment.link.mtu_bytes > _USUAL_MTU_BYTES:
+        fix = f"lower link.mtu_bytes, since the buffers for frames grow with it; otherwise {fix}"
     yield Obstacle("ram", f"{what}; {fix}", whole.least_ram_bytes, profile.memory_bytes)
 
 
@@ -87,14 +92,3 @@ def _of_clock(experiment: Experiment) -> Iterator[Obstacle]:
         what = f"nodes are modelled at {fastest_mhz:g} MHz, but an ESP32-S3 has at most {_CLOCK_MHZ_MAX:g}"
         fix = "raise time.cycles_per_instruction to 1" if factor < 1 else "lower clock_mhz"
         yield Obstacle("clock", f"{what}; {fix}", fastest_mhz, _CLOCK_MHZ_MAX)
-
-
-def _of_frames(experiment: Experiment) -> Iterator[Obstacle]:
-    if experiment.radio.kind != "esp_now" or not native.available():
-        return
-    from gossamer.fleet import fits_radio
-
-    if not fits_radio(mtu_bytes := experiment.link.mtu_bytes):
-        most_bytes = next(filter(fits_radio, range(mtu_bytes, 0, -1)))
-        what = f"link.mtu_bytes is {mtu_bytes:,}, but a frame over ESP-NOW has at most {most_bytes:,} bytes; lower it"
-        yield Obstacle("radio", what, mtu_bytes, most_bytes)

@@ -9,7 +9,7 @@ from contextlib import nullcontext, suppress
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
-from gossamer.errors import RunError
+from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
 from gossamer.runs._parcels import Delivery, Sender, remove_copies
 from gossamer.runs._ray_home import other_home, return_home
@@ -42,6 +42,8 @@ class RayWorkers:
                 ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, include_dashboard=False)
         except (ConnectionError, ValueError, RuntimeError) as error:
             raise RunError(f"no cluster: {error}", f"--ray-address {address}", _MEND) from error
+        except GossamerError:
+            raise
         except Exception as error:  # Ray raises a bare Exception if its own processes do not come up in time.
             ray.shutdown()
             why = " ".join(str(error).split()) or type(error).__name__

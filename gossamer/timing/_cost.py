@@ -199,7 +199,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         obstacles=(
             *period_obstacles(experiment, rounds, powered & counts.present, slowed),
             *clock.network.obstacles(),
-            *transmitter_obstacles(rounds.airtime_s.sum(axis=0), float(elapsed_s[-1])),
+            *transmitter_obstacles(experiment, rounds.airtime_s),
             *battery_obstacles(experiment, empty),
         ),
     )

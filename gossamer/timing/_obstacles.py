@@ -80,15 +80,15 @@ def _late(
     return Obstacle("period", f"{what}; {cause}; raise it to {enough_s:g}, or {fix}", longest_s, period_s, is_final)
 
 
-def transmitter_obstacles(airtime_s: F64, seconds: float) -> Iterator[Obstacle]:
-    """Yield a finding if separate links let a node transmit for longer than the run lasts."""
-    longest_s = float(airtime_s.max())
-    if longest_s > seconds * (1 + 1e-9):
+def transmitter_obstacles(experiment: Experiment, airtime_s: F64) -> Iterator[Obstacle]:
+    """Yield a finding if separate links keep the period only by transmitting at once. `airtime_s` is [R, N]."""
+    period_s, mean_s = stated_period_s(experiment), airtime_s.mean(axis=0)
+    if period_s is not None and not experiment.radio.on and mean_s.max() > period_s:
         what = (
-            f"node {airtime_s.argmax()} transmits for {duration(longest_s)} in a run of {duration(seconds)} "
-            "(modelled), which takes several radios; set radio.kind, so that nodes share one channel"
+            f"node {mean_s.argmax()} transmits for {duration(mean_s.max())} per round (modelled), but "
+            f"time.round_every_s is {period_s:g}, and a board has one radio; raise it, and set radio.kind"
         )
-        yield Obstacle("radio", what, longest_s, seconds, is_final=False)
+        yield Obstacle("radio", what, float(mean_s.max()), period_s, is_final=False)
 
 
 def battery_obstacles(experiment: Experiment, empty_after: Mapping[int, int]) -> Iterator[Obstacle]:

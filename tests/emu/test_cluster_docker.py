@@ -123,9 +123,6 @@ def write_cluster(folder: Path, hollow: str, sets: list[str]) -> list[str]:
     services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
     override = lent(services)
     override["broker"]["image"] = hollow
-    if (folder / "data").exists():
-        for service in override.values():
-            service["volumes"] = [*service["volumes"], f"{folder / 'data'}:/etc/gossamer/data:ro"]
     (folder / "lent.yaml").write_text(yaml.safe_dump({"services": override}))
     return [str(COMPOSE), "-f", str(folder / "compose.yaml"), "-f", str(folder / "lent.yaml")]
 
@@ -136,18 +133,18 @@ def write_cluster(folder: Path, hollow: str, sets: list[str]) -> list[str]:
 @pytest.mark.parametrize(
     "own",
     [
-        [],
         VIRTUAL,
+        pytest.param([], marks=pytest.mark.slow),
         pytest.param([*OWN_RULES, *VIRTUAL], marks=pytest.mark.slow),
         pytest.param(OWN_RULES, marks=pytest.mark.slow),
     ],
-    ids=["built-in", "virtual time", "own rules in virtual time", "own rules"],
+    ids=["virtual time", "built-in", "own rules in virtual time", "own rules"],
 )
 def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     tmp_path: Path, client: Any, hollow: str, own: list[str]
 ) -> None:
     folder, sets = tmp_path / "cluster", [*SETS, *own]
-    compose = write_cluster(folder, hollow, sets)
+    compose = write_cluster(folder, hollow, [*sets, "--group-size=3"])
     services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
 
     def do(*words: str) -> subprocess.CompletedProcess[str]:
@@ -166,7 +163,8 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
         ended = {name: one.wait(timeout=120)["StatusCode"] for name, one in parts.items()}
         assert ended == dict.fromkeys(services.keys() - {"coordinator"}, 0)  # none had to be killed
     finally:
-        do("down", "--volumes")
+        do("down", "--remove-orphans", "--volumes")
+    assert not client.containers.list(all=True, filters={"label": f"com.docker.compose.project={project}"})
     assert all(path.stat().st_uid == os.getuid() for path in (folder / "runs").rglob("*"))
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "sim"), *sets]) == 0
     assert main(["compare", str(tmp_path / "sim"), str(folder / "runs" / "run")]) == 0

@@ -66,3 +66,10 @@ def test_a_failed_start_leaves_the_environment_as_it_was(ray: Any) -> None:
     with pytest.raises(RunError, match="no cluster"):
         RayWorkers(None)
     assert dict(os.environ) == before
+
+
+def test_a_start_that_times_out_is_an_error_with_a_way_on(ray: Any) -> None:
+    ray.init.side_effect = Exception("The current node timed out\nduring startup.")
+    with pytest.raises(RunError, match=r"did not start: The current node timed out during startup.*leave out --engine"):
+        RayWorkers(None)
+    ray.shutdown.assert_called_once()

@@ -17,8 +17,8 @@ from gossamer._new import ci
 from gossamer._new.starts import STARTS
 from gossamer.cli import main
 from gossamer.fleet._flashing import idf
-from gossamer.record import read_run
 from tests.messages import mentions
+from tests.starts.workflows import change, commands
 from tests.testing.projects import run_pytest
 
 PAGE = Path(__file__).parents[2] / "docs/start/ci.md"
@@ -33,28 +33,10 @@ def new(tmp_path, monkeypatch):
     return begin
 
 
-def commands(job):
-    steps = yaml.safe_load(Path(".github/workflows/ci.yml").read_text())["jobs"][job]["steps"]
-    install, *others = (shlex.split(step["run"]) for step in steps if "run" in step)
-    assert install[:3] == ["pip", "install", "-r"] and Path(install[3]).is_file()
-    return others
-
-
-def image_build():
-    steps = yaml.safe_load(Path(".github/workflows/ci.yml").read_text())["jobs"]["cluster"]["steps"]
-    return next(step["with"] for step in steps if "build-push" in step.get("uses", ""))
-
-
 def run_tests_job():
     ((program, *arguments),) = commands("tests")
     assert program == "pytest"
     return run_pytest(".", *arguments)
-
-
-def change(file, old, new):
-    text = Path(file).read_text()
-    assert old in text
-    Path(file).write_text(text.replace(old, new, 1))
 
 
 @pytest.mark.long
@@ -69,17 +51,22 @@ def test_the_jobs_pass(new, kind):
         ((_, *arguments),) = commands("scores")
         assert main(arguments) == 0 and Path("runs/scores.xml").is_file()
     else:
-        simulate, manifest, compose, judge = commands("cluster")
-        assert main(simulate[1:]) == 0 and main(manifest[1:]) == 0
-        assert (
-            Path(image_build()["context"], "Dockerfile").is_file()
-            and compose[-1] in yaml.safe_load(Path(compose[3]).read_text())["services"]
-        )
-        assert main(["run", "cluster/experiment.toml", "--out", "cluster/runs/run"]) == 0  # in the place of Docker
-        assert main(judge[1:]) == 0
-        cluster = read_run(Path("cluster/runs/run"))
-        assert cluster.experiment.has_virtual_clock and cluster.experiment.link.delay_ms
-        assert cluster.columns["frames_lost"].any() and cluster.columns["messages_merged"].any(axis=0).all()
+        assert main(commands("cluster")[0][1:]) == 0  # tests/emu/test_workflow.py runs the other steps.
+
+
+@pytest.mark.long
+def test_the_commands_of_workflows_before_0_22_still_work(new):
+    new("csv")
+    network = "--set experiment.rounds=8 --set experiment.pace=free --set link.loss=0.1 --set link.delay_ms=5"
+    for command in (
+        f"run experiment.toml {network} --out runs/sim",
+        f"emu manifest experiment.toml compose {network} --set emu.clock=modelled --out cluster",
+        "run cluster/experiment.toml --out cluster/runs/run",  # tests/emu/test_cluster_docker.py has Docker do this.
+        "run cluster/runs/run --equal-to runs/sim --junit cluster/runs/cluster.xml",
+    ):
+        assert main(command.split()) == 0
+    services = yaml.safe_load(Path("cluster/compose.yaml").read_text())["services"]
+    assert Path("cluster/Dockerfile").is_file() and services["coordinator"]["image"] == "gossamer:latest"
 
 
 @pytest.mark.long
@@ -147,10 +134,7 @@ def test_the_page_shows_the_docker_commands_of_the_workflow(new):
     (text,) = (
         block for block in re.findall(r"```sh\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL) if "docker" in block
     )
-    expected, build = commands("cluster"), image_build()
-    expected.insert(2, ["docker", "build", "-t", build["tags"], build["context"]])
-    assert [shlex.split(line) for line in text.splitlines()] == expected
-    assert build["load"] and build["cache-from"] == "type=gha" and "mode=max" in build["cache-to"]
+    assert [shlex.split(line) for line in text.splitlines()] == commands("cluster")
 
 
 def test_the_jobs_pin_the_installed_packages_and_those_that_they_need(new):

@@ -23,7 +23,7 @@ _FLAGS: Final = ("-std=c11", "-w", "-Og", "-fno-inline", "-fno-optimize-sibling-
 _TIMEOUT_S: Final = 300
 _USAGE: Final = re.compile(r"^(.+?):(\d+):(?:\d+:)?(\w+)\t(\d+)\t", re.MULTILINE)
 _LABEL_OR_CALL: Final = re.compile(r"^([A-Za-z_]\w*):|^\s+(?:callq?|bl)\s+(\w+)", re.MULTILINE)
-_MEMBER: Final = r"\.\s*(open|read|read_block|on_window|on_answer|on_round)\s*=[\s&]*(\w+)"
+_MEMBER: Final = r"(?:\.|->)\s*(open|read|read_block|on_window|on_answer|on_round)\s*=[\s&]*(\w+)"
 
 
 def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | None:
@@ -35,7 +35,10 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
     kept = make_cache_folder(BuildError) / f"{digest[:24]}-frames.json"
     if reuse(kept):
         functions, entries = json.loads(kept.read_bytes())
-        return Program([Function(*row) for row in functions], [Entry(*row) for row in entries])
+        return Program(
+            [Function(name, file, line, size, tuple(calls)) for name, file, line, size, calls in functions],
+            [Entry(*row) for row in entries],
+        )
     program = Program([], [])
     for source in sources:
         try:
@@ -79,7 +82,7 @@ def _functions(usage: str, assembly: str, file: str) -> Iterator[Function]:
 def _entries(code: str, file: str) -> Iterator[Entry]:
     yield Entry("app_main", file, "main")
     yield from own_tasks(code, file, {})
-    for variable, members in re.findall(r"\bgossamer_app_t\s*\)?\s*(\w*)\s*=?\s*(\{[^;]*\})?", code):
+    for variable, members in re.findall(r"\bgossamer_app_t[\s*)]*(?:const\s+)?(\w*)\s*=?\s*(\{[^;]*\})?", code):
         assigned = re.findall(rf"\b{variable}\s*{_MEMBER}", code) if variable else []
         for member, function in (*re.findall(_MEMBER, members), *assigned):
             yield Entry(function, file, "callback", member=member)

@@ -58,7 +58,8 @@ def stack_obstacles(fleet: Fleet, app: Path) -> list[Obstacle]:
 def overflows(program: Program, settings: Mapping[str, str]) -> Iterator[Obstacle]:
     """Yield the overflows of a program under the options of its sdkconfig."""
     calls = _Calls(program)
-    is_fed = not any(entry.member.startswith("read") for entry in program.entries)  # Its feeder calls `on_window`.
+    has_reader = any(entry.member.startswith("read") for entry in program.entries)
+    is_fed = not has_reader and any(_FEEDERS.intersection(function.calls) for function in program.functions)
     started = {
         (function, _stack_of(entry, settings)): None
         for entry in program.entries

@@ -12,7 +12,7 @@ from gossamer.record import Run, RunReader
 from gossamer.runs._judging.verdict import Check, Verdict
 
 _FLAG: Final = "--check-boards"
-_LOOK_EVERY_S: Final = 10.0  # A shorter run is judged whole.
+_LOOK_EVERY_S: Final = 5.0  # A shorter run is judged whole.
 _UNPRICED: Final = "the run has no modelled times, so its period, radio and batteries were not checked; use --on sim"
 
 

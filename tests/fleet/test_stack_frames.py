@@ -1,0 +1,131 @@
+"""An application's stack frames are compared with the task that runs them on the chip."""
+
+import re
+
+import pytest
+
+from gossamer.fleet._stacks import fit
+from gossamer.fleet._stacks.compiled import read_compiled
+from gossamer.fleet._stacks.sketches import read_sketch, sketches_in
+from gossamer.fleet.boards import app_flags, app_sources
+from gossamer.native import FIRMWARE
+from tests.messages import mentions
+
+HEAD = """
+#include "freertos/FreeRTOS.h"
+#include "freertos/task.h"
+#include "freertos/timers.h"
+#include "esp_timer.h"
+#include "gossamer.h"
+void use(void *);
+#define BUFFER(n) char buffer[n]; use(buffer)
+#define ON_WINDOW(name) static void name(void *ctx, const gossamer_guess_t *guess)
+"""
+MAIN = """
+void format(void);
+static void helper(void) { BUFFER(16); }
+ON_WINDOW(shown) { BUFFER(2000); helper(); format(); }
+static void trained(void *ctx, uint32_t round, float accuracy) { BUFFER(6000); }
+ON_WINDOW(answered) { static char kept[9000]; use(kept); BUFFER(3400); }
+static bool sense(void *ctx, int16_t *channels) { struct { float rows[1000]; } all; use(&all); return true; }
+static void roomy(void *arg) { BUFFER(12000); roomy(arg); }
+static void tight(void *arg) { BUFFER(1800); }
+static void ticked(TimerHandle_t timer) { BUFFER(1700); }
+static void rang(void *arg) { BUFFER(3700); }
+static void pointed_at(void) { BUFFER(20000); }
+static void also_pointed_at(void) { BUFFER(15000); }
+void app_main(void)
+{
+    static gossamer_app_t app = {.on_window = shown, .on_round = &trained, .on_answer = answered};
+    app.read = sense;
+    use(&app); use(pointed_at); use(also_pointed_at);
+    xTaskCreate(roomy, "a, b)", 16 * 1024u, NULL, 1, NULL);
+    xTaskCreatePinnedToCore((TaskFunction_t)tight, "tight", 1 << 11, NULL, 1, NULL, 0);
+    xTimerCreate("timer", pdMS_TO_TICKS(10), 1, NULL, ticked);
+    esp_timer_create_args_t alarm = {.name = "alarm", .callback = rang};
+    use(&alarm);
+}
+"""
+OTHER = "static void helper(void) { BUFFER(2000); }\nvoid format(void) { helper(); }\n"
+FED = """
+ON_WINDOW(shown) { BUFFER(5000); }
+static void listen(void *arg) { gossamer_feed(NULL, 0); }
+void app_main(void)
+{
+    static gossamer_app_t app = {.on_window = shown};
+    BUFFER(3700);
+    use(&app);
+    xTaskCreate(listen, "listen", SIZE, NULL, 1, NULL);
+}
+"""
+SKETCH = """
+#define ROWS 30
+const int COLUMNS = 4 * 8; // char ignored[99999];
+char everywhere[50000];
+bool readSensor(float *reading) { float window[ROWS][COLUMNS]; return true; }
+void report() {
+  uint8_t packet[4000];
+}
+void setup() {
+  static char kept[20000];
+  const char table[20000] = "{";
+  if (everywhere[0]) { char one[5000]; } else { char other[5000]; }
+  Gossamer.begin(readSensor);
+}
+void loop() { Serial.report(); unsigned long times[1000]; { report(); } }
+"""
+
+
+def compiled(folder, **files):
+    for name, text in files.items():
+        (folder / f"{name}.c").write_text(HEAD + text)
+    return read_compiled(app_sources(folder), app_flags(folder, None))
+
+
+def found(program, **settings):
+    """Return the bytes that each overflowing chain of calls has, by that chain."""
+    return {re.search(r": (.*) needs", one.message)[1]: one.available for one in fit.overflows(program, settings)}
+
+
+def test_each_function_is_held_to_the_stack_of_its_own_task(tmp_path):
+    program = compiled(tmp_path, main=MAIN, other=OTHER)
+    if program is None:
+        pytest.skip("this compiler does not tell stack frames")
+    expected = {"shown": 4096, "sense": 4096, "tight": 2048, "ticked": 2048, "rang": 4096, "pointed_at": 16384}
+    assert {chain.split()[0]: size for chain, size in found(program).items()} == expected
+    (chain,) = (one for one in fit.overflows(program, {}) if "shown" in one.message)
+    assert 2000 + 2000 + 512 <= chain.needed < 2000 + 2000 + 512 + 300
+    settings = {"GOSSAMER_STACK_BYTES": "6144", "FREERTOS_TIMER_TASK_STACK_DEPTH": "4096"}
+    assert found(program, **settings)["trained"] == 6144 and "ticked" not in found(program, **settings)
+    assert found(compiled(tmp_path)) == found(program), "from the cache"
+    assert "shown" not in str(found(compiled(tmp_path, other=OTHER.replace("2000", "200"))))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("size", "expected"), [("8192", {}), ("4096", {"listen > shown": 4096}), ("(uint32_t)(size_t)&app", {})]
+)
+def test_on_window_runs_in_the_task_that_feeds(tmp_path, size, expected):
+    program = compiled(tmp_path, main=FED.replace("SIZE", size))
+    assert found(program) == {"app_main": 4096, **expected}
+    assert found(program, ESP_MAIN_TASK_STACK_SIZE="8192") == expected
+
+
+def test_a_sketch_is_read_from_its_text(tmp_path):
+    for folder in ("mine", "build"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "mine.ino").write_text(SKETCH)
+    (files,) = sketches_in(tmp_path)
+    overflows = list(fit.overflows(read_sketch(files), {}))
+    assert [(one.needed, one.available) for one in overflows] == [(8000 + 512, 8192), (3840 + 512, 4096)]
+    assert mentions(overflows[1].message, "mine.ino:5", "readSensor", "`read`")
+    files[0].write_text(SKETCH + "SET_LOOP_TASK_STACK_SIZE(9 * 1024);\n")
+    assert found(read_sketch(files)) == {"readSensor": 4096}
+
+
+def test_the_sizes_are_those_of_the_firmware():
+    port = FIRMWARE / "port/esp_idf"
+    assert (
+        f"#define STACK_BYTES {fit._SENSING_BYTES}u" in (port / "components/gossamer_fleet/src/gs_os_idf.c").read_text()
+    )
+    assert f"LEAST_STACK_BYTES {fit._RESERVE_BYTES}u" in (port / "emulator/gossamer_emulator/gs_margins.c").read_text()
