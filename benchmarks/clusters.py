@@ -40,7 +40,7 @@ def cpu_s(pid: int) -> float:
 def commands(code: Path, experiment: Path, nodes: int, rounds: int, folder: Path) -> dict[str, list[str]]:
     """Write a version's cluster, and return the commands of its parts for this machine."""
     gossamer = [sys.executable, "-m", "gossamer.cli"]
-    sets = [f"--set=experiment.nodes={nodes}", f"--set=experiment.rounds={rounds}"]
+    sets = [f"--set=experiment.nodes={nodes}", f"--set=experiment.rounds={rounds}", "--set=experiment.eval_every=1"]
     manifest = [*gossamer, "emu", "manifest", str(experiment), "compose", "-o", str(folder), *sets]
     subprocess.run(manifest, cwd=code, check=True, capture_output=True)
     port, gateway = free_port(), f"127.0.0.1:{free_port()}"

@@ -7,7 +7,6 @@ import subprocess
 import time
 import warnings
 from collections.abc import Iterator
-from functools import cache
 from pathlib import Path
 
 import pytest
@@ -16,7 +15,7 @@ from gossamer import toolchain
 from gossamer.errors import RunError
 from gossamer.native import FIRMWARE
 from gossamer.toolchain import Toolchain, ToolchainError
-from gossamer.twin_emu._clusters._manifest_image import CODE, code_digest, write_code
+from gossamer.twin_emu._clusters._manifest_image import CODE, write_code
 from gossamer.twin_emu._containers import _docker
 from gossamer.twin_emu.firmware import RUN_TIME
 from tests.emu import on_chip
@@ -46,7 +45,7 @@ def sweeps_on_the_cycle_model(request: pytest.FixtureRequest, monkeypatch: pytes
 
 @pytest.fixture(scope="package", autouse=True)
 def code_packed_once(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Pack and hash the code once for all clusters, since that takes a second and the code does not change."""
+    """Pack the code once for all clusters, since that takes a second and the code does not change."""
     packed = tmp_path_factory.mktemp("packed") / CODE
 
     def copy_code(path: Path) -> None:
@@ -56,7 +55,6 @@ def code_packed_once(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("gossamer.twin_emu._clusters.manifest.write_code", copy_code)
-        patch.setattr("gossamer.twin_emu._clusters._manifest_parts.code_digest", cache(code_digest))
         yield
 
 

@@ -14,12 +14,12 @@ from tests.link.test_mqtt import needs_mosquitto
 pytestmark = [pytest.mark.long, needs_mosquitto, pytest.mark.usefixtures("chain")]
 
 
-@pytest.mark.slow(after=2)
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("seed", range(20))
 def test_random_parts_end_at_random_moments(tmp_path, seed):
     draws = random.Random(seed)
     every = draws.choice([0, 1, 4, 100])
-    with Supervised(tmp_path, f"time.checkpoint_every={every}", batch=seed % 4 != 1) as cluster:
+    with Supervised(tmp_path, f"time.checkpoint_every={every}", batch=seed % 4 != 0) as cluster:
         for rounds in sorted(draws.sample(range(ROUNDS + 1), 2)):
             cluster.until(lambda rounds=rounds: cluster.out.exists() and cluster.rounds >= rounds)
             time.sleep(draws.uniform(0, 0.1))

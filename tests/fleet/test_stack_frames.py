@@ -89,8 +89,6 @@ def found(program, **settings):
 
 def test_each_function_is_held_to_the_stack_of_its_own_task(tmp_path):
     program = compiled(tmp_path, main=MAIN, other=OTHER)
-    if program is None:
-        pytest.skip("this compiler does not tell stack frames")
     expected = {"shown": 4096, "sense": 4096, "tight": 2048, "ticked": 2048, "rang": 4096, "pointed_at": 16384}
     assert {chain.split()[0]: size for chain, size in found(program).items()} == expected
     (chain,) = (one for one in fit.overflows(program, {}) if "shown" in one.message)

@@ -14,6 +14,7 @@ import io
 import shlex
 import tarfile
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -124,6 +125,7 @@ def write_installer(path: Path) -> None:
             archive.addfile(entry, io.BytesIO(content))
 
 
+@cache
 def code_digest() -> str:
     """Return what tells this code from that of other versions."""
     digest = hashlib.sha256()

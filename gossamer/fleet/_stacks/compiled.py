@@ -20,6 +20,7 @@ from gossamer.native import BuildError, Compiler, Inputs, find_compiler, include
 
 # ESP-IDF's default level. Without inlining, each frame is charged to the function that declares its variables.
 _FLAGS: Final = ("-std=c11", "-w", "-Og", "-fno-inline", "-fno-optimize-sibling-calls")
+_SMALL_BYTES: Final = 256
 _TIMEOUT_S: Final = 300
 _USAGE: Final = re.compile(r"^(.+?):(\d+):(?:\d+:)?(\w+)\t(\d+)\t", re.MULTILINE)
 _LABEL_OR_CALL: Final = re.compile(r"^([A-Za-z_]\w*):|^\s+(?:callq?|bl)\s+(\w+)", re.MULTILINE)
@@ -39,14 +40,10 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
             [Function(name, file, line, size, tuple(calls)) for name, file, line, size, calls in functions],
             [Entry(*row) for row in entries],
         )
-    program = Program([], [])
-    for source in sources:
-        try:
-            code, assembly, usage = _compile(compiler, source, flags)
-        except (OSError, subprocess.SubprocessError):  # The build that follows explains an error in the source.
-            return None
-        program.functions.extend(_functions(usage, assembly, source.name))
-        program.entries.extend(_entries(code_of(code), source.name))
+    try:
+        program = _read(compiler, [*_FLAGS, *flags], sources)
+    except (OSError, subprocess.SubprocessError):  # The build that follows explains an error in the source.
+        return None
     if not program.functions:  # The compiler has ignored -fstack-usage.
         return None
     with whole_file(kept) as partial:
@@ -54,15 +51,27 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
     return program
 
 
-def _compile(compiler: Compiler, source: Path, flags: Sequence[str]) -> list[str]:
-    """Return a file's preprocessed text, its assembly and the compiler's list of its frames."""
-    command = [*compiler.command, *_FLAGS, *flags, str(source.absolute())]
+def _read(compiler: Compiler, flags: Sequence[str], sources: Sequence[Path]) -> Program:
+    """Read the frames, and the tasks too unless all frames are small."""
+    program = Program([], [])
+    for source in sources:
+        outputs = _compile(compiler, [*flags, "-S", "-fstack-usage", "-o", "app.s"], source)
+        program.functions.extend(_functions(outputs.get(".su", ""), outputs.get(".s", ""), source.name))
+    if any(function.frame_bytes > _SMALL_BYTES for function in program.functions):
+        for source in sources:
+            code = _compile(compiler, [*flags, "-E", "-P", "-o", "app.i"], source).get(".i", "")
+            program.entries.extend(_entries(code_of(code), source.name))
+    return program
+
+
+def _compile(compiler: Compiler, flags: Sequence[str], source: Path) -> dict[str, str]:
+    """Return the files that a compiler writes, by their suffixes."""
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
-        for words in (("-E", "-P", "-o", "app.i"), ("-S", "-fstack-usage", "-o", "app.s")):
-            subprocess.run([*command, *words], cwd=folder, capture_output=True, timeout=_TIMEOUT_S, check=True)
-        usage = [path.read_text("utf-8", "replace") for path in Path(folder).glob("*.su")]
-        code, assembly = (Path(folder, name).read_text("utf-8", "replace") for name in ("app.i", "app.s"))
-    return [code, assembly, "".join(usage)]
+        command = [*compiler.command, *flags, str(source.absolute())]
+        if not compiler.is_gcc():  # Zig would leave that file in its cache.
+            command += ["-Xclang", "-stack-usage-file", "-Xclang", str(Path(folder, "app.su"))]
+        subprocess.run(command, cwd=folder, capture_output=True, timeout=_TIMEOUT_S, check=True)
+        return {path.suffix: path.read_text("utf-8", "replace") for path in Path(folder).glob("app.*")}
 
 
 def _functions(usage: str, assembly: str, file: str) -> Iterator[Function]:
