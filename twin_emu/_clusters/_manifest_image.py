@@ -36,6 +36,7 @@ PLACE: Final = "/etc/gossamer"  # of the experiment, and of its data beside it
 _PARTS: Final = ("gossamer", FIRMWARE.name)
 # No part of a cluster reads this folder, and users download data sets into it.
 _LEFT_OUT: Final = "gossamer/studies"
+_NOT_CODE: Final = (f"{_LEFT_OUT}/", "gossamer/examples/")  # Examples write files beside themselves.
 _INSTALLER_MODULES: Final = (
     *("_system/__init__", "_system/_posix", "_util/cache", "errors"),
     *("toolchain/_debian", "toolchain/_error", "toolchain/_install"),
@@ -133,7 +134,7 @@ def code_digest() -> str:
         files = glob.glob(f"{part}/**", root_dir=FIRMWARE.parent, recursive=True)  # follows links
         for name in sorted(files):
             path = FIRMWARE.parent / name
-            if path.is_file() and "__pycache__" not in name and not Path(name).is_relative_to(_LEFT_OUT):
+            if path.is_file() and "__pycache__" not in name and not name.startswith(_NOT_CODE):
                 digest.update(f"{name}\0".encode() + path.read_bytes())
     return digest.hexdigest()[:16]
 
