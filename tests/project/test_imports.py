@@ -130,7 +130,7 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
 # The parts of gossamer, _util, codegen and twin_emu, lowest first: each imports only those of earlier lines.
 LAYERS = """
     _bundling _lazy _system _typed _util.appending _util.field_orders _util.pins _util.progress
-    _util _util.docstrings _util.files _util.flash_chip _util.outcome _util.processors _util.quantities
+    _util _util.docstrings _util.files _util.flash_chip _util.obstacle _util.outcome _util.processors _util.quantities
     _util.statistics _util.table _util.text older_names place spec
     _moved _util.selftest _util.streams codegen errors
     _util.git
