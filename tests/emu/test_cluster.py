@@ -47,7 +47,7 @@ pytestmark = pytest.mark.long
 EXAMPLE = Path(__file__).parents[2] / "examples" / "digits_gist.toml"
 KINDS = {"compose": "compose.yaml", "swarm": "stack.yaml", "kubernetes": "cluster.yaml"}
 ROUNDS = 12
-SMALL = ["experiment.nodes=5", f"experiment.rounds={ROUNDS}", "topology.kind=ring"]
+SMALL = ["experiment.nodes=5", f"experiment.rounds={ROUNDS}", "topology.kind=ring", "data.test_max=40"]
 SETS = [word for text in SMALL for word in ("--set", text)]
 KEY = bytes(range(32))
 
@@ -76,7 +76,9 @@ def test_a_cluster_goes_on_with_the_next_coordinator_to_the_bits_of_the_simulati
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: list[str]
 ) -> None:
     cluster, out, kept = tmp_path / "cluster", tmp_path / "runs" / "run", tmp_path / "kept"
-    assert main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(cluster), *SETS, *options]) == 0
+    assert (
+        main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(cluster), "--group-size=3", *SETS, *options]) == 0
+    )
     services = documents("compose", cluster)[0]["services"]
     monkeypatch.setenv(KEY_FILE_VARIABLE, str(cluster / "run.key"))
     here = f"127.0.0.1:{free_port()}"
@@ -90,7 +92,7 @@ def test_a_cluster_goes_on_with_the_next_coordinator_to_the_bits_of_the_simulati
             words = [names.get(word, word) for word in services[service]["command"]]
             return stack.enter_context(part(tmp_path, service, *words[1:], "--set", f"emu.broker={address}"))
 
-        nodes = [start(f"node{number}") for number in range(5)]  # ahead of the gateway: they wait for it
+        nodes = [start(f"node{number}") for number in range(2)]  # ahead of the gateway: they wait for it
         gateway = start("gateway")
         first = start("coordinator")
         until(lambda: rounds(out) > 0, 300)
@@ -102,7 +104,7 @@ def test_a_cluster_goes_on_with_the_next_coordinator_to_the_bits_of_the_simulati
         nodes[1] = start("node1")
         last = start("coordinator")
         assert last.wait(600) == 0, (tmp_path / "coordinator.log").read_text()
-        assert [node.wait(60) for node in nodes] == [0] * 5
+        assert [node.wait(60) for node in nodes] == [0] * 2
         gateway.send_signal(signal.SIGTERM)
         assert gateway.wait(60) == 0
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "sim"), *SETS]) == 0

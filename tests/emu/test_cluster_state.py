@@ -3,8 +3,6 @@
 import os
 import shutil
 import socket
-import subprocess
-import sys
 import tarfile
 from contextlib import ExitStack
 from pathlib import Path
@@ -131,8 +129,11 @@ def test_the_image_must_have_the_code_and_the_files_of_the_manifest(tmp_path, mo
     variables, (code,) = services["node"]["environment"], [w for w in services["coordinator"]["command"] if "code" in w]
     with tarfile.open(folder / "code.tar.gz") as archive:
         archive.extractall(tmp_path / "image", filter="data")
-    ask = "from gossamer.twin_emu import code_digest; print('--code=' + code_digest())"
-    assert subprocess.check_output([sys.executable, "-c", ask], cwd=tmp_path / "image", text=True).strip() == code
+    with monkeypatch.context() as image:
+        image.setattr("gossamer.twin_emu._clusters._manifest_image.FIRMWARE", tmp_path / "image/firmware")
+        assert f"--code={manifest.code_digest.__wrapped__()}" == code
+        (tmp_path / "image/firmware/node/gs_node.c").write_text("")
+        assert f"--code={manifest.code_digest.__wrapped__()}" != code
 
     def refusal(*words):
         assert (

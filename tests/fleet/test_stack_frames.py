@@ -59,10 +59,14 @@ void app_main(void)
 }
 """
 SKETCH = """
+#ifdef LARGE
+#define ROWS 300
+#else
 #define ROWS 30
+#endif
 const int COLUMNS = 4 * 8; // char ignored[99999];
 char everywhere[50000];
-bool readSensor(float *reading) { float window[ROWS][COLUMNS]; return true; }
+bool readSensor(float *reading) { /* in g */ float window[ROWS][COLUMNS]; return true; }
 void report() {
   uint8_t packet[4000];
 }
@@ -74,6 +78,11 @@ void setup() {
 }
 void loop() { Serial.report(); unsigned long times[1000]; { report(); } }
 """
+
+
+@pytest.fixture(autouse=True)
+def own_cache(tmp_path, monkeypatch):
+    monkeypatch.setattr("gossamer.fleet._stacks.compiled.make_cache_folder", lambda error: tmp_path)
 
 
 def compiled(folder, **files):
@@ -116,7 +125,7 @@ def test_a_sketch_is_read_from_its_text(tmp_path):
     (files,) = sketches_in(tmp_path)
     overflows = list(fit.overflows(read_sketch(files), {}))
     assert [(one.needed, one.available) for one in overflows] == [(8000 + 512, 8192), (3840 + 512, 4096)]
-    assert mentions(overflows[1].message, "mine.ino:5", "readSensor", "`read`")
+    assert mentions(overflows[1].message, "mine.ino:9", "readSensor", "`read`")
     files[0].write_text(SKETCH + "SET_LOOP_TASK_STACK_SIZE(9 * 1024);\n")
     assert found(read_sketch(files)) == {"readSensor": 4096}
 

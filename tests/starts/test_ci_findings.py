@@ -1,6 +1,7 @@
 """A new project's workflow is red for what boards cannot do, before it needs an emulator, and for nothing else."""
 
 import re
+import shutil
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -39,11 +40,17 @@ SLOWED = {"event": [{"at": "round 3", "do": "slow", "factor": 100.0, "nodes": [1
 FREE = {"pace": "free"}
 
 
+@pytest.fixture(scope="module")
+def projects(tmp_path_factory):
+    return tmp_path_factory.mktemp("new")
+
+
 @pytest.fixture
-def new(tmp_path, monkeypatch):
+def new(projects, tmp_path, monkeypatch):
     def begin(kind="digits", experiment=None, **tables):
-        assert main(["new", str(tmp_path / "mine"), "--from", kind]) == 0
-        monkeypatch.chdir(tmp_path / "mine")
+        if not (projects / kind).exists():
+            assert main(["new", str(projects / kind), "--from", kind]) == 0
+        monkeypatch.chdir(shutil.copytree(projects / kind, tmp_path / "mine"))
         monkeypatch.setenv("GITHUB_STEP_SUMMARY", "summary.md")
         if Path("experiment.toml").exists():
             Path("slow.py").write_text(SLOW_RULE)
@@ -78,6 +85,12 @@ MISTAKES = {
     "no module": ({"model": {"layers": [64, 2000, 2000, 10]}}, "ram", ("no module holds it",)),
     "rules": ({"kind": "rules", "model": {"layers": [64, 200, 10]}}, "ram", ("173,000",)),
     "csv": ({"kind": "csv", "model": {"layers": [4, 128, 128, 3]}}, "ram", ("173,000",)),
+    "flash": (
+        {"experiment": {"nodes": 170}, "data": {"partition": "iid", "alpha": None}, "model": {"node_init": "he"}},
+        "flash",
+        ("4,194,304", '"n8"'),
+    ),
+    "burst": ({"burst": {"speakers": 4}, "time": {"round_every_s": 0.01}}, "period", ("0.01",)),
     "clock": ({"time": {"clock_mhz": 480.0}}, "clock", ("480", "240", "clock_mhz")),
     "cycles": ({"experiment": FREE, "time": {"cycles_per_instruction": 0.8}}, "clock", ("300", "cycles_per")),
     "frames": ({"radio": ESP_NOW, "link": {"mtu_bytes": 11024}}, "ram", ("60,000", "lower link.mtu_bytes")),

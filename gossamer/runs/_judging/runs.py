@@ -129,7 +129,7 @@ def _figures(run: Run, until: float | None) -> Figures:
 def _was_simulated_with_its_secret(run: Run) -> bool:
     """Tell whether no other run can equal this one, but the simulator has confirmed the weights of its nodes."""
     is_secret = not run.info.get("privacy", {}).get("repeatable", True)
-    return is_secret and run.place != "sim" and not lost_nodes(run) and run.weights() is not None
+    return is_secret and run.info["place"] != "sim" and not lost_nodes(run) and run.weights() is not None
 
 
 def _check_equal(other: Run, run: Run) -> Check:
