@@ -31,7 +31,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         PORTABLE,
         SIZES_ONLY,
         fleet_sources,
-        include_folders,
         without_unused_options,
     )
     from gossamer.native._compiler import find_zig

@@ -16,10 +16,11 @@ from gossamer import __version__
 from gossamer._util.cache import make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.fleet._stacks.program import Entry, Function, Program, code_of, own_tasks
-from gossamer.native import BuildError, Compiler, Inputs, find_compiler, include_folders
+from gossamer.native import FIRMWARE, NODE_FOLDERS, BuildError, Compiler, Inputs, find_compiler
 
 # ESP-IDF's default level. Without inlining, each frame is charged to the function that declares its variables.
 _FLAGS: Final = ("-std=c11", "-w", "-Og", "-fno-inline", "-fno-optimize-sibling-calls")
+_FOLDERS: Final = ("f32", "fleet", "q8", "signal", "core")  # Every build searches these for headers.
 _SMALL_BYTES: Final = 256
 _TIMEOUT_S: Final = 300
 _USAGE: Final = re.compile(r"^(.+?):(\d+):(?:\d+:)?(\w+)\t(\d+)\t", re.MULTILINE)
@@ -29,7 +30,8 @@ _MEMBER: Final = r"(?:\.|->)\s*(open|read|read_block|on_window|on_answer|on_roun
 
 def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | None:
     """Return the frames and tasks of some C files, or None if the compiler does not tell them. Raises BuildError."""
-    flags = [*flags, *(f"-I{folder}" for folder in include_folders(sources))]
+    folders = [*(source.resolve().parent for source in sources), *NODE_FOLDERS, *(FIRMWARE / name for name in _FOLDERS)]
+    flags = [*flags, *(f"-I{folder}" for folder in dict.fromkeys(folders))]
     compiler, inputs = find_compiler(), Inputs(flags, ())
     recipe = (__version__, *compiler.command, *_FLAGS, *inputs.flags, *map(inputs.digest, sources))
     digest = hashlib.sha256("\0".join(recipe).encode()).hexdigest()
