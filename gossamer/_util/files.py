@@ -7,7 +7,7 @@ import os
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
-from pathlib import Path
+from pathlib import Path, PurePath
 
 from gossamer._system import system
 
@@ -87,3 +87,9 @@ def write_changed(folder: Path, files: Mapping[str, bytes]) -> None:
         if not (folder / name).is_file() or (folder / name).read_bytes() != contents:
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             write_together((folder / name).parent, {Path(name).name: contents})
+
+
+def split_name(path: PurePath) -> tuple[str, str]:
+    """Return a file's name without its extensions, and its format: ("0", ".csv") for `0.CSV.gz`."""
+    plain = path.with_suffix("") if path.suffix.lower() == ".gz" else path
+    return plain.stem, plain.suffix.lower()

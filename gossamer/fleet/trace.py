@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, TracesSection
 from gossamer.fleet._traces.board import Trace as Trace
@@ -17,7 +18,6 @@ from gossamer.fleet._traces.media import is_media, read_media
 from gossamer.fleet._traces.plain import plain_layout
 from gossamer.fleet._traces.reading import Wanted, has_columns, read_recording
 from gossamer.fleet._traces.rows import NOBODY as NOBODY
-from gossamer.models.files import split_name
 
 
 def find_traces(folder: Path) -> list[Path]:

@@ -39,7 +39,6 @@ from gossamer.models.files._finding import (
     find_data,
     in_order,
     refuse_sensors,
-    split_name,
     without_projects,
 )
 from gossamer.models.files._findings import Findings, UnreadableError

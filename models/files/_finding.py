@@ -11,6 +11,7 @@ from pathlib import Path, PurePath
 from typing import Final
 
 from gossamer._system import quoted
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import WORKBOOK_FIX, WORKBOOKS, is_table_name
 from gossamer.models.files._bytes import open_unpacked
@@ -36,12 +37,6 @@ _SENSOR: Final = re.compile(
     r"|magnetic|gravity|orientation|barometer|compass|location|microphone|wristmotion)(?:uncalibrated)?(?![a-z])"
 )
 _SURELY_SENSOR: Final = re.compile("meter|gyroscope|linear")  # The other words may also name classes or persons.
-
-
-def split_name(path: PurePath) -> tuple[str, str]:
-    """Return a file's name without its extensions, and its format: ("0", ".csv") for `0.CSV.gz`."""
-    plain = path.with_suffix("") if path.suffix.lower() == ".gz" else path
-    return plain.stem, plain.suffix.lower()
 
 
 def in_order(paths: Iterable[Path]) -> list[Path]:

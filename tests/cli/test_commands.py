@@ -69,6 +69,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
     )
     models.dump_kept = lambda job: b""  # type: ignore[attr-defined]
     monkeypatch.setattr("gossamer.runs.running._recovered_weights", lambda *_: None)  # Fake nodes have none.
+    monkeypatch.setattr("gossamer.runs.running.class_scores", lambda *_: None)
     twin_sim.open_place = result.open_place  # type: ignore[attr-defined]
     twin_sim.build_core = lambda where: None  # type: ignore[attr-defined]
     for name, fake in (("models", models), ("twin_sim", twin_sim)):

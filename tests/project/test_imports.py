@@ -82,6 +82,7 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer.fleet._flashing": ({"gossamer", "hil"}, {"esp_idf_nvs_partition_gen"}),
     "gossamer.fleet._as_data.dataset": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._hil": ({"gossamer", "hil"}, {"numpy"}),
+    "gossamer.fleet._importing.cutting": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._importing.finding": ({"gossamer", "models"}, set()),
     "gossamer.fleet._building.given": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._building.register": ({"gossamer", "hil"}, set()),
@@ -130,8 +131,8 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
 # The parts of gossamer, _util, codegen and twin_emu, lowest first: each imports only those of earlier lines.
 LAYERS = """
     _bundling _lazy _system _typed _util.appending _util.field_orders _util.pins _util.progress
-    _util _util.docstrings _util.files _util.flash_chip _util.obstacle _util.outcome _util.processors _util.quantities
-    _util.statistics _util.table _util.text older_names place spec
+    _util _util.docstrings _util.files _util.flash_chip _util.memory _util.obstacle _util.outcome _util.processors
+    _util.quantities _util.statistics _util.table _util.text older_names place spec
     _moved _util.selftest _util.streams codegen errors
     _util.git
     _util.broker _util.cache _util.formats _util.given_form _util.interface _util.keys

@@ -18,6 +18,7 @@ from gossamer._new.signals.one_gesture import NAMING_ADVICE, as_one_gesture, nam
 from gossamer._new.signals.recordings import CHANNELS_MAX, NotRecordingsError, Request, Signals
 from gossamer._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
 from gossamer._new.tables import find_files, labels_beside, listed
+from gossamer._util.files import split_name
 from gossamer._util.memory import check_memory
 from gossamer._util.text import counted
 from gossamer.errors import RunError
@@ -36,7 +37,6 @@ from gossamer.models.files import (
     layouts,
     read_export,
     roles,
-    split_name,
     too_large,
 )
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from gossamer._new.tables.samples import listed
 from gossamer._system import quoted
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import matching
 from gossamer.fleet import AUDIO, say_once
@@ -18,7 +19,6 @@ from gossamer.models.files import (
     find_data,
     layouts,
     refuse_sensors,
-    split_name,
     without_projects,
 )
 

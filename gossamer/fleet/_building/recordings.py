@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.files import sorted_paths
+from gossamer._util.files import sorted_paths, split_name
 from gossamer.errors import RunError
 from gossamer.experiment import READING, Fleet
 from gossamer.fleet._building.front import front_features, without_darkness
@@ -28,7 +28,6 @@ from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Rows, Spool, spans
 from gossamer.fleet._traces.sample_files import SampleFiles, has_class_columns, names_sample_files, read_sample_files
 from gossamer.fleet.trace import Trace, trace_of
-from gossamer.models.files import split_name
 from gossamer.spec.constants import SIGNATURE_BYTES
 
 F32 = NDArray[np.float32]

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field, replace
 from pathlib import PurePath
 from typing import Final
 
+from gossamer._util.files import split_name
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._importing.cutting import spread
 from gossamer.fleet._importing.target import NORMAL, Example, Notes, Sense, Target
-from gossamer.models.files import split_name
 
 _GROUPS_MAX: Final = 16  # more people than this share the boards, unless the user asks for more boards
 _BOARDS: Final = 4

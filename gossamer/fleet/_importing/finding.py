@@ -12,11 +12,12 @@ from itertools import compress
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.fleet._importing.output import MANIFEST
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.entries import Entry
-from gossamer.models.files import in_order, layouts, split_name
+from gossamer.models.files import in_order, layouts
 
 _PAPERS: Final = re.compile(r"(?i)(readme|licen[cs]e|copying|credits|notice|thumbs\.db|desktop\.ini)")
 _SYSTEM: Final = re.compile(r"\..*|__MACOSX|__pycache__")

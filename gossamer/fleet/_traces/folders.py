@@ -10,12 +10,13 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import read_text
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.formats import CAPTURES, is_imported
 from gossamer.fleet._traces.plain import plain_layout
-from gossamer.models.files import files_below, find_data, in_order, layouts, refuse_sensors, split_name
+from gossamer.models.files import files_below, find_data, in_order, layouts, refuse_sensors
 
 _LABELS: Final = "info.labels"
 _NO_TRACES: Final = (".cbor", ".dat", ".data", ".train", ".test")

@@ -8,6 +8,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.files import split_name
 from gossamer.fleet._traces.history import open_history
 from gossamer.fleet._traces.logs import log_table
 from gossamer.models.files import (
@@ -21,7 +22,6 @@ from gossamer.models.files import (
     parquet_table,
     read_export,
     sheet_table,
-    split_name,
 )
 
 TABLES: Final = (".csv", ".tsv", ".parquet")

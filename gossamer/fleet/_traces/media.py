@@ -6,6 +6,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.audio import AUDIO
@@ -14,7 +15,7 @@ from gossamer.fleet._traces.folders import Listing
 from gossamer.fleet._traces.formats import TABLES
 from gossamer.fleet._traces.pictures import INDEX, read_picture_trace
 from gossamer.fleet._traces.sounds import TOLD, TRUTH, read_sound_trace
-from gossamer.models.files import in_order, split_name
+from gossamer.models.files import in_order
 
 _TABLE_HZ_MAX: Final = 1000  # a table's rows have whole milliseconds
 

@@ -11,6 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.audio import frame_powers, read_audio
@@ -19,7 +20,6 @@ from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.rows import NOBODY, RELEASED
 from gossamer.fleet._traces.tracks import Span, read_track
-from gossamer.models.files import split_name
 
 TRUTH, TOLD = ".txt", ".told.txt"
 _ROW_MS: Final = 10
