@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from pathlib import Path
 
 import numpy as np
@@ -13,6 +14,7 @@ from gossamer._new.table_preview import Preview
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet import board_sizes, image_of
+from gossamer.fleet.score import Confusion, Score
 from gossamer.spec.nn import F32
 
 pytestmark = pytest.mark.long
@@ -65,7 +67,8 @@ def test_a_project_of_the_demos_run_fits_and_a_blank_one_keeps_its_lessons(
 
     def last_lines(name: str, *options: str) -> str:
         assert main(["new", str(tmp_path / name), "--from=arduino", str(tmp_path / "run"), *options]) == 0
-        return "\n".join(capsys.readouterr().out.partition("\nnext:")[0].splitlines()[-2:])
+        lines = capsys.readouterr().out.partition("\nnext:")[0].splitlines()
+        return "\n".join([line for line in lines if not line.startswith("warning from the run")][-2:])
 
     ((kept, wanted),) = re.findall(NOTE, last_lines("given"))
     keep, needed = size_of(tmp_path / "given/fleet.toml")
@@ -82,10 +85,11 @@ def test_a_tables_weights_are_learned_before_keep_is_lowered_and_blank_boards_ho
 ) -> None:
     keeps = []
 
-    def simulate(self: Preview, *overrides: str) -> tuple[list[float], F32]:
+    def simulate(self: Preview, *overrides: str) -> tuple[list[Score], F32]:
         fleet = load_fleet(tmp_path / "p/fleet.toml")
         keeps.append(fleet.own.keep)
-        return [1.0], np.zeros(fleet.rules.network.parameters, np.float32)
+        right = Confusion(windows=Counter({(label, label): 30 for label in range(10)}))
+        return [Score(confusion=right)], np.zeros(fleet.rules.network.parameters, np.float32)
 
     monkeypatch.setattr(Preview, "_try", simulate)
     labels = np.arange(1500) % 10

@@ -237,7 +237,7 @@ def test_without_its_data_a_run_gives_the_samples_that_it_keeps(capsys):
 @pytest.mark.long
 def test_a_built_in_set_without_units_is_taken_as_it_is_and_thinned_to_fit(capsys):
     run(None, None, [40, 48, 10], data={"set": "mnist_1d"})
-    assert mentions(new(capsys), "even sample", "no original units")
+    assert mentions(new(capsys), "rare classes first", "no original units")
     keep = written()["fleet"]["keep"]
     assert 20 < keep < 600 and len(rows_of("p/data/board_0.csv")) < keep
 

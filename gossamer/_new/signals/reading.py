@@ -17,7 +17,7 @@ import numpy as np
 from gossamer._new.signals.one_gesture import NAMING_ADVICE, as_one_gesture, named_beside_rest
 from gossamer._new.signals.recordings import CHANNELS_MAX, NotRecordingsError, Request, Signals
 from gossamer._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
-from gossamer._new.tables import find_files, labels_beside, listed
+from gossamer._new.tables import EXPORTS, find_files, labels_beside, listed
 from gossamer._util.files import split_name
 from gossamer._util.memory import check_memory
 from gossamer._util.text import counted
@@ -41,7 +41,6 @@ from gossamer.models.files import (
 )
 
 _T = TypeVar("_T")
-_EXPORTS: Final = (".json", ".cbor")
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
 _START_BYTES: Final = 1 << 21  # So much of all files together shows what they are.
 _START_BYTES_MIN: Final = 1 << 16
@@ -56,8 +55,8 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
         return None
     notes: list[str] = []
     sizes = {Path(os.path.normpath(file.absolute())): size for file, size in find_files(given, notes).items()}
-    files = [file for file in sizes if split_name(file)[1] in _EXPORTS or kind_of_all((file.name,)) in ("csv", None)]
-    if request.kind or request.rate_hz or any(split_name(file)[1] in _EXPORTS for file in files):
+    files = [file for file in sizes if split_name(file)[1] in EXPORTS or kind_of_all((file.name,)) in ("csv", None)]
+    if request.kind or request.rate_hz or any(split_name(file)[1] in EXPORTS for file in files):
         if not files:
             raise RunError("has no recordings", str(given[0]), "name CSV, JSON or CBOR files, or their folder")
         return _read_whole(files, sizes, request, notes)
@@ -106,7 +105,7 @@ def _read_whole(files: Sequence[Path], sizes: Mapping[Path, int], request: Reque
 def _open(path: Path, most_bytes: int | None) -> Signals | Columns:
     findings = Findings(str(path), remedies=_REMEDIES)
     try:
-        if (suffix := split_name(path)[1]) not in _EXPORTS:
+        if (suffix := split_name(path)[1]) not in EXPORTS:
             return read_columns(path, findings, most_bytes)
         channels, _, readings, interval_ms = read_export(path, suffix == ".json")
     except UnreadableError as error:

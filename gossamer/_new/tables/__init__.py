@@ -1,7 +1,7 @@
 """Turn a user's tables into the data of the starter `arduino` (docs/fleets/rows.md)."""
 
 from gossamer._new.tables.dealing import BoardTables, deal, example_tables, thinned
-from gossamer._new.tables.finding import find_files, labels_beside
+from gossamer._new.tables.finding import EXPORTS, find_files, labels_beside
 from gossamer._new.tables.reading import read_tables
 from gossamer._new.tables.samples import listed
 from gossamer._new.tables.writing import (
@@ -18,6 +18,7 @@ from gossamer._new.tables.writing import (
 
 __all__ = [
     "DATA",
+    "EXPORTS",
     "TEST_FILE",
     "BoardTables",
     "board_file",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -22,6 +23,7 @@ from gossamer.models.files import (
     without_projects,
 )
 
+EXPORTS: Final = (".json", ".cbor")
 _DEPTH_MAX: Final = 4
 _FIX: Final = "name CSV files, or their folder"
 
@@ -60,7 +62,8 @@ def find_files(given: Sequence[Path], notes: list[str], is_shallow: bool = False
     say_once(unread, lambda note: notes.append(note.removeprefix("note: ")), "note")
     if names := [file.as_posix() for file in deeper if file not in files]:
         notes.append(f"left out the tables in deeper folders: {listed(names)}; to use them, name them too")
-    return {file: check_size(file) for file in files}
+    # The reader of Edge Impulse's formats has a lower limit.
+    return {file: os.path.getsize(file) if split_name(file)[1] in EXPORTS else check_size(file) for file in files}
 
 
 def find_tables(given: Sequence[Path], notes: list[str]) -> tuple[list[Path], list[Path]]:
