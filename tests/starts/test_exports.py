@@ -88,6 +88,14 @@ def test_traces_skip_the_same_files_and_name_their_option():
         list_recordings(Path("in"), ("poke", "wave"), None)
 
 
+@pytest.mark.parametrize("name", ["main.c", "model.h", "summary.xlsx"])
+def test_source_code_and_workbooks_do_not_hide_the_folders_of_classes(name):
+    for kind in "poke", "wave":
+        record(f"in/{kind}/1.csv", kind)
+    Path("in", name).write_text(ARRAYS)
+    assert list(list_recordings(Path("in"), ("poke", "wave"), None).classes.values()) == [0, 1]
+
+
 def test_a_plain_trace_is_never_taken_for_metadata_or_a_sensor():
     record("in/acc.csv", length=900)
     write(Path("in/gyro.csv"), ["0,1,2,3,poke", "10,1,2,3,wave"], "ms,a,b,c,label")

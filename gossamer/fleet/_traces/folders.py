@@ -14,12 +14,13 @@ from gossamer._util.files import split_name
 from gossamer.errors import RunError
 from gossamer.experiment import read_text
 from gossamer.fleet._traces.cells import find_class
-from gossamer.fleet._traces.formats import CAPTURES, is_imported
+from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_imported
 from gossamer.fleet._traces.plain import plain_layout
 from gossamer.models.files import files_below, find_data, in_order, layouts, refuse_sensors
 
 _LABELS: Final = "info.labels"
 _NO_TRACES: Final = (".cbor", ".dat", ".data", ".train", ".test")
+_TEXTS: Final = (*CAPTURES, ".json")
 _KINDS: Final = "a trace is a .csv, .tsv, .parquet, .json, .txt or .log file per board, or a folder per class"
 
 
@@ -107,7 +108,10 @@ def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
     if pattern:
         named = [path for path in files if fnmatchcase(path.name.casefold(), pattern.casefold())]
         return named or [path for path in files if is_imported(path)]
-    found = data_files([path for path in files if split_name(path)[1] not in _NO_TRACES], listing.notes)
+    others = [path for path in files if split_name(path)[1] not in _NO_TRACES]
+    has_tables = any(split_name(path)[1] in TABLES for path in others)
+    # Source code and workbooks get a note beside tables. Elsewhere they must not hide the traces in deeper folders.
+    found = data_files([path for path in others if has_tables or split_name(path)[1] in _TEXTS], listing.notes)
     return found or [path for path in files if split_name(path)[1] == ".json"]
 
 
