@@ -1,4 +1,4 @@
-/* The application of benchmarks/life.py, which makes the calls of a sketch. Once a second, it carries out a file of orders
+/* The application of benchmarks/life.py and quantities.py, which makes the calls of a sketch. Once a second, it carries out a file of orders
    and removes it. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,9 +7,9 @@
 #include "freertos/task.h"
 #include "gossamer.h"
 
-enum { TEACH, UNDO, ASK };
+enum { TEACH, UNDO, ASK, TEACH_VALUE, ASK_VALUE };
 
-/* A row of `features` floats follows each order. */
+/* A row of `features` floats follows each order. In the last two actions, it ends in a target. */
 typedef struct {
     uint8_t action;
     uint8_t label;
@@ -26,6 +26,14 @@ static void follow(FILE *orders, FILE *answers)
             gossamer_guess_t guess;
             (void)gossamer_predict_row(row, order.features, &guess); /* After an error, the label is unknown. */
             fputc(guess.label, answers);
+        } else if (order.action == ASK_VALUE) {
+            gossamer_guess_t guess;
+            (void)gossamer_predict_row(row, order.features - 1u, &guess);
+            fwrite(&guess.value, sizeof guess.value, 1, answers);
+        } else if (order.action == TEACH_VALUE) {
+            if (gossamer_add_value(row, order.features - 1u, row[order.features - 1])) {
+                abort();
+            }
         } else if ((order.action == UNDO ? gossamer_undo() : gossamer_add_row(row, order.features, order.label))) {
             abort();
         }

@@ -84,6 +84,7 @@ class Dataset:
     board_order: tuple[int, ...] = ()  # The feature of a fleet that each column of `x` is, if any was moved.
     stand_ins: StandIns | None = None  # What a fleet's boards rehearse beside their own samples.
     is_reversed: bool = False  # The dates of all files run backwards.
+    target_scaling: tuple[float, ...] = ()  # The mean and the spread of a fleet's numeric target.
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

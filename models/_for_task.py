@@ -83,5 +83,5 @@ def task_misfits(experiment: Experiment, dataset: Dataset) -> Iterator[Problem]:
 def fitted_words(experiment: Experiment, dataset: Dataset, samples: Indices) -> dict[str, int | float]:
     """Return the task's words of the image, with the constants that it takes from these samples."""
     model = experiment.network
-    fitted = () if dataset.targets is None else model.objective.fit(dataset.targets[samples])
+    fitted = () if dataset.targets is None else dataset.target_scaling or model.objective.fit(dataset.targets[samples])
     return task_words(model.task, (*model.constants, *fitted))

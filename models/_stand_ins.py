@@ -26,8 +26,8 @@ Shard = tuple[NDArray[Any], NDArray[Any]]
 class StandIns:
     """Rows `x` [n, d] with labels `y` [n], which together count as `weight` samples beside those of all nodes."""
 
-    x: NDArray[np.uint8]
-    y: NDArray[np.uint8]
+    x: NDArray[Any]
+    y: NDArray[Any]  # A regression has targets [n, 1] instead.
     weight: int
 
 

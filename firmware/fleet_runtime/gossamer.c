@@ -468,7 +468,7 @@ gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label)
     if (!runs) {
         return GOSSAMER_BUSY;
     }
-    const gossamer_err_t err = gs_fleet_add(&fleet, features, label);
+    const gossamer_err_t err = fleet.fleet.has_quantity ? GOSSAMER_NO_USE : gs_fleet_add(&fleet, features, label);
     if (err == GOSSAMER_OK) {
         gs_os_on_add(features, fleet.config->row_bytes, label);
     }
@@ -479,6 +479,10 @@ gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess
 {
     if (!runs) {
         return GOSSAMER_BUSY;
+    }
+    if (fleet.fleet.has_quantity) {
+        *guess = GS_ROW_NO_GUESS;
+        return GOSSAMER_NO_USE;
     }
     gs_fleet_guess(&fleet, features, guess);
     return GOSSAMER_OK;
@@ -532,6 +536,19 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label)
     const uint64_t since_us = gs_os_now_us();
     do {
         err = gs_row_add(&fleet, row, count, label, gs_os_on_add);
+    } while (err == GOSSAMER_BUSY && await_room(since_us));
+    return err;
+}
+
+gossamer_err_t gossamer_add_value(const float *row, size_t count, float value)
+{
+    gossamer_err_t err = await_rows();
+    if (err) {
+        return err;
+    }
+    const uint64_t since_us = gs_os_now_us();
+    do {
+        err = gs_row_add_value(&fleet, row, count, value, gs_os_on_add);
     } while (err == GOSSAMER_BUSY && await_room(since_us));
     return err;
 }

@@ -4,6 +4,7 @@
 #include "gs_rng.h"
 #include "gs_row.h"
 #include "learners/network/gs_asking.h"
+#include "sensing/gs_quantity.h"
 
 #define SILENT_MS 60000u
 #define BACKGROUND24 ((1u << 24) / 20) /* the chance of an unnamed window to become a sample */
@@ -40,6 +41,9 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
     if (wish.number == 0) {
         wish.number = fleet->last_number + 1;
         fleet->last_number += 1u + wish.copies;
+    }
+    if (fleet->fleet.has_quantity) {
+        wish.label = gs_quantity_range(features + gs_fleet_row_values(&fleet->fleet));
     }
     wish.lesson = fleet->lesson;
     wish.came_ms = (uint16_t)fleet->port.now_ms(fleet->port.ctx);

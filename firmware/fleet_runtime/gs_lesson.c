@@ -145,7 +145,9 @@ void gs_lesson_tell(gs_fleet_t *fleet)
             "the lesson of the @ class sounds nothing like its text; teach it again to add that wording, or undo it",
     };
     const gs_lesson_t *lesson = &fleet->shown.lesson;
-    if (texts[lesson->outcome]) {
+    if (fleet->fleet.has_quantity && lesson->outcome == GS_LESSON_UNDONE) {
+        gs_fleet_log(fleet, "the last lesson is undone");
+    } else if (texts[lesson->outcome]) {
         gs_owner_log(fleet, texts[lesson->outcome], lesson->label + 1, lesson->other + 1);
         gs_notes_tell(fleet, GS_NOTE_LESSON, lesson, sizeof *lesson);
     }

@@ -15,6 +15,8 @@ size_t gs_row_bytes(const gs_config_t *config, const gs_fleet_config_t *form);
    logged. `on_add` is shown the sample behind the guard, once it is queued. */
 gossamer_err_t gs_row_add(gs_fleet_t *fleet, const float *row, size_t count, uint8_t label,
                           void (*on_add)(const uint8_t *features, size_t len, uint8_t label));
+gossamer_err_t gs_row_add_value(gs_fleet_t *fleet, const float *row, size_t count, float value,
+                                void (*on_add)(const uint8_t *features, size_t len, uint8_t label));
 gossamer_err_t gs_row_predict(gs_fleet_t *fleet, const float *row, size_t count, gossamer_guess_t *guess);
 
 /* A played table arrives as windows of one row each. In the task that senses: answer the newest with gs_row_predict. */

@@ -42,6 +42,8 @@ class FleetResult:
     """The name of each board's trace."""
     obstacles: Sequence[Obstacle] | None = field(default=None, repr=False)
     """The findings behind `gossamer.judge(check_boards=True)`; not a supported interface."""
+    rmse: float | None = None
+    """The root mean square error of a fleet that answers with a number, in the units of its target."""
 
     def __str__(self) -> str:
         table = aligned(score_rows(self.fleet, self.traces, self.scores))

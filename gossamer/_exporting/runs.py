@@ -34,8 +34,8 @@ from gossamer.codegen import (
 from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given, network_with
-from gossamer.fleet.fetch import calibration, read_fetched
+from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given, exported, network_with
+from gossamer.fleet.fetch import calibration, fetched_weights, given_of, read_fetched
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import scaling_of
 from gossamer.fleet.recall import recall
@@ -60,12 +60,13 @@ class _Learned:
 
     network: Network
     flat: F32
-    quantized: Graph
+    quantized: Graph  # It is in float32 for a fleet that answers with a number, whose `target` this names.
     interface: Interface | None
     classes: tuple[str, ...]
     job: Job | None = None
     training: _Samples | None = None
     test: _Samples | None = None
+    target: str = ""
 
 
 def export_run(request: ModelRequest, node: Node, listener: Listener) -> Written:
@@ -209,7 +210,9 @@ def _in_user_units(interface: Interface, read: F32) -> F32:
 def _report(learned: _Learned, is_tuned: bool) -> tuple[list[str], list[str]]:
     """Return the lines of the report, and the warnings."""
     job, lines, warnings = learned.job, [], []
-    if job is None:
+    if learned.target:
+        lines += [f"its output is {learned.target}, in the units of the lessons; unlike a board, it clips no feature"]
+    elif job is None:
         lines += [
             "its input is a window's features, each byte minus 128; accuracy is not measured: a fleet has no test set"
         ]
@@ -238,6 +241,10 @@ def _of_board(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     if node == "mean":
         what = "belongs to a fleet, whose boards each calibrate only their own weights"
         raise RunError(what, str(run.folder), "give the number of a board")
+    if (run.folder / WEIGHTS_FILE).is_file() if folder is None else folder.fleet.own.target:
+        if given := _with_quantity(run, folder, node, listener):
+            network, flat, of_rows = exported(given)
+            return _Learned(network, flat, float_graph(network, flat, name), of_rows, (), target=given.target)
     if folder is None or not folder.has_journals:
         flat, ranges = read_fetched(run, node)
     else:
@@ -258,6 +265,20 @@ def _of_board(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
         raise RunError(f"has no {WEIGHTS_FILE} with the values of its frozen layers", str(run.folder), fix)
     quantized = quantize_by_ranges(network, flat, ranges, name)
     return _Learned(network, flat, quantized, interface, interface.classes if interface else ())
+
+
+def _with_quantity(run: Run, folder: FleetFolder | None, node: int | None, listener: Listener) -> Given | None:
+    """Return the weights of a board if it answers with a number. Raises RunError."""
+    if folder is not None and folder.has_journals:
+        own = min(recall(folder, [] if node is None else [node], listener.note).items())[1]
+        return given_of(folder, [own])
+    given = Given.read(run.folder / WEIGHTS_FILE) if folder is None else None
+    if given is not None and not given.target:
+        return None
+    weights = fetched_weights(run, node)[1]
+    assert given is not None  # The folder of a fleet has no fetched weights.
+    network = network_with(run.experiment.network, given.weights)
+    return replace(given, weights=network.model.joined(weights, network.frozen))
 
 
 def _of_features(scaling: F32, classes: tuple[str, ...]) -> Interface:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -75,11 +74,9 @@ class Preview:
         self._scaling = np.array(row_scaling(fleet, lambda note: None))
 
     def reach(self) -> float:
-        """Return a `fleet.unknown_beyond` that covers the farthest class, such as a rare fault, but no glitches."""
-        distances = self._distances(np.concatenate([self._taught.x, self._tests.x]))
-        y = np.concatenate([self._taught.y, self._tests.y])
-        farthest = max(np.quantile(distances[y == label], _COVERED, method="higher") for label in np.unique(y))
-        return float(np.clip(np.ceil(_REACH_MARGIN * farthest), _REACH_MIN, _SPREADS_MAX))
+        """Return the fleet's `unknown_beyond`."""
+        taught, tests = self._taught, self._tests
+        return reach_of(self._scaling, np.concatenate([taught.x, tests.x]), np.concatenate([taught.y, tests.y]))
 
     def references(self) -> References:
         """Train a forest on all rows, and the fleet's network on them as boards store them."""
@@ -98,7 +95,7 @@ class Preview:
             network.fit(inputs_of(self._stored(taught)), taught.y)
         pooled = network.predict(inputs_of(self._stored(tests)))
         answers = {
-            "pooled": np.where(self._distances(tests.x) <= self.reach(), pooled, UNKNOWN).tolist(),
+            "pooled": np.where(distances_of(self._scaling, tests.x) <= self.reach(), pooled, UNKNOWN).tolist(),
             "forest": list(map(self._fleet.own.classes.index, forest.predict(tests.x))),
         }
         scores = {
@@ -113,7 +110,7 @@ class Preview:
 
     def together(self) -> tuple[ClassScores, F32]:
         """Return the untaught board's score in `fleet try`, and its weights for the classes that were taught."""
-        boards, adopted = self._try()
+        boards, adopted = try_project(self._fleet.path)
         if adopted is None:
             raise RunError("its boards finished no burst", str(self._fleet.path), "`gossamer fleet try` shows why")
         hidden, classes = self._layers[-2:]
@@ -125,11 +122,13 @@ class Preview:
 
     def alone(self) -> ClassScores:
         """Return the score of teachers that do not hear each other."""
-        return class_scores(self._fleet, self._try("fleet.trial.reach=[]", "fleet.traces.untaught=0")[0])
+        return class_scores(
+            self._fleet, try_project(self._fleet.path, "fleet.trial.reach=[]", "fleet.traces.untaught=0")[0]
+        )
 
     def as_uploaded(self) -> ClassScores:
         """Return the untaught board's score once the project has starting weights."""
-        return class_scores(self._fleet, self._try()[0][-1:])
+        return class_scores(self._fleet, try_project(self._fleet.path)[0][-1:])
 
     def starting_weights(self, weights: F32) -> Given:
         """Describe weights that have an output for each taught class, and add what boards need to rehearse those."""
@@ -154,26 +153,33 @@ class Preview:
     def _stored(self, rows: Rows) -> NDArray[np.uint8]:
         return to_bytes(rows.x, *self._scaling)
 
-    def _distances(self, x: F32) -> F32:
-        """Return each row's distance from the mean, which boards compare with `unknown_beyond` (SPEC.md 15.25)."""
-        mean, gain = self._scaling
-        spreads = np.minimum(np.abs((x - mean) * gain / BYTES_PER_UNIT), _SPREADS_MAX)
-        distances: F32 = np.sqrt(np.square(spreads).mean(axis=1))
-        return distances
 
-    def _try(self, *overrides: str) -> tuple[Sequence[Score], F32 | None]:
-        """Run the fleet file as it is now. Return each board's score, and the last result that the last one took."""
-        ends_ms: list[int] = []
+def reach_of(scaling: F32, x: F32, y: NDArray[np.uint8]) -> float:
+    """Return a `fleet.unknown_beyond` that covers the farthest class, such as a rare fault, but no glitches."""
+    distances = distances_of(scaling, x)
+    farthest = max(np.quantile(distances[y == label], _COVERED, method="higher") for label in np.unique(y))
+    return float(np.clip(np.ceil(_REACH_MARGIN * farthest), _REACH_MIN, _SPREADS_MAX))
 
-        def follow(event: Event, fleet: Fleet) -> None:
-            report_progress("simulated", min(event.ms, ends_ms[-1]) // 1000, ends_ms[-1] // 1000, "s")
 
-        with TemporaryDirectory(prefix="gossamer-") as folder:
-            out = Path(folder, "try")
-            request = TryRequest(
-                self._fleet.path, overrides, app=None, traces=None, speed=None, seconds=None, out=out, sure=SURE
-            )
-            scores = try_boards(request, lambda line: None, follow, ends_ms.append).scores
-            journal = read_journal(out / str(len(scores) - 1) / JOURNAL)
-        results = [np.frombuffer(entry.data, "<f4") for entry in journal.entries if entry.kind is Note.ADOPT]
-        return scores, results[-1] if results else None
+def distances_of(scaling: F32, x: F32) -> F32:
+    """Return each row's distance from the mean, which boards compare with `unknown_beyond` (SPEC.md 15.25)."""
+    mean, gain = scaling
+    spreads = np.minimum(np.abs((x - mean) * gain / BYTES_PER_UNIT), _SPREADS_MAX)
+    distances: F32 = np.sqrt(np.square(spreads).mean(axis=1))
+    return distances
+
+
+def try_project(fleet_file: Path, *overrides: str) -> tuple[list[Score], F32 | None]:
+    """Run a fleet file as it is now. Return each board's score, and the last result that the last one took."""
+    ends_ms: list[int] = []
+
+    def follow(event: Event, fleet: Fleet) -> None:
+        report_progress("simulated", min(event.ms, ends_ms[-1]) // 1000, ends_ms[-1] // 1000, "s")
+
+    with TemporaryDirectory(prefix="gossamer-") as folder:
+        out = Path(folder, "try")
+        request = TryRequest(fleet_file, overrides, app=None, traces=None, speed=None, seconds=None, out=out, sure=SURE)
+        scores = try_boards(request, lambda line: None, follow, ends_ms.append).scores
+        journal = read_journal(out / str(len(scores) - 1) / JOURNAL)
+    results = [np.frombuffer(entry.data, "<f4") for entry in journal.entries if entry.kind is Note.ADOPT]
+    return scores, results[-1] if results else None

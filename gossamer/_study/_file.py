@@ -43,7 +43,7 @@ Name = Annotated[str, Field(min_length=1, max_length=64)]
 # data.sha256 says what is in the files.
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
 _T = TypeVar("_T")
-FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour")
+FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
 _VALIDATED = "data.score_on=validation"
 TRIALS_MAX = 1_000_000
 SEEDS_MAX = 10_000
@@ -74,7 +74,7 @@ class Head(Section):
     """Count the rounds and bytes until the nodes' mean score reaches this value."""
     set: dict[str, Any] = {}
     """Experiment options to override in all runs, such as `{ "train.lr" = 0.1 }`."""
-    rank_by: Literal["common_test", "local_test", "accuracy", "found", "false_alarms_per_hour"] | None = None
+    rank_by: Literal["common_test", "local_test", "accuracy", "found", "false_alarms_per_hour", "rmse"] | None = None
     """The test samples that score the nodes. The default is `local_test` if every run has that metric. For a fleet,
     it is the figure that ranks the cases. The default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
     references: bool = True

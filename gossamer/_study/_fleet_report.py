@@ -25,6 +25,7 @@ _COLUMNS: Final = {
     "accuracy": ("accuracy %", 100),
     "found": ("found %", 100),
     "false_alarms_per_hour": ("false alarms per hour", 1),
+    "rmse": ("RMSE", 1),
     "bytes_node": ("kB sent per board", 1e-3),
 }
 _TERMS: Final = ("rounds", "adapted")
@@ -135,7 +136,7 @@ class FleetEnding:
         has_bursts = any(outcome.adapted is not None for _, outcome in self.found)
         rows = [["case", *(_COLUMNS[name][0] for name in shown), *(_TERMS if has_bursts else ()), "p"]]
         for place in self.ranking[where]:
-            means = (write_interval(self.mean(where, place.name, name), _COLUMNS[name][1], 1) for name in shown)
+            means = (_write_mean(self.mean(where, place.name, name), name) for name in shown)
             terms = self._terms_cells(where, place.name) if has_bursts else []
             rows.append([in_line(place.name), *means, *terms, write_p(place.p)])
         return rows
@@ -159,7 +160,11 @@ class FleetEnding:
         """Return the rows of table.csv, one for each trial."""
         return [
             {"case": trial.case, **trial.situation, "seed": trial.seed}
-            | {name: math.nan if value is None else value for name, value in outcome if name in _COLUMNS}
+            | {
+                name: math.nan if value is None else value
+                for name, value in outcome
+                if name in _COLUMNS and (name != "rmse" or self.study.rank_by == name)
+            }
             | {"digest": trial.digest}
             | {name: math.nan if value is None else int(value) for name, value in outcome if name in _TERMS}
             for trial, outcome in self.found
@@ -211,3 +216,9 @@ class FleetEnding:
 
 def _is_among_best(place: Rank) -> bool:
     return place.level and not math.isnan(place.value.mean)
+
+
+def _write_mean(mean: Interval, figure: str) -> str:
+    """An error may have any size, so it gets four digits."""
+    decimals = max(1, 3 - math.floor(math.log10(mean.mean))) if figure == "rmse" and mean.mean > 0 else 1
+    return write_interval(mean, _COLUMNS[figure][1], decimals)

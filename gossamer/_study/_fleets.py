@@ -56,6 +56,7 @@ class FleetOutcome(BaseModel, frozen=True):
     warnings: tuple[str, ...]
     rounds: int | None = None  # Of the longest burst, with those that only share.
     adapted: bool | None = None  # Whether the boards chose their rate, steps and decay; None without bursts.
+    rmse: float | None = None
 
     @classmethod
     def read(cls, path: Path) -> Self | None:
@@ -93,7 +94,7 @@ def load_fleet_study(path: Path) -> FleetStudy:
             digest = hashlib.sha256(f"{__version__} {inputs} {drawn.seed}".encode()).hexdigest()[:24]
             names = drawn.case, drawn.situation, drawn.where, drawn.label
             trials.append(FleetTrial(*names, drawn.seed, drawn.source, drawn.overrides, digest, changed))
-    usual = "found" if loaded[0][1].learner.learns_normal else "accuracy"
+    usual = "rmse" if loaded[0][1].own.target else "found" if loaded[0][1].learner.learns_normal else "accuracy"
     return FleetStudy(file.study.name, file.study.rank_by or usual, tuple(trials))
 
 

@@ -35,7 +35,7 @@ class RunningFleet:
     def __init__(self, clock: Clock, locate: Callable[[str | Path], Path]) -> None:
         self._clock = clock
         self.boards = [RunningBoard(clock, number, locate) for number in range(len(clock.histories))]
-        self.classes = list(clock.trying.fleet.own.classes)
+        self.classes = [] if clock.trying.fleet.own.target else list(clock.trying.fleet.own.classes)
         self.folder = clock.trying.folder
 
     def __repr__(self) -> str:
@@ -385,6 +385,9 @@ class RunningBoard:
 
     def _label(self, name: str, *, is_truth: bool = False) -> int:
         __tracebackhide__ = True
+        if self._fleet.own.target:
+            what = "this fleet answers with a number, and has no classes"
+            raise GossamerError(what, repr(name), "test its `rmse` with gossamer.try_fleet")
         classes = self._fleet.own.truths if is_truth else self._fleet.own.classes
         if name not in classes:
             fix = f"choose one of: {', '.join(map(repr, classes))}"

@@ -22,6 +22,7 @@ from gossamer.fleet import (
     Draw,
     Narrator,
     RadioReport,
+    all_estimates,
     count_text,
     has_events,
     notice_rows,
@@ -91,6 +92,8 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
     for warning in *narrator.warnings(tried.fleet), *tried.strain.warnings():
         print(f"warning: {warning}")
     print(f"report: {write_trial_report(tried)}")
+    if estimates := all_estimates(tried.scores):
+        found["references"] = dict(estimates.references)
     found["timed"] = tried.strain.is_timed
     return judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain, tried.obstacles), found | fleet_figures(
         tried.fleet, tried.scores
@@ -99,7 +102,8 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
 
 def _row(trace: str, score: Score) -> dict[str, Any]:
     row = {"trace": trace, **vars(score), "accuracy": score.accuracy if score.accuracy >= 0 else None}
-    del row["by_limit"], row["confusion"]
+    del row["by_limit"], row["confusion"], row["estimates"]
+    row |= {"rmse": score.rmse, "mae": score.mae}
     return row | {"faults": score.faults and vars(score.faults), "notices": score.notices and asdict(score.notices)}
 
 

@@ -148,6 +148,7 @@ def _learned_words(fleet: Fleet, answer: Learned) -> str:
         known = f"an anomaly is more than {spread:.2f} standard deviations per feature from them"
         return f"{counted(len(answer.labels), 'normal sample')}; {known if limit else 'it is still learning'}"
     samples = ", ".join(f"{answer.labels.count(label)} {text}" for label, text in enumerate(fleet.own.classes))
+    samples = counted(len(answer.labels), "sample") if fleet.own.target else samples
     if not fleet.learner.trains:
         return samples
     if fleet.bursts and not fleet.own.held_out:

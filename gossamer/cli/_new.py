@@ -14,6 +14,7 @@ from gossamer._new.starts import STARTS, begin
 from gossamer._new.tables import BoardTables, deal, example_tables, read_tables
 from gossamer._new.with_samples import describe_samples
 from gossamer._util.files import bundled
+from gossamer.cli._new_quantity import learn_quantity
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
 from gossamer.errors import GossamerError, RunError
@@ -39,7 +40,11 @@ def new(
     with_samples: bool = False,
 ) -> None:
     """Write the folder and print what to do next."""
-    request = Request(taken_as, label, columns, rate_hz, spares)
+    is_table = taken_as in ("classes", "number")
+    if taken_as == "number" and (rate_hz or spares or network):
+        fix = "compute features of the signal in your sketch, and name a table of those"
+        raise RunError("applies only to rows of features, not to recordings of a signal", "--as number", fix)
+    request = Request("rows" if is_table else taken_as, label, columns, rate_hz, spares)
     signal_option = "--spare" if spares else "--network" if network else None
     if network and is_blank:
         raise RunError("does not apply to blank boards", "--network", "leave out that or --blank")
@@ -54,20 +59,22 @@ def new(
         from gossamer._new.from_run import find_run  # Only files need what these two import.
         from gossamer.cli._new_run import new_from_run
 
-        if signal_option and find_run(files):
-            raise RunError("does not apply to a run", signal_option, "leave it out")
+        if (option := f"--as {taken_as}" if is_table else signal_option) and find_run(files):
+            raise RunError("does not apply to a run", option, "leave it out")
         if (made := new_from_run(folder, kind, boards, files, request, is_blank, with_samples)) is not None:
             _print_project(folder, kind, [*made[0], *describe_samples(folder, None)])
             _print_next(folder, made[1])
             return
     plan = _plan_for(kind, files, request)
-    tables = None if plan else _tables_for(kind, files, label, columns)  # This names a file that cannot be read.
+    tables = (
+        None if plan else _tables_for(kind, files, label, columns, taken_as)
+    )  # This names a file that cannot be read.
     if signal_option and plan is None:
         fix = "name your recordings after --from arduino, or leave it out and edit the fleet file"
         raise RunError("applies only to recordings of a signal", signal_option, fix)
     if plan and not (taken_as or rate_hz or is_blank or signal_option) and fails_on_postures(plan):
         with suppress(GossamerError):  # Not all recordings can be read as tables.
-            tables = _tables_for(kind, files, label, columns)
+            tables = _tables_for(kind, files, label, columns, "classes")
             plan = None
             print(
                 "note: each row is taken for a sample, as no class moves and windows did badly; --as states uses them"
@@ -80,8 +87,9 @@ def new(
     )
     _print_project(folder, kind, [*board_notes(kind, boards), *report])
     if tables is not None:
-        learn_tables(folder / STARTS[kind].file, tables, is_blank, with_samples=with_samples)
-    helped = _SPARE_LESSONS if spares else _TABLE_LESSONS if files and tables else None
+        learn = learn_quantity if tables.samples.target else learn_tables
+        learn(folder / STARTS[kind].file, tables, is_blank, with_samples=with_samples)
+    helped = _SPARE_LESSONS if spares else _TABLE_LESSONS if files and tables and not tables.samples.target else None
     for line in describe_samples(folder, None if is_blank else helped):
         print(line)
     if STARTS[kind].board:
@@ -111,12 +119,14 @@ def _plan_for(kind: str, files: Sequence[Path], request: Request) -> Plan | None
     return make_plan(signals, request) if signals else None
 
 
-def _tables_for(kind: str, files: Sequence[Path], label: str | None, columns: Sequence[str]) -> BoardTables | None:
+def _tables_for(
+    kind: str, files: Sequence[Path], label: str | None, columns: Sequence[str], taken_as: str | None
+) -> BoardTables | None:
     """Read the tables before anything is written. Raises GossamerError."""
     if (label is not None or columns) and not files:
         raise RunError("needs tables", "--column" if columns else "--label", "name your CSV files after the folder")
     if kind in STARTS and STARTS[kind].takes_tables:
-        return deal(read_tables(files, label, columns)) if files else example_tables()
+        return deal(read_tables(files, label, columns, taken_as)) if files else example_tables()
     if files:
         raise RunError("only the starter arduino takes tables", str(files[0]), "add --from arduino, or leave it out")
     return None

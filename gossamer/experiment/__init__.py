@@ -120,6 +120,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         suggest_boards,
     )
     from gossamer.experiment._fleets.pins import free_pins
+    from gossamer.experiment._fleets.quantity import RANGE_NAMES, narrowed, obstacle_in_layers, widened
     from gossamer.experiment._fleets.typed import can_be_typed, text_encoder
     from gossamer.experiment._fleets.weights import MODEL_FILE_WAYS, is_model_file, layer_options, with_outputs
     from gossamer.experiment._fleets.window_order import REORDERED, by_channel, reads_by_reading

@@ -87,6 +87,19 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._importing.target import Sense
     from gossamer.fleet._messages import PIN_CAUSES, Line, Way
     from gossamer.fleet._numbers import by_position, derived_ids, needs_numbers
+    from gossamer.fleet._quantity.rows import (
+        TARGET,
+        check_lessons,
+        covering,
+        full_rows,
+        range_names,
+        ranges_of,
+        stored_inputs,
+        stored_rows,
+    )
+    from gossamer.fleet._quantity.scores import Estimates, error_lines, error_text, error_warnings, reference_errors
+    from gossamer.fleet._quantity.trial import add_references, all_estimates
+    from gossamer.fleet._quantity.weights import answers_to, exported, fitted_to, target_of, with_rows
     from gossamer.fleet._releases.review import history
     from gossamer.fleet._releases.rollout import Plan, Rollout
     from gossamer.fleet._releases.signing import HEAD_BYTES

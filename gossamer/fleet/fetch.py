@@ -121,6 +121,7 @@ def write_fetched(built: FleetFolder, answers: Mapping[int, Learned], path: Path
                 own[:] = answer.weights
                 known = {"test_correct": answer.right, "test_count": answer.held_out}
                 samples = {name: answer.labels.count(label) for label, name in enumerate(classes)}
+                samples = {built.fleet.own.target: len(answer.labels)} if built.fleet.own.target else samples
                 facts[str(board)] = {"rounds": answer.rounds, "samples": samples, "ranges": answer.ranges.tolist()}
             crcs = {"weights_crc": zlib.crc32(own.tobytes()), "tensor_crcs": tensor_crcs(model, own)}
             rows.append(row_of(board, answer is not None, known | crcs))
@@ -137,14 +138,20 @@ def read_fetched(run: Run, node: int | None) -> tuple[F32, F32]:
 
     Raises RunError.
     """
+    node, weights = fetched_weights(run, node)
+    facts = run.info["facts"]["boards"][str(node)]
+    return weights, calibration(run, node, facts["samples"].values(), facts["ranges"])
+
+
+def fetched_weights(run: Run, node: int | None) -> tuple[int, F32]:
+    """Return a board, the first if none is named, and its weights [P]. Raises RunError."""
     boards = run.info["facts"].get("boards")
     if not boards:
         raise RunError("has no board weights", str(run.folder), "ask them with `gossamer fleet fetch --broker`")
     node = min(map(int, boards)) if node is None else node
     if str(node) not in boards:
         raise RunError(f"node {node} was not fetched", str(run.folder), f"choose --node {' or '.join(boards)}")
-    facts = boards[str(node)]
-    return run.weights(node), calibration(run, node, facts["samples"].values(), facts["ranges"])
+    return node, run.weights(node)
 
 
 def calibration(run: Run, node: int, counts: Iterable[int], ranges: F32) -> F32:

@@ -79,6 +79,7 @@ def build_fleet_image(
         learns = str(sorted(network.words().items())) if fleet.learner.trains else fleet.kind.name
         if fleet.bursts:  # Boards whose tallies could never agree must not hear each other.
             learns += f" bursts {fleet.bursts.has_means:d} {fleet.bursts.teachers_with(len(classes))}"
+        learns += " quantity" if own.target else ""
         # Boards drop what they learned from other given weights.
         start = b"" if weights is None else weights.astype("<f4").tobytes()
         return zlib.crc32("\0".join([learns, *classes]).encode() + shape + numbers + options + start)
@@ -108,6 +109,8 @@ def build_fleet_image(
         behind += pack_block(Block.FRONT, options)
     if fleet.kind or own.unknown_below:  # an image without the block has learner 0
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
+    if own.target:
+        behind += pack_block(Block.QUANTITY, b"")
     if own.unknown_beyond:
         behind += pack_block(Block.REACH, struct.pack("<f", own.unknown_beyond))
     if hold_ms := own.hold_ms or own.debounce_ms:

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.field_orders import other_order
 from gossamer.fleet._messages import Line
+from gossamer.fleet._quantity.scores import Estimates
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet._trying.events import Outcome, event_pairs
 from gossamer.fleet._trying.faults import Faults
@@ -60,6 +61,17 @@ class Score:
     notices: Notices | None = field(default=None, kw_only=True)  # of a board that follows a slow sensor's states
     is_synthetic: bool = field(default=False, kw_only=True)  # The board heard synthetic voices.
     lacks_result: bool = field(default=False, kw_only=True)  # It was tested without the result of the last burst.
+    estimates: Estimates | None = field(default=None, kw_only=True, compare=False, repr=False)  # of a numeric target
+
+    @property
+    def rmse(self) -> float | None:
+        """The root mean square error of a fleet with `target`, in its units. An unknown row counts as the mean."""
+        return None if self.estimates is None else self.estimates.rmse
+
+    @property
+    def mae(self) -> float | None:
+        """The mean absolute error, likewise."""
+        return None if self.estimates is None else self.estimates.mae
 
 
 def judge(

@@ -101,7 +101,7 @@ class Watcher:
             elif entry.kind is Note.STATUS:
                 self._hear_status(board, ms, Status.parse(entry.data))
             elif entry.kind is Note.LESSON:
-                text = describe_lesson(entry.data, self._folder.fleet.own.classes)
+                text = describe_lesson(entry.data, self._folder.fleet.own.shown_classes)
                 self.on_lesson(board, *parse_lesson(entry.data)[:2])
                 self.lessons.setdefault(board, []).append(text)
                 self._tell(board, f"reports that {text}")

@@ -47,6 +47,7 @@ from gossamer.report._paper import (
     write_run_figures,
 )
 from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
+from gossamer.report._scatter import Scatter
 from gossamer.report._spread import Spread, SpreadBoard
 from gossamer.report._words import accuracy_text, describe, event_words, figures_table
 

@@ -211,9 +211,25 @@ def log_axes(first: float, last: float, least: float, greatest: float) -> tuple[
     return Axis(first, last, _LEFT, _WIDTH - _RIGHT, marks, np.log), _y_axis(least, greatest, log=False)
 
 
-def framed_plot(label: str, x: Axis, y: Axis, axis: str, show_x: Callable[[float], str], shapes: str) -> str:
-    """Return the SVG of a caller's shapes on a grid whose y axis shows percentages."""
-    grid = _grid(x, y, percent, axis, show_x)
+def equal_axes(least: float, greatest: float) -> tuple[Axis, Axis]:
+    """Return an x and a y axis that span the same round numbers."""
+    marks = ticks(least, greatest)
+    return Axis(marks[0], marks[-1], _LEFT, _WIDTH - _RIGHT, marks), Axis(
+        marks[0], marks[-1], _HEIGHT - _BOTTOM, _TOP, marks
+    )
+
+
+def framed_plot(
+    label: str,
+    x: Axis,
+    y: Axis,
+    axis: str,
+    show_x: Callable[[float], str],
+    shapes: str,
+    show: Callable[[float], str] = percent,
+) -> str:
+    """Return the SVG of a caller's shapes on a grid. `show` writes the values of its y axis."""
+    grid = _grid(x, y, show, axis, show_x)
     return f'<svg viewBox="0 0 {_WIDTH} {_HEIGHT}" role="img" aria-label="{label}">{grid}{shapes}</svg>'
 
 

@@ -15,6 +15,7 @@ from gossamer.report._clips import ClipGroup
 from gossamer.report._files import read_stored
 from gossamer.report._markup import card, grid, tiles, with_code, with_units
 from gossamer.report._region import RegionView, region_card
+from gossamer.report._scatter import Scatter, scatter_card
 from gossamer.report._spread import Spread, spread_card
 
 REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_trying/review_file.py writes it
@@ -52,6 +53,7 @@ class Review:
     region: RegionView | None = None
     lessons: ScoreTable | None = None  # The scores before and after them, in a fleet with starting weights.
     harm: str = ""  # How the lessons made the fleet worse, and what helps.
+    scatter: Scatter | None = None  # of a fleet that answers with a number
 
 
 def read_review(folder: Path) -> Review | None:
@@ -81,6 +83,7 @@ def answers_section(review: Review) -> str:
         table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
         table_card("Events found against false alarms", review.limits, left=(0,)) if review.limits else "",
     ]
+    cards += [scatter_card(review.scatter)] if review.scatter else []
     is_narrow = not review.limits and all(len(row) <= _COLUMNS_BESIDE for row in review.boards.rows)
     tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
     if review.runs:

@@ -33,10 +33,12 @@ from gossamer.fleet import (
     Results,
     Strain,
     Teacher,
+    add_references,
     after_lessons,
     cautions,
     check_backbone,
     check_fit,
+    check_lessons,
     check_output,
     check_receivers,
     derived_ids,
@@ -267,6 +269,7 @@ class Trying:
         costs = list(map(cast("EmulatedAir", air).costs, range(len(traces)))) if is_emulated else []
         events = self._follower.answers
         scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
+        add_references(fleet, self._request.traces, scores)
         radio = air.radio.report(air.ms) if air.radio else None
         for board, score in enumerate(scores):
             if board in self._missing_results:
@@ -502,6 +505,7 @@ def _read_scene(
         say("the traces without lessons are played after the boards have learned from the others")
         traces = in_order
     check_boards(fleet, len(traces))
+    check_lessons(fleet, traces, scaling_of(image))
     untaught = _count_untaught(fleet, traces)
     check_receivers(fleet, len(traces) - untaught)
     for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 from gossamer._util.memory import check_memory
 from gossamer.errors import Problem
@@ -61,9 +62,12 @@ from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._tables import read_tables
 from gossamer.models.files._test_rows import Order, choose_tests, places_of
 from gossamer.models.files._text import Text, find_text
-from gossamer.spec import TaskDefinition
+from gossamer.spec import TaskDefinition, task_of
+from gossamer.spec.constants import Task
 
 __all__ = ["Room", "read"]
+
+ONE_NUMBER: Final = task_of(Task.REGRESSION)(1, (1, 1, 1))  # The task with which to read a numeric target.
 
 
 @dataclass(frozen=True)

@@ -79,7 +79,7 @@ def choose_tests(
                 others = own[~is_test[own]][:: 1 if np.all(is_reversed) else -1]
                 is_test[others[: math.floor(share * len(own)) - found]], is_by_class = True, True
     which = "an evenly spread" if order is Order.NONE else "the newest" if np.any(is_reversed) else "the last"
-    return is_test, f"{which} {fraction * 100:g} %{' of each class' * is_by_class}"
+    return is_test, f"{which} {fraction * 100:g} %{' of each class' * bool(is_by_class and labels.any())}"
 
 
 def _is_fair(found: int, expected: float) -> bool:

@@ -47,6 +47,7 @@ RELEASED = (
     "d89c6023",
     "44e4f938",
     "e0ccef29",
+    "782e4343",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.

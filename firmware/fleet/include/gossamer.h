@@ -30,7 +30,10 @@ typedef enum {
 typedef struct {
     uint8_t label;     /* the most likely class, or GOSSAMER_UNKNOWN; with `hold_s`, the state that has lasted */
     float probability; /* that of the most likely class; 0 until the board has learned something */
-    float distance;    /* how far the window is from what was learned; 0 if the learner has no such measure */
+    union {
+        float distance; /* how far the window is from what was learned; 0 if the learner has no such measure */
+        float value;    /* with `fleet.target`: the answer in the target's units; NaN for an unknown row */
+    };
     uint32_t round;    /* the number of committed rounds of the weights that were used; at least 1 with given weights */
     uint8_t likeliest; /* the most likely class, even if `label` is GOSSAMER_UNKNOWN */
     uint8_t event;     /* a class once per word or knock, shortly after its best window; otherwise GOSSAMER_UNKNOWN */
@@ -68,7 +71,7 @@ typedef enum {
     GOSSAMER_OK,
     GOSSAMER_BUSY,      /* the board has not started yet, or too many requests are waiting: try again later */
     GOSSAMER_NO_SAMPLE, /* the board has no complete window from that time span */
-    GOSSAMER_BAD_LABEL, /* the fleet file has no such class */
+    GOSSAMER_BAD_LABEL, /* the fleet file has no such class, or the target cannot be stored */
     GOSSAMER_BAD_INPUT, /* the readings, the picture or the row do not match the fleet file */
     GOSSAMER_NO_USE,    /* the learner does not support the call, or data is fed although `read` is set */
     GOSSAMER_REFUSED,   /* the lesson is silent, dark or at a wrong sample rate, and was not stored; see the log */
@@ -146,8 +149,8 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
    picture's size. Without a region, this returns `GOSSAMER_NO_USE`; with one, pictures are refused until it is called. */
 gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4]);
 
-/* Remove the samples of this board's last lesson, which is one call of `gossamer_label`, `gossamer_add_row` or `gossamer_add`, from all
-   boards. Call it again for the one before. The log says what was removed. A network trains on without the samples, but
+/* Remove the samples of this board's last lesson, which is one call of `gossamer_label`, `gossamer_add_row`,
+   `gossamer_add_value` or `gossamer_add`, from all boards. Call it again for the one before. The log says what was removed. A network trains on without the samples, but
    its weights may keep a trace of them. An anomaly detector returns `GOSSAMER_NO_USE`. */
 gossamer_err_t gossamer_undo(void);
 
@@ -164,6 +167,10 @@ gossamer_err_t gossamer_normal(uint32_t for_ms);
    before its last start is not stored again. A value beyond the scaling is clipped. The log explains any error. */
 gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
 
+/* Do the same with a number in place of the class, in a fleet with `target` in its file. A `value` that is not finite, or
+   is over 32 standard deviations from the target's mean, gives `GOSSAMER_BAD_LABEL`. */
+gossamer_err_t gossamer_add_value(const float *row, size_t count, float value);
+
 /* Wait until all lessons so far are in flash, as before a deep sleep or a restart. This usually takes up to 50 ms; do not call it
    in `on_round`. GOSSAMER_BUSY: they still wait after 30 s. GOSSAMER_REFUSED: the flash has failed, as the log says. */
 gossamer_err_t gossamer_flush(void);
@@ -177,12 +184,14 @@ gossamer_err_t gossamer_flush(void);
 gossamer_sync_t gossamer_sync(uint32_t limit_ms);
 
 /* Predict the class of a row. The label is GOSSAMER_UNKNOWN after an error, until the board has learned something, and
-   for a row beyond `fleet.unknown_beyond` that is unlike every board's lessons. */
+   for a row beyond `fleet.unknown_beyond` that is unlike every board's lessons. In a fleet with `target`, any other
+   answer has the label 0 and a `value`. */
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess);
 
 /* Store a labelled sample that is already scaled, without waiting. Each feature is one byte: 128 + 32 * (value - mean) /
    spread, rounded and limited to 0..255, where the spread is the feature's standard deviation. Bytes that span 0..255
-   learn badly. `gossamer_add_row` does this scaling for you. */
+   learn badly. `gossamer_add_row` does this scaling for you. This call and the next are not for
+   fleets with `target`. */
 gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label);
 
 /* Predict the class of a sample that is scaled as for `gossamer_add`. `fleet.unknown_beyond` does not apply. */

@@ -32,7 +32,7 @@ gs_point_t gs_box_locate(const gs_fleet_config_t *form, const float *row)
     for (uint32_t axis = 0; axis < gs_box_axes(form); ++axis) {
         float sum = 0.0f;
         uint32_t terms = 0;
-        for (uint32_t feature = axis; feature < form->features; feature += GS_BOX_AXES) {
+        for (uint32_t feature = axis; feature < gs_fleet_row_values(form); feature += GS_BOX_AXES) {
             const float units = box_compress(gs_box_deviations(form, feature, row[feature]));
             random = random * 1664525u + 1013904223u;
             sum = terms > 0 && random >> 31 ? sum - units : sum + units;

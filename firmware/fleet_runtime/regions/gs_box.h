@@ -27,7 +27,7 @@ static inline float gs_box_deviations(const gs_fleet_config_t *form, uint32_t fe
 
 static inline uint32_t gs_box_axes(const gs_fleet_config_t *form)
 {
-    return form->features < GS_BOX_AXES ? form->features : GS_BOX_AXES;
+    return gs_fleet_row_values(form) < GS_BOX_AXES ? gs_fleet_row_values(form) : GS_BOX_AXES;
 }
 
 /* Return the point of a row of finite values. */

@@ -32,11 +32,11 @@ gs_location_t gs_regions_locate(const gs_fleet_t *fleet, const float *row)
 {
     const gs_fleet_config_t *form = &fleet->fleet;
     float squares = 0.0f;
-    for (uint32_t i = 0; i < form->features; ++i) {
+    for (uint32_t i = 0; i < gs_fleet_row_values(form); ++i) {
         const float z = gs_box_deviations(form, i, row[i]);
         squares = squares + (z * z < REGIONS_SQUARE_MAX ? z * z : REGIONS_SQUARE_MAX);
     }
-    const float squares_max = fleet->regions->limit * fleet->regions->limit * (float)form->features;
+    const float squares_max = fleet->regions->limit * fleet->regions->limit * (float)gs_fleet_row_values(form);
     if (squares <= REGIONS_OUTLYING * REGIONS_OUTLYING * squares_max) {
         return (gs_location_t){0};
     }

@@ -97,13 +97,17 @@ static void regions_learn(gs_fleet_t *fleet, const gs_point_t *point, const gs_s
 /* A far row gets a class from now on, but the learner cannot tell its clipped values apart. */
 static void regions_warn_of_clipping(gs_fleet_t *fleet, const gs_sample_t *sample)
 {
-    for (uint32_t i = 0; i < fleet->config->row_bytes && !fleet->regions->has_warned_of_clipping; ++i) {
+    for (uint32_t i = 0; i < gs_fleet_row_values(&fleet->fleet) && !fleet->regions->has_warned_of_clipping; ++i) {
         if (sample->features[i] == 0 || sample->features[i] == UINT8_MAX) {
             fleet->regions->has_warned_of_clipping = true;
-            gs_owner_log(fleet,
-                         "a lesson is so far from the tables that its @ value is clipped; if classes differ in that "
-                         "value, start again from tables that include such rows",
-                         i + 1, 0);
+            gs_owner_log(
+                fleet,
+                fleet->fleet.has_quantity
+                    ? "a lesson is so far from the tables that its @ value is clipped; start again from tables that "
+                      "include such rows"
+                    : "a lesson is so far from the tables that its @ value is clipped; if classes differ in that "
+                      "value, start again from tables that include such rows",
+                i + 1, 0);
         }
     }
 }

@@ -3,6 +3,7 @@
 #include "gs_bytes.h"
 #include "gs_front.h"
 #include "gs_hold.h"
+#include "gs_quantity.h"
 #include "gs_words.h"
 
 #define WINDOW_MAX 1024u /* this and the next do not bind a front end that streams */
@@ -79,6 +80,15 @@ static void check_shape(const gs_fleet_config_t *fleet, const gs_front_plan_t *p
     }
 }
 
+/* Only a network that rehearses in bursts learns a quantity. Its last layer has a row of weights for each range. */
+static bool can_learn_quantity(const gs_fleet_config_t *fleet, const gs_config_t *config)
+{
+    const gs_model_t *model = &config->model;
+    return fleet->front == GS_FRONT_ROWS && fleet->features > GS_QUANTITY_BYTES &&
+           model->classes == GS_QUANTITY_RANGES && model->layer[model->layers - 1].kind == GS_KIND_DENSE &&
+           !model->batchwise && config->bursts.rounds && !config->bursts.has_means;
+}
+
 gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *config, uint32_t *bad_word)
 {
     *bad_word = GS_FLEET_WORDS;
@@ -104,6 +114,7 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
         .meaning = gs_words_at(&reader, GS_FLEET_MEANING),
         .background = gs_words_at(&reader, GS_FLEET_BACKGROUND),
         .has_background = gs_words_at(&reader, GS_FLEET_BACKGROUND) < config->model.classes,
+        .has_quantity = gs_has_quantity(config),
         .round_new = gs_words_at(&reader, GS_FLEET_ROUND_NEW),
         .round_every_s = gs_words_at(&reader, GS_FLEET_ROUND_EVERY_S),
         .peers = gs_words_at(&reader, GS_FLEET_PEERS),
@@ -125,6 +136,9 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
     check_shape(fleet, &plan, &reader);
     if (fleet->background > config->model.classes) {
         gs_words_refuse(&reader, GS_FLEET_BACKGROUND);
+    }
+    if (fleet->has_quantity && !can_learn_quantity(fleet, config)) {
+        gs_words_refuse(&reader, GS_FLEET_FRONT);
     }
     if (fleet->peers > config->peers_max) {
         gs_words_refuse(&reader, GS_FLEET_PEERS);

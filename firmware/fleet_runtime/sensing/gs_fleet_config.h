@@ -36,6 +36,7 @@ typedef struct {
     uint32_t span;                 /* readings that an answer covers */
     const gs_backbone_t *backbone; /* the program's; whoever runs the front end sets it */
     bool has_background;
+    bool has_quantity;   /* the block QUANTITY */
     uint32_t hold_ms;    /* the block HOLD; 0 without it */
     uint32_t spacing_ms; /* the block SPACING; 0 without it */
     uint32_t copies;     /* of each window that are taught beside it; whoever knows the learner sets it */
@@ -45,6 +46,12 @@ typedef struct {
 static inline size_t gs_fleet_window_bytes(const gs_fleet_config_t *fleet)
 {
     return (size_t)(1 + fleet->copies) * fleet->features;
+}
+
+/* Return how many values a row of the application has. */
+static inline uint32_t gs_fleet_row_values(const gs_fleet_config_t *fleet)
+{
+    return fleet->features - (fleet->has_quantity ? GS_QUANTITY_BYTES : 0u);
 }
 
 /* Read the block of an image that was loaded. GS_ERR_CONFIG: there is none, or word *bad_word of it (GS_FLEET_...) is out of

@@ -1,6 +1,8 @@
 /* The front end `rows`: features that the application has computed (SPEC.md 15.2). Where a table is played in its place,
-   a reading is one row, and each float fills two channels with its low half first. */
+   a reading is one row, and each float fills two channels with its low half first. A numeric target follows the
+   row, once for each of its bytes. */
 #include "gs_front.h"
+#include "gs_quantity.h"
 
 static gs_front_plan_t rows_plan(const gs_fleet_config_t *fleet)
 {
@@ -18,6 +20,11 @@ static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, 
         const uint32_t bits = (uint16_t)readings[2 * feature] | (uint32_t)(uint16_t)readings[2 * feature + 1] << 16;
         room[feature] = gs_float_of(bits);
         features[feature] = gs_front_byte(fleet, feature, room[feature]);
+    }
+    if (fleet->has_quantity) {
+        const uint32_t at = gs_fleet_row_values(fleet);
+        (void)gs_quantity_store(features + at,
+                                (room[at] - fleet->mean[at]) * fleet->gain[at]); /* The PC has checked it. */
     }
     return 0.0f;
 }

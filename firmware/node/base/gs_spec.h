@@ -56,6 +56,9 @@
 #define GS_FLEET_MAGIC 0x544c4647u
 #define GS_FLEET_VERSION 1u
 #define GS_FRONT_BANDS 16u
+#define GS_QUANTITY_BYTES 2u
+#define GS_QUANTITY_RANGES 4u
+#define GS_QUANTITY_QUARTILE 691u
 #define GS_ACTIONS_MAX 16u
 #define GS_OUTPUTS_HEAD_BYTES 21u
 #define GS_OUTPUTS_ROW_BYTES 17u
@@ -513,6 +516,7 @@
 #define GS_BLOCK_TRAINED 1314018375u
 #define GS_BLOCK_SAMPLES 1347244871u
 #define GS_BLOCK_ADDRESSED 1380204871u
+#define GS_BLOCK_QUANTITY 1498698055u
 /* clang-format off */
 #define GS_EACH_BLOCK(X) \
     X(FLEET, fleet) \
@@ -549,7 +553,8 @@
     X(SPACING, spacing) \
     X(TRAINED, trained) \
     X(SAMPLES, samples) \
-    X(ADDRESSED, addressed)
+    X(ADDRESSED, addressed) \
+    X(QUANTITY, quantity)
 /* clang-format on */
 
 /* What a model is trained for: its targets, loss and score (SPEC.md 3.5). */

@@ -355,7 +355,9 @@ static void teach_rows(void)
         }
         if (row.said != GS_TRACE_NOBODY && 1000 * (uint64_t)row.ms >= began_us) {
             gs_tasks_sleep_until_us(1000 * (uint64_t)row.ms);
-            (void)gossamer_add_row(values, form.features, row.said);
+            const uint32_t count = gs_fleet_row_values(&form);
+            (void)(form.has_quantity ? gossamer_add_value(values, count, values[count])
+                                     : gossamer_add_row(values, count, row.said));
         }
     }
 }

@@ -37,6 +37,27 @@ void loop() {
   }
 }
 """
+_VALUES: Final = """
+void setup() {
+  Serial.setRxBufferSize(4096);  // Pasted lines wait here while loop() is busy.
+  Serial.begin(115200);
+  Gossamer.begin();
+}
+
+void loop() {
+  float row[GOSSAMER_FEATURES];
+  float value;
+  if (!Gossamer.readRow(Serial, row, value)) return;  // Fill `row` from your own sensors instead.
+
+  if (isnan(value)) {
+    GossamerAnswer answer = Gossamer.predict(row);
+    if (answer.known) Serial.printf("%s = %g, peers: %d\\n", answer.name, answer.value, Gossamer.peers());
+    else Serial.printf("unknown, peers: %d\\n", Gossamer.peers());
+  } else if (Gossamer.teachValue(row, value)) {
+    Serial.printf("taught %g\\n", value);
+  }
+}
+"""
 _SENSOR: Final = """
 // This is called GOSSAMER_RATE_HZ times a second. Read your own sensor here, in the units of your recordings.
 bool readSensor(TYPE *channels) {
@@ -116,6 +137,15 @@ void setup() {
 
 void loop() {}
 """
+# These turn that sketch into one for a numeric target.
+_BATTERY_VALUES: Final = {
+    "String name;": "float value;",
+    "row, name)": "row, value)",
+    "name.length() == 0": "isnan(value)",
+    "Serial.println(Gossamer.predict(row).name)": 'Serial.printf("%g\\n", Gossamer.predict(row).value)',
+    "teach(": "teachValue(",
+    '%s\\n", name.c_str()': '%g\\n", value',
+}
 
 
 def library_texts(fleet: Fleet, name: str) -> dict[str, str]:
@@ -153,7 +183,10 @@ def library_texts(fleet: Fleet, name: str) -> dict[str, str]:
             "A board on a battery wakes every five minutes, answers, and syncs once an hour. "
             f"Upload the example {EXAMPLE} to another board, which stays on."
         )
-        texts["examples/Battery/Battery.ino"] = f"{_comment(usage)}#include <{name}.h>\n{_BATTERY}"
+        body = _BATTERY
+        for old, new in _BATTERY_VALUES.items() if fleet.own.target else ():
+            body = body.replace(old, new)
+        texts["examples/Battery/Battery.ino"] = f"{_comment(usage)}#include <{name}.h>\n{body}"
     return texts
 
 
@@ -167,7 +200,8 @@ def _header(fleet: Fleet) -> str:
     sizes = {"CHANNELS": front.channels, "RATE_HZ": front.rate_hz}
     if features := count_features(fleet):
         sizes = {"FEATURES": features}
-    sizes["CLASSES"] = len(fleet.own.classes)
+    if not fleet.own.target:
+        sizes["CLASSES"] = len(fleet.own.classes)
     defines = "".join(f"#define GOSSAMER_{name} {value}\n" for name, value in sizes.items())
     # PlatformIO finds the libraries that this one needs by the includes of its public header.
     includes = '#include "gossamer/gs_sketch_version.h"\n\n#include <WiFi.h>\n\n#include "gossamer/GossamerClass.h"\n'
@@ -185,8 +219,12 @@ def _sketch(fleet: Fleet, name: str) -> str:
         if own.traces.channels:
             usage += f" Channels: {', '.join(own.traces.channels)}."
         return f"{_comment(usage, classes)}#include <{name}.h>\n{body}"
-    usage = f"{upload} Send a row of numbers, separated by commas, to ask for its class. Add a class to teach it."
     names = ", ".join(own.features) if isinstance(own.features, tuple) else f"{own.features} numbers"
+    usage = f"{upload} Send a row of numbers, separated by commas, to ask for its"
+    if own.target:
+        usage += f" {own.target}. Add the true value to teach it."
+        return f"{_comment(usage, f'Features: {names}.')}#include <{name}.h>\n{_VALUES}"
+    usage += " class. Add a class to teach it."
     return f"{_comment(usage, f'Features: {names}.', classes)}#include <{name}.h>\n{_ROWS}"
 
 

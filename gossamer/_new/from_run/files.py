@@ -16,6 +16,8 @@ _COMMENTS: Final = {
     "burst_rounds": "the run's rounds, because its schedule needs more than the shortest burst has",
     "broadcast": "each message goes to the peer that the policy names; without this, many teachers take turns",
     "classes": "the application teaches them by these names",
+    "target": "the number that boards answer with",
+    "unknown_beyond": "standard deviations from the samples' mean; rows beyond it need lessons",
     "features": "in the order in which the application passes them",
     "ranges": "they scale the features as the run did",
     "scaling": "the traces that `fleet try` plays",
@@ -55,7 +57,7 @@ FLEET = Path(__file__).parents[1] / "fleet.toml"
 
 def test_the_boards_give_right_answers(tmp_path):
     scores = gossamer.try_fleet(FLEET, out=tmp_path / "run").scores
-    assert any(score.right for score in scores)
+    assert any(score.right or score.rmse is not None for score in scores)
 '''
 _MARGIN: Final = 0.1  # The project's checks fail this far below the accuracy of the run's weights.
 

@@ -81,7 +81,9 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
         notes.append(f"left behind, as boards find their own neighbours: {', '.join(left)}")
     is_validated = experiment.policy.name == "gist" or bool(experiment.own_classes)
     held_out = _HELD_OUT if experiment.data.common_validation else experiment.data.validation
-    return Learning(tables, held_out if is_validated else 0.0, tuple(notes))
+    return Learning(
+        tables, held_out if is_validated and experiment.network.objective.has_classes else 0.0, tuple(notes)
+    )
 
 
 def _has_chosen_bits(run: Recorded) -> bool:

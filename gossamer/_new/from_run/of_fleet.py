@@ -13,7 +13,7 @@ from gossamer.experiment import FleetLoader, input_files, read_fleet
 _KEPT: Final = (
     *("classes", "front", "features", "ranges", "scaling", "traces", "labels", "background", "keep", "round_every_s"),
     *("peers", "links", "seed", "journal", "home", "unknown_beyond", "debounce_s", "spacing_s", "hold_s", "actions"),
-    *("share_outputs", "board", "device", "trial", "updatable_backbone"),
+    *("share_outputs", "board", "device", "trial", "updatable_backbone", "target", "target_range"),
 )
 _PROJECT_FILES: Final = ("main", "CMakeLists.txt", "sdkconfig.defaults", "sdkconfig.defaults.esp32s3", ".gitignore")
 _TRACES: Final = "data"

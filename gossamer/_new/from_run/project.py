@@ -2,60 +2,45 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.chips import fewer_samples_note
-from gossamer._new.from_run.files import write_checks, write_fleet_file, write_readme
+from gossamer._new.from_run.draft import KEEP_MIN, TESTS_MAX, Draft
+from gossamer._new.from_run.files import write_checks, write_readme
 from gossamer._new.from_run.forms import Rows, Windows, choose_form
-from gossamer._new.from_run.learning import Learning, take_learning
+from gossamer._new.from_run.learning import take_learning
 from gossamer._new.from_run.of_fleet import copy_fleet
+from gossamer._new.from_run.quantity import of_regression
 from gossamer._new.from_run.reading import OWN_FLEET, Places, kept_of, read_samples
+from gossamer._new.quantity_files import reword_readme
 from gossamer._new.signals import Request, inputs_of
 from gossamer._new.tables import DATA, listed, thinned
 from gossamer._new.with_samples import write_samples
 from gossamer._results.classes import ClassScores
-from gossamer._results.recorded import MODEL, Recorded
+from gossamer._results.recorded import Recorded
 from gossamer._util.text import counted
-from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import WEIGHTS_FILE, Fleet, load_foreign_fleet
+from gossamer.errors import ExperimentError, RunError
+from gossamer.experiment import load_foreign_fleet
 from gossamer.fleet import (
-    ChipMemory,
     Given,
     TrainedOn,
     by_class,
-    check_fit,
     check_receivers,
     choose_samples,
-    describe_frozen,
-    freezing_hint,
-    image_with_given,
     range_of,
-    read_given,
     receiver_notes,
     samples_that_fit,
 )
-from gossamer.fleet.image import build_fleet_image
-from gossamer.models import dump_kept
 from gossamer.spec import ROW_FEATURES_MAX
 from gossamer.spec.constants import TALLY_TEACHERS_MAX
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import Network, blocks, forward
 
-_TESTS_MAX: Final = 2000  # `fleet try` scores no more.
-_SAMPLES_BYTES: Final = 40_000  # A board holds its samples in RAM, with one byte per feature.
-_KEEP_USUAL: Final = 200
-_KEEP_MIN: Final = 20
-_SPARE_SHARE: Final = 6  # One of so many places stays free for later lessons.
-_ROUNDS_MAX: Final = 1000
 _LOSS_NOTED: Final = 0.01
 
 
@@ -75,7 +60,9 @@ def write_run_project(
     warnings = run.warnings  # They still apply to the weights, and to the scores on the run's test samples.
     write_readme(project, run.experiment.experiment.name, warnings, is_blank=is_blank)
     try:
-        if run.experiment.data.kind != "fleet":
+        if run.experiment.data.kind != "fleet" and not run.experiment.network.objective.has_classes:
+            lines = of_regression(fleet_file, run, request, is_blank, with_samples)
+        elif run.experiment.data.kind != "fleet":
             lines = _of_samples(fleet_file, run, request, is_blank, with_samples)
         elif with_samples:
             fix = "leave it out, or name the tables or recordings themselves"
@@ -83,6 +70,8 @@ def write_run_project(
         else:
             lines = _of_fleet(fleet_file, run, request, is_blank)
         fleet = load_foreign_fleet(fleet_file)
+        if fleet.own.target:
+            reword_readme(project)
         teachers = min(run.nodes, TALLY_TEACHERS_MAX)
         check_receivers(fleet, teachers)
         lines += receiver_notes(fleet, teachers)
@@ -115,7 +104,7 @@ def _of_fleet(fleet_file: Path, run: Recorded, request: Request, is_blank: bool)
         )
     options, notes = copy_fleet(run, fleet_file.parent)
     learning = take_learning(run, fleet_file.parent, int(kept_of(run).config["shard_max"]), is_blank=is_blank)
-    draft = _Draft(fleet_file, run, learning, options)
+    draft = Draft(fleet_file, run, learning, options)
     given = draft.read_weights(None)
     chip_notes = list(draft.memory(given, is_blank).notes())
     fit = draft.finish(given, is_blank)
@@ -138,8 +127,8 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     classes = samples.interface.classes or tuple(map(str, range(run.experiment.network.classes)))
     shard_size = round(np.mean([len(places) for places in samples.boards]) * (1 - run.experiment.data.validation))
     learning = take_learning(run, fleet_file.parent, shard_size, is_blank=is_blank)
-    options = {"classes": classes, **form.options(), "scaling": DATA, "keep": _KEEP_MIN}
-    draft = _Draft(fleet_file, run, learning, options)
+    options = {"classes": classes, **form.options(), "scaling": DATA, "keep": KEEP_MIN}
+    draft = Draft(fleet_file, run, learning, options)
     given = draft.read_weights(form.order)
     given = replace(given, scaling=(given.scaling * [form.counts_per_unit, 1 / form.counts_per_unit]).astype("f4"))
     given = replace(given, trained_on=TrainedOn(dict(zip(given.classes, samples.counts, strict=False))))
@@ -148,16 +137,10 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
         options["ranges"] = [range_of(*given.scaling[:, 0].tolist())]
 
     longest = max(map(len, samples.boards))
-    needed = min(longest, form.lessons_max) * _SPARE_SHARE // (_SPARE_SHARE - 1)
-    wanted = max(_KEEP_USUAL, needed)
-    roomy = draft.choose_keep(given, min(wanted, _SAMPLES_BYTES // samples.interface.width), is_blank)
-    memory = draft.memory(given, is_blank)
-    keep = memory.choose_keep(needed if is_blank else 0)  # Blank boards have nothing but their lessons.
-    options["keep"] = keep
-    chip_notes = [fewer_samples_note(keep, roomy)] if keep < roomy else list(memory.notes())
-    most = min(form.lessons_max, keep - keep // _SPARE_SHARE)
+    room, chip_notes = draft.choose_keep(given, min(longest, form.lessons_max), is_blank)
+    most = min(form.lessons_max, room)
     boards = [_mixed(thinned(places, samples.y, most)) for places in samples.boards]
-    tests = thinned(samples.tests, samples.y, _TESTS_MAX, is_test=True)
+    tests = thinned(samples.tests, samples.y, TESTS_MAX, is_test=True)
     (fleet_file.parent / DATA).mkdir()
     options["traces"] |= form.write(fleet_file.parent, classes, boards, tests)
     fit = draft.finish(given, is_blank)
@@ -221,102 +204,3 @@ def _scores(run: Recorded, accuracy: float | None, tests: int) -> Iterator[str]:
             "warning: boards start worse than the run's nodes, as they have one model for all and store each feature "
             'as a byte; more rounds, or data.scaling = "standard", may help'
         )
-
-
-class _Draft:
-    """A fleet file that is written and read again until its settings fit. `options` is its table [fleet]."""
-
-    def __init__(self, path: Path, run: Recorded, learning: Learning, options: dict[str, Any]) -> None:
-        self._path = path
-        self._run = run
-        self._learning = learning
-        self._options = options
-        self._bursts: dict[str, Any] = {"bursts": True}
-        if run.experiment.policy.chooses_receivers:
-            self._bursts["broadcast"] = False
-
-    def read_weights(self, order: str | None) -> Given:
-        """Return the run's weights as boards need them, and describe them by this fleet. Raises GossamerError."""
-        with _in_own_units(self._run) as folder:
-            fleet = self._load({"weights": str(folder.resolve()), "order": order})
-            given = read_given(fleet)
-        assert given is not None
-        described = Given.of_fleet(fleet, given.scaling, given.weights)
-        return replace(described, outlines=given.outlines, notes=given.notes)
-
-    def choose_keep(self, given: Given, most: int, is_blank: bool) -> int:
-        """Set `fleet.keep` to the most samples that fit into the RAM beside Wi-Fi, or else to a few."""
-        self._options["keep"] = max(most, _KEEP_MIN)
-        while self._options["keep"] > _KEEP_MIN and not self._fits(given, is_blank):
-            self._options["keep"] = max(2 * self._options["keep"] // 3, _KEEP_MIN)
-        return int(self._options["keep"])
-
-    def memory(self, given: Given, is_blank: bool) -> ChipMemory:
-        """Describe the fleet as it is now. The file is only right again after `finish`. Raises GossamerError."""
-
-        def image_with(keep: int) -> bytes:
-            options = self._options
-            self._options = options | {"keep": keep}
-            try:
-                return self._build(given, is_blank)[1]
-            finally:
-                self._options = options
-
-        return ChipMemory(*self._build(given, is_blank), image_with)
-
-    def finish(self, given: Given, is_blank: bool) -> str:
-        """Write the file, and return what boards need of their RAM. Raises GossamerError if they lack that."""
-        fleet, image = self._build(given, is_blank)
-        try:
-            report = check_fit(fleet, image).report()
-        except RunError as error:
-            fewer_bits = " or policy.bits = 8" if fleet.rules.policy.bits > 8 else ""
-            fix = f"repeat the run with a smaller model{fewer_bits}{freezing_hint(fleet)}"
-            raise RunError(error.what, error.where, fix) from error
-        return f"{describe_frozen(fleet.rules.network)}\n{report}" if fleet.rules.network.frozen else report
-
-    def _fits(self, given: Given, is_blank: bool) -> bool:
-        try:
-            return not any(finding.lacks_ram for finding in check_fit(*self._build(given, is_blank)).findings)
-        except GossamerError:
-            return False
-
-    def _build(self, given: Given, is_blank: bool) -> tuple[Fleet, bytes]:
-        if is_blank:
-            fleet = self._load(given.model | {"init": "he" if self._run.experiment.model.init == "he" else None})
-            return fleet, build_fleet_image(fleet, scaling=given.scaling)
-        self._path.with_name(WEIGHTS_FILE).write_bytes(given.dumps())
-        fleet = self._load({"weights": WEIGHTS_FILE})
-        return fleet, image_with_given(fleet, given)
-
-    def _load(self, model: dict[str, Any]) -> Fleet:
-        """Write and read the file. It states the run's rounds only if a shorter burst would not do."""
-        options = self._options | {"held_out": self._learning.held_out or None}
-        write_fleet_file(self._path, {"model": model | self._bursts, **self._learning.tables, "fleet": options})
-        try:
-            return load_foreign_fleet(self._path)
-        except ExperimentError as error:
-            if "burst_rounds" in self._bursts or "burst_rounds" not in str(error):
-                raise
-        self._bursts["burst_rounds"] = min(self._run.rounds, _ROUNDS_MAX)
-        return self._load(model)
-
-
-@contextmanager
-def _in_own_units(run: Recorded) -> Iterator[Path]:
-    """Yield a run's folder or, if its built-in set has lost its original units, a copy that takes them as they are.
-
-    `model.weights` refuses such a run, since no sensor gives those values. This project's traces do.
-    """
-    kept = kept_of(run)
-    if kept.interface().prescaled_set is None:
-        yield run.folder
-        return
-    interface = replace(kept.interface(), prescaled_set=None)
-    with TemporaryDirectory(prefix="gossamer-") as scratch:
-        copy = Path(scratch, "run")
-        shutil.copytree(
-            run.folder, copy, ignore=shutil.ignore_patterns("state", "*.html"), copy_function=shutil.copyfile
-        )
-        (copy / MODEL).write_bytes(dump_kept(replace(kept, interface=lambda: interface)))
-        yield copy

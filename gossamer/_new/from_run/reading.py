@@ -39,6 +39,7 @@ class RunSamples:
     tests: Places
     notes: tuple[str, ...]
     counts: tuple[int, ...] = ()  # The training samples by label, if all that formed the weights are known.
+    targets: NDArray[np.float32] | None = None  # Those of a regression, [n]. All its labels are 0.
 
     def values(self, places: Places) -> F64:
         """Return some samples in the units of the original data."""
@@ -69,8 +70,11 @@ def find_run(paths: Sequence[Path]) -> Recorded | None:
     if run.of_fleet:
         raise RunError("is the record of a fleet", where, "to start from its weights, name it as model.weights")
     experiment = run.experiment
-    if experiment.network.task is not Task.CLASSIFICATION:
-        what = f"was trained for the task {experiment.train.task}, but the boards of a fleet only classify"
+    if experiment.network.task is Task.REGRESSION and (outputs := experiment.network.classes) > 1:
+        fix = "repeat it with one column in data.label, or export its model with `gossamer codegen`"
+        raise RunError(f"has {outputs} targets, but a fleet learns one number", where, fix)
+    if experiment.network.task not in (Task.CLASSIFICATION, Task.REGRESSION):
+        what = f"was trained for the task {experiment.train.task}, but the boards of a fleet learn classes or a number"
         fix = "export its model with `gossamer codegen`, or run it on boards with --on hil"
         if experiment.network.task is Task.AUTOENCODER:
             learner = "the anomaly learner (fleet.learn_normal_s), as `gossamer new NAME --from machine` does"
@@ -97,13 +101,17 @@ def read_samples(run: Recorded) -> RunSamples:
     counts: tuple[int, ...] = ()
     try:
         dealt = deal(run.experiment, reading=recorded_reading(run.folder))
-        x, y, shards, tests = dealt.dataset.x, dealt.dataset.y, dealt.shards, dealt.test
-        counts = _count_trained(run.experiment, y[np.unique(np.concatenate(shards))])
+        x, shards, tests = dealt.dataset.x, dealt.shards, dealt.test
+        y = dealt.dataset.y if dealt.dataset.targets is None else dealt.dataset.targets
+        counts = _count_trained(run.experiment, dealt.dataset.y[np.unique(np.concatenate(shards))])
     except ExperimentError as error:
         [(own_x, own_y)] = kept.shards
         x, y = np.concatenate([own_x, kept.test_x]), np.concatenate([own_y, kept.test_y])
         shards, tests = [np.arange(len(own_y))], np.arange(len(own_y), len(y))
         notes.append(f"the run's data cannot be read ({error.problems[0]}), so the samples that it keeps are used")
+    targets = None
+    if run.experiment.network.task is Task.REGRESSION:
+        targets, y = y[:, 0].astype(np.float32), np.zeros(len(y), np.uint8)
     shards = [shard for shard in shards if len(shard)]
     if len(shards) == 1:
         by_class = shards[0][np.argsort(y[shards[0]], kind="stable")]
@@ -111,7 +119,7 @@ def read_samples(run: Recorded) -> RunSamples:
         notes.append(f"the training samples are dealt evenly to {counted(len(shards), 'board')}")
     elif len(shards) > TALLY_TEACHERS_MAX:
         notes.append(f"only {TALLY_TEACHERS_MAX} boards of a fleet can teach, so further nodes' shards are left out")
-    return RunSamples(kept.interface(), x, y, shards[:TALLY_TEACHERS_MAX], tests, tuple(notes), counts)
+    return RunSamples(kept.interface(), x, y, shards[:TALLY_TEACHERS_MAX], tests, tuple(notes), counts, targets)
 
 
 def _count_trained(experiment: Experiment, labels: NDArray[np.uint8]) -> tuple[int, ...]:

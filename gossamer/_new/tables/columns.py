@@ -16,7 +16,7 @@ def without_unmeasurable(samples: Samples, kept: Container[str], doubts: Mapping
     """Leave out all such columns but those `kept`, with notes that replace the reader's `doubts` about them."""
     groups = np.where(samples.is_test, -1, samples.groups)
     columns = [clocks.Series(name, values, groups) for name, values in zip(samples.features, samples.x.T, strict=True)]
-    reasons = roles.why_no_features(columns, samples.y)
+    reasons = roles.why_no_features(columns, None if samples.target else samples.y)
     dropped = {name: why for name, why in reasons.items() if name not in kept}
     if len(dropped) == len(columns):
         notes = [f"{name} {why}, but stays, because there are no other features" for name, why in dropped.items()]

@@ -78,7 +78,9 @@ def deal(samples: Samples) -> BoardTables:
         which += ", as the rows look like a log" * samples.is_log
     told = f"The test rows are {which}."
     if not is_test.any():
-        fix = f"give each class {_TEST_SHARE} rows or more, or add a file named test.csv"
+        fix = (
+            f"give {'it' if samples.target else 'each class'} {_TEST_SHARE} rows or more, or add a file named test.csv"
+        )
         raise RunError("has too few rows to test on", samples.source, fix)
     boards = [np.flatnonzero(~is_test & (samples.groups == group)) for group in np.unique(samples.groups[~is_test])]
     if len(boards) == 1:
@@ -92,7 +94,8 @@ def deal(samples: Samples) -> BoardTables:
         boards = [np.sort(np.concatenate(boards[board::_BOARDS_MAX])) for board in range(_BOARDS_MAX)]
     most = min(_ROWS_MAX, _ROWS_BYTES // len(samples.features))
     if (longest := max(map(len, boards))) > most:
-        sentences.append(f"Each board gets {most} of its up to {counted(longest, 'row')}, with rare classes first.")
+        how = "evenly spread" if samples.target else "with rare classes first"
+        sentences.append(f"Each board gets {most} of its up to {counted(longest, 'row')}, {how}.")
     boards = [thinned(rows, samples.y, most) for rows in boards]
     tests = thinned(np.flatnonzero(is_test), samples.y, _TESTS_MAX, is_test=True)
     return BoardTables(samples, boards, tests, " ".join(sentences))

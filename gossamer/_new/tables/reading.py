@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
@@ -11,13 +12,15 @@ import numpy as np
 
 from gossamer._new.tables.columns import without_unmeasurable
 from gossamer._new.tables.finding import find_tables, labels_beside
+from gossamer._new.tables.quantity import is_quantity, numbered_classes
 from gossamer._new.tables.samples import Samples, listed
 from gossamer._new.tables.sources import with_file_sources
-from gossamer.errors import ExperimentError, Problem, RunError
+from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment import DataSection, complete_data
 from gossamer.models import Dataset
 from gossamer.models.files import (
     MISSING,
+    ONE_NUMBER,
     Findings,
     Remedies,
     bare,
@@ -29,6 +32,7 @@ from gossamer.models.files import (
     roles,
 )
 from gossamer.spec import ROW_FEATURES_MAX
+from gossamer.spec.constants import QUANTITY_BYTES
 
 _CLASSES_MAX: Final = 255
 _OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
@@ -42,7 +46,8 @@ _REMEDIES: Final = replace(
     or_name_features=", or leave the column out with --column -NAME",
     or_file_names="",
     to_keep_column="; --column +NAME keeps it",
-    for_rare_labels="name the column of the classes with --label",
+    for_fractional_labels="add --as number to learn it as a quantity",
+    for_rare_labels="name the column of the classes with --label, add --as number",
     for_decimal_mark="save the table with a point as its decimal mark, and without marks between thousands",
 )
 
@@ -54,6 +59,7 @@ class _Tables:
     files: Sequence[Path]
     tests: Sequence[Path]
     choices: Mapping[str, bool]
+    has_target: bool  # The labels are read as numbers.
 
     def findings(self) -> Findings:
         return Findings(str(self.files[0].absolute()), remedies=_REMEDIES, choices=self.choices, is_new_project=True)
@@ -75,30 +81,63 @@ class _Tables:
         if data.table_format is None:
             raise RunError("is not a table", str(self.files[0]), "save it as CSV, with one row per sample")
         data, problems = complete_data(data, Path(), _REMEDIES.option)
-        dataset, problems = (None, problems) if problems else read_noting(findings, data)
+        dataset, problems = (
+            (None, problems) if problems else read_noting(findings, data, task=ONE_NUMBER if self.has_target else None)
+        )
         if problems or dataset is None:
             raise ExperimentError(replace(one, where=one.where or str(self.files[0])) for one in problems)
         return data, dataset
 
 
-def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str] = ()) -> Samples:
+def read_tables(
+    given: Sequence[Path], label: str | None, columns: Sequence[str] = (), kind: str | None = None
+) -> Samples:
     """Read files, patterns or folders of tables. Raises GossamerError.
 
-    `label` is the column of the classes. Each of `columns` is +NAME to keep a column, or -NAME to leave it out.
+    `label` is the column of the classes, or of a numeric target. The `kind` "classes" or "number" says which. Each of
+    `columns` is +NAME to keep a column, or -NAME to leave it out.
     """
+    if kind in ("classes", "number"):
+        return _read(given, label, columns, has_target=kind == "number")
+    try:
+        samples = _read(given, label, columns, has_target=False)
+    except ExperimentError:
+        with suppress(GossamerError):
+            measured = _read(given, label, columns, has_target=True)
+            if measured.targets is not None and is_quantity(measured.targets):
+                return _guessed(measured)
+        raise
+    if (values := numbered_classes(samples)) is None:
+        return samples
+    if is_quantity(values):
+        with suppress(GossamerError):  # The classes may be the names of files.
+            return _guessed(_read(given, label, columns, has_target=True))
+    note = f"the {len(samples.classes)} classes are numbers; if they are measured values, add --as number"
+    return replace(samples, notes=(*samples.notes, note))
+
+
+def _guessed(samples: Samples) -> Samples:
+    note = f"{samples.target} is taken for a quantity, so boards answer with a number; --as classes overrules that"
+    return replace(samples, notes=(*samples.notes, note))
+
+
+def _read(given: Sequence[Path], label: str | None, columns: Sequence[str], *, has_target: bool) -> Samples:
     notes: list[str] = []
     files, tests = find_tables(given, notes)
     head = first_cells(files[0]) if DataSection(file=(files[0].name,)).kind in ("csv", None) else {}
     choices = roles.chosen_columns(columns, list(head))
-    tables = _Tables(files, tests, _choices_by_name(head) | choices)
+    tables = _Tables(files, tests, _choices_by_name(head) | choices, has_target)
     owners = [name for name in head if headers.OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
     owners = [name for name in owners if not roles.is_measured([cell for cell in head[name] if not cell.isdecimal()])]
     owner = next((name for name in owners if name not in choices and _is_filled(head[name])), None)
     open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *choices)}
     guesses = [label] if label or labels_beside(files[0]) else roles.label_guesses(open_cells, bool(owners))
+    if has_target and not (label or labels_beside(files[0])):
+        guesses = [_target_guess(open_cells)]
     guess, data, dataset, findings = _read_with_guess(tables, guesses, owner)
     if guess != label:
-        notes.append(f"the classes are taken from column {guess!r}; --label names another")
+        taken = "the target is" if has_target else "the classes are"
+        notes.append(f"{taken} taken from column {guess!r}; --label names another")
     if owner and not _has_few_owners(dataset):
         if len(files) > 1 or np.any(dataset.groups):  # Otherwise its only group is the file's.
             findings = tables.findings()
@@ -115,6 +154,12 @@ def read_tables(given: Sequence[Path], label: str | None, columns: Sequence[str]
     if data.group is None:
         samples = with_file_sources(samples, files, data.groups_of_files)
     return _checked(samples, str(files[0]))
+
+
+def _target_guess(head: Mapping[str, Sequence[str]]) -> str | None:
+    """Return a column of numbers that is named like a label, or else the last one. None lets the reader choose."""
+    numeric = [name for name, cells in head.items() if any(map(is_number, cells))]
+    return next((name for name in numeric if headers.CLASS_NAME.fullmatch(name)), numeric[-1] if numeric else None)
 
 
 def _choices_by_name(head: Mapping[str, Sequence[str]]) -> dict[str, bool]:
@@ -159,23 +204,29 @@ def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], note
     count = len(dataset.y)
     # The readers word some notes to follow a file's name.
     read = [f"the table {note}" if note.startswith(("has ", "is ")) else note for note in dataset.notes]
+    if dataset.targets is not None and dataset.targets.shape[1] > 1:
+        raise RunError("has several targets, but a fleet learns one number", str(files[0]), "name one with --label")
+    target = roles.feature_name(dataset.target_names[0]) if dataset.target_names else ""
     return Samples(
         dataset.x.astype(np.float32, copy=False),
         dataset.y,
         np.zeros(count, np.int64) if dataset.groups is None else dataset.groups,
         np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
         tuple(roles.feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
-        dataset.class_names,
+        (target,) if target else dataset.class_names,
         f"each {data.group}" if data.group else listed([file.name for file in files]),
         dataset.is_log,
         (*notes, *read),
         is_reversed=dataset.is_reversed,
+        target=target,
+        targets=None if dataset.targets is None else dataset.targets[:, 0].astype(np.float32),
     )
 
 
 def _checked(samples: Samples, where: str) -> Samples:
-    if len(samples.features) > ROW_FEATURES_MAX:
-        raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {ROW_FEATURES_MAX:,}")
+    most = ROW_FEATURES_MAX - (QUANTITY_BYTES if samples.target else 0)
+    if len(samples.features) > most:
+        raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {most:,}")
     if len(samples.classes) > _CLASSES_MAX:
         raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
     notes = list(samples.notes)

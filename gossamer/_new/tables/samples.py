@@ -28,6 +28,8 @@ class Samples:
     notes: tuple[str, ...] = ()
     class_copies: tuple[str, ...] = ()  # These columns were left out, but may be sensors without noise.
     is_reversed: bool = False  # The newest row is the first.
+    target: str = ""  # The column of a numeric target. It is then the only class, and `targets` has its values.
+    targets: NDArray[np.float32] | None = None
 
 
 def listed(names: Sequence[str], least: int = 1) -> str:

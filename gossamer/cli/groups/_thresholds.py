@@ -56,6 +56,9 @@ FleetAccuracy = Annotated[
     float | None,
     _share("Exit with code 4 if a smaller share of all boards' events, or else windows, gets the right class."),
 ]
+FleetError = Annotated[
+    float | None, _limit("In a fleet that answers with a number: exit with code 4 if a board's RMSE is above this.")
+]
 MinFound = Annotated[
     float | None, _share("Exit with code 4 if a smaller share of all boards' events, faults or runs is found.")
 ]

@@ -14,6 +14,7 @@ from gossamer.cli.groups._thresholds import (
     Accept,
     CheckBoards,
     FleetAccuracy,
+    FleetError,
     Junit,
     MaxChannelLoad,
     MaxFalseAlarms,
@@ -139,6 +140,7 @@ def try_fleet(
     ] = False,
     check_boards: CheckBoards = False,
     accept: Accept = None,
+    target: FleetError = None,
 ) -> None:
     """Run a fleet on this PC, with recorded sensor data.
 
@@ -158,6 +160,7 @@ def try_fleet(
             "--json": json_,
             "--teacher": teacher is not None,
             "--min-accuracy": min_accuracy is not None,
+            "--target": target is not None,
             "--min-found": min_found is not None,
             "--max-false-alarms": max_false_alarms is not None,
             "--max-channel-load": max_channel_load is not None,
@@ -179,6 +182,7 @@ def try_fleet(
 
     thresholds = Thresholds(
         min_accuracy=min_accuracy,
+        target=target,
         min_found=min_found,
         max_false_alarms=max_false_alarms,
         max_channel_load=max_channel_load,

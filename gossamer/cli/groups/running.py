@@ -95,11 +95,12 @@ def new(
         bool, typer.Option("--blank", help="For arduino: boards start untaught, instead of knowing the tables.")
     ] = False,
     taken_as: Annotated[
-        Literal["rows", "events", "states"] | None,
+        Literal["rows", "classes", "number", "events", "states"] | None,
         typer.Option(
             "--as",
             help="What the files hold: a sample in each row, recordings of events such as gestures, or recordings of"
-            " lasting states such as walking. [default: detected]",
+            " lasting states such as walking. `classes` and `number` are rows whose label is a class, or a quantity"
+            " that boards answer with. [default: detected]",
             show_default=False,
         ),
     ] = None,

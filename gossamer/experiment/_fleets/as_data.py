@@ -12,8 +12,11 @@ from typing import Any, Final
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._fleets.config import FleetModel, FleetSection
+from gossamer.experiment._fleets.converting import network_of
 from gossamer.experiment._fleets.fleet import Fleet, FleetLoader
 from gossamer.experiment._fleets.inputs import inputs_digest
+from gossamer.experiment._fleets.quantity import narrowed
+from gossamer.experiment._fleets.weights import layer_options
 from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._own_rules import TAGS, WORKED_OUT, names_rules, selects_rules, split
@@ -25,7 +28,7 @@ _STARTS: Final = ("weights", "node_weights", "node_init")
 # These options of [fleet] decide which samples a board stores.
 _SAMPLING: Final = (
     *("classes", "front", "features", "ranges", "scaling", "traces", "labels", "background"),
-    *("keep", "round_every_s", "board", "device"),
+    *("keep", "round_every_s", "board", "device", "target", "target_range"),
 )
 
 
@@ -69,7 +72,7 @@ class _SamplingLoader(_Loader):
 
     def _complete_layers(self, tables: Tables) -> list[str]:
         if isinstance(options := self._validate_own(tables, "fleet"), FleetSection):
-            tables["model"]["layers"] = [options.front.features, len(options.classes)]
+            tables["model"]["layers"] = [options.row_values, 1 if options.target else len(options.classes)]
         return []
 
 
@@ -138,7 +141,7 @@ def add_fleet_defaults(tables: Tables, path: Path, *, may_run: bool) -> bool:
         data["validation"] = fleet.own.held_out
     if lacks_rounds:
         tables["experiment"]["rounds"] = fleet.bursts.rounds if fleet.bursts else FleetModel().burst_rounds
-    inherited = _learning_tables(dict(fleet.rules))
+    inherited = _tables_of(fleet)
     inherited["model"].pop("weights", None)
     if fleet.has_default_momentum:  # Boards get it only where it fits, which the plan of the burst tells.
         del inherited["policy"]["merge_momentum"]
@@ -146,6 +149,8 @@ def add_fleet_defaults(tables: Tables, path: Path, *, may_run: bool) -> bool:
         del inherited["schedule"]
     for name, table in inherited.items():
         tables.setdefault(name, table)
+    if fleet.own.target and isinstance(tables["train"], dict):
+        tables["train"].setdefault("task", "regression")
     return True
 
 
@@ -168,7 +173,7 @@ def fleet_like(
     if keys and "name" not in keys and "name" not in written.get("policy", {}):  # Naming it would end adaptation.
         tables["policy"] = written.get("policy", {}) | {key: own["policy"][key] for key in keys if key in own["policy"]}
     if not changed:
-        own["model"] = _learning_tables(dict(read_fleet(path).rules))["model"]
+        own["model"] = _tables_of(read_fleet(path))["model"]
     of_bursts = {key: value for key, value in written.get("model", {}).items() if key in ("burst_rounds", "outlines")}
     tables["model"] = {key: value for key, value in own["model"].items() if key not in _STARTS}
     data = sections["data"]
@@ -229,6 +234,16 @@ def _short_source(source: str, folder: Path) -> str:
     return f"{file.relative_to(folder).as_posix()}:{member}" if file.is_relative_to(folder) else source
 
 
+def _tables_of(fleet: Fleet) -> Tables:
+    """Return a fleet's `_learning_tables`, with the layers as its user knows them."""
+    tables = _learning_tables(dict(fleet.rules))
+    if fleet.own.target:
+        tables["model"] = narrowed(tables["model"])
+        if "segments" in (policy := tables["policy"]):  # A linear model may have fewer parameters.
+            policy["segments"] = min(policy["segments"], network_of(layer_options(tables["model"])).parameters)
+    return tables
+
+
 def _learning_tables(sections: Mapping[str, Section]) -> Tables:
     """Return the options that were chosen, and those whose defaults differ between experiments and fleets."""
     tables = {}
@@ -238,4 +253,6 @@ def _learning_tables(sections: Mapping[str, Section]) -> Tables:
         values = section.model_dump(mode="json", by_alias=True, exclude_none=True)
         tag = {TAGS[name]: values[TAGS[name]]} if name in TAGS else {}
         tables[name] = tag | {key: value for key, value in values.items() if key in chosen}
+    if tables["train"].get("task") == "regression":  # In a fleet file, `fleet.target` says so.
+        del tables["train"]["task"]
     return tables

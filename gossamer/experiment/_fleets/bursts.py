@@ -107,7 +107,8 @@ def add_burst_defaults(tables: Tables, names_policy: bool) -> bool:
         tables["policy"] = {**_GIST, **tables["policy"], "name": _GIST["name"]}
     if "policy" not in tables["schedule"]:
         tables["schedule"] = _ADASTAIR | tables["schedule"]
-    if "weights" not in model and tables["train"].get("optimizer", "sgd") == "sgd":
+    is_steep = "target" in tables["fleet"]  # A squared error has steeper gradients than a cross-entropy.
+    if "weights" not in model and not is_steep and tables["train"].get("optimizer", "sgd") == "sgd":
         tables["train"].setdefault("lr", _RATE_WITH_MEANS if has_means else _RATE_FROM_RANDOM)
     tables["fleet"].setdefault("held_out", 0.0)
     tables["link"].setdefault("reassembly", 4)

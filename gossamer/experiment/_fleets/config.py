@@ -58,6 +58,7 @@ from gossamer.spec.constants import (
     MILESTONES_MAX,
     MTU_MAX,
     MTU_MIN,
+    QUANTITY_BYTES,
     SENSITIVITY_PERCENT_MAX,
     SENSITIVITY_PERCENT_MIN,
     TALLY_TEACHERS_MAX,
@@ -81,8 +82,8 @@ class FleetSection(LearnerOptions):
     """What the boards sense, which samples they keep, and when they learn."""
 
     classes: Annotated[tuple[Annotated[str, Field(min_length=1)], ...], Field(min_length=1, max_length=255)]
-    """Names of the classes. The application uses their positions: 0, 1, and so on. Required unless `learn_normal_s` is
-    set. A single class needs the learner `examples` and `unknown_below`."""
+    """Names of the classes. The application uses their positions: 0, 1, and so on. Required unless `learn_normal_s` or
+    `target` is set. A single class needs the learner `examples` and `unknown_below`."""
     typed: bool | None = None
     """Boards know each class as a spoken command at their first start, by its English name. This needs the learner
     `examples` and a speech model with a text encoder, such as `english_3`."""
@@ -107,6 +108,11 @@ class FleetSection(LearnerOptions):
     ranges: tuple[tuple[float, float], ...] = ()
     """The least and the greatest usual value of each of the `features`, such as `[[0, 40], [900, 1100]]`, or one pair
     for all. They replace the scaling that is measured on tables."""
+    target: Annotated[str, Field(min_length=1)] | None = None
+    """In place of `classes`, for a fleet with `features`: the name of the number that boards learn to answer with,
+    which is its column in the tables."""
+    target_range: tuple[float, float] | None = None
+    """The least and the greatest usual value of the `target`. By default, its scale is measured on the tables."""
     scaling: Annotated[str, Field(min_length=1)] = "traces"
     """Folder of traces, or of the tables for `features`, relative to the fleet file. The first build computes the
     feature scaling from them, unless the speech model brings its own."""
@@ -177,6 +183,16 @@ class FleetSection(LearnerOptions):
         """Return a learner with these options."""
         given = self.model_dump(include=set(options_of(kind)), exclude_none=True)
         return learner_class(kind)(self.front.features, len(self.classes), self.keep, **given)
+
+    @property
+    def shown_classes(self) -> tuple[str, ...]:
+        """What to call each label. All ranges of a numeric target go by its name."""
+        return (self.target,) * len(self.classes) if self.target else self.classes
+
+    @property
+    def row_values(self) -> int:
+        """The number of features that the user knows of. The bytes of a numeric target follow them."""
+        return self.front.features - (QUANTITY_BYTES if self.target else 0)
 
     @property
     def commands(self) -> Commands:

@@ -46,6 +46,13 @@ from gossamer.experiment._fleets.converting import ConversionError
 from gossamer.experiment._fleets.device import DeviceSection
 from gossamer.experiment._fleets.front import FrontSection, complete_front
 from gossamer.experiment._fleets.named_boards import complete_boards
+from gossamer.experiment._fleets.quantity import (
+    check_rules_with_target,
+    check_target,
+    complete_target,
+    target_policy,
+    widen_layers,
+)
 from gossamer.experiment._fleets.rows import check_rows, complete_rows
 from gossamer.experiment._fleets.traces import TracesSection
 from gossamer.experiment._fleets.trial import TrialSection
@@ -189,7 +196,7 @@ class FleetLoader(OtherLoader):
         _add_defaults(tables)
         self._override(tables, overrides)
         _add_normal_defaults(tables)
-        self._stop_at(complete_rows(tables))
+        self._stop_at(complete_target(tables) or complete_rows(tables))
         names_policy |= ("policy", "name") in self._set
         obstacles = stated_training(tables, names_policy)
         has_bursts = add_burst_defaults(tables, names_policy)
@@ -204,6 +211,7 @@ class FleetLoader(OtherLoader):
         _add_speech_defaults(tables)
         converted = self._convert_layers(tables)
         overrides = [*overrides, *converted, *self._complete_layers(tables)]
+        self._stop_at(widen_layers(tables))
         self._refuse_training(tables)
         sections = {section: self._validate_own(tables, section) for section in self.own}
         rounds = model.rounds if isinstance(model := sections["model"], FleetModel) else U32_MAX
@@ -299,7 +307,7 @@ class FleetLoader(OtherLoader):
     def _layers_of(self, weights: str, own: Mapping[str, Any], order: Any) -> dict[str, Any] | None:
         """Return the layers with which boards run given weights; None if there are none. `own` is [fleet]."""
         source = self._path.parent / weights
-        found = layers_of(source, own.get("front"), order, own.get("classes"))
+        found = layers_of(source, own.get("front"), order, None if "target" in own else own.get("classes"))
         if found is not None and reads_by_reading(found, own.get("front")) and was_reordered(source):
             with suppress(ConversionError):  # Reading the weights reports it.
                 return by_channel(found)
@@ -347,7 +355,7 @@ class FleetLoader(OtherLoader):
                 raise
             self._explain("experiment", {"name": config.name}, error)
             raise ExperimentError(self._problems) from error
-        for finding in check_bursts(config):
+        for finding in list(check_target(config)) or check_bursts(config):
             self._note(*finding)
         self._check_all(sections)
         settings = Experiment.model_validate(sections)
@@ -362,6 +370,8 @@ class FleetLoader(OtherLoader):
             for finding in list(unfit_for_fleets(settings, config.fleet.peers_max)) or misplanned(settings):
                 self._note(*finding)
             for finding in check_rules_with_means(settings) if config.model.means else ():
+                self._note(*finding)
+            for finding in check_rules_with_target(settings) if config.fleet.target else ():
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
@@ -460,7 +470,7 @@ def _add_defaults(tables: Tables) -> None:
     for section in ("train", "schedule", "link", "policy", "boards", "energy"):
         tables.setdefault(section, {})
     if isinstance(tables["policy"], dict):
-        tables["policy"] = {**POLICY_DEFAULTS, **tables["policy"]}
+        tables["policy"] = {**POLICY_DEFAULTS, **target_policy(tables), **tables["policy"]}
     if isinstance(tables.get("fleet"), dict):
         tables["fleet"].setdefault("traces", {})
         tables["fleet"].setdefault("trial", {})

@@ -9,6 +9,7 @@ from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.config import FleetSection
 from gossamer.experiment._load import Tables
 from gossamer.spec import ROW_FEATURES_MAX, learner_named
+from gossamer.spec.constants import QUANTITY_BYTES
 
 _RATE_HZ: Final = 10  # `fleet try` plays this many rows per second.
 _HIDDEN: Final = 32
@@ -39,19 +40,26 @@ def complete_rows(tables: Tables) -> list[Finding]:
         return []
     features = fleet["features"]
     count = len(features) if isinstance(features, list) else features
-    if type(count) is not int or not 1 <= count <= ROW_FEATURES_MAX:
-        fix = f"write the number of values in a row, 1 .. {ROW_FEATURES_MAX}, or a list of their names"
+    target_bytes = QUANTITY_BYTES if "target" in fleet else 0
+    if type(count) is not int or not 1 <= count <= ROW_FEATURES_MAX - target_bytes:
+        fix = f"write the number of values in a row, 1 .. {ROW_FEATURES_MAX - target_bytes}, or a list of their names"
         return [(("fleet", "features"), f"is {count!r}", fix)]
     if "front" in fleet:
         return [(("fleet", "front"), "does not apply to a fleet with fleet.features", "remove one of the two")]
     if "learn_normal_s" in fleet:
         fix = "describe the sensor with fleet.front instead, as `gossamer new NAME --from machine` does"
         return [(("fleet", "learn_normal_s"), "does not apply to a fleet with fleet.features", fix)]
-    fleet["front"] = {"kind": "rows", "channels": 2 * count, "rate_hz": _RATE_HZ, "window": 1, "step": 1}
+    fleet["front"] = {
+        "kind": "rows",
+        "channels": 2 * (count + target_bytes),
+        "rate_hz": _RATE_HZ,
+        "window": 1,
+        "step": 1,
+    }
     fleet.setdefault("labels", "state")
     if isinstance(features, list) and isinstance(traces := fleet.setdefault("traces", {}), dict):
         traces.setdefault("channels", [name for name in features if isinstance(name, str) and name])
-    _add_network(tables.setdefault("model", {}), count, fleet.get("classes"))
+    _add_network(tables.setdefault("model", {}), count, [fleet["target"]] if target_bytes else fleet.get("classes"))
     return []
 
 
@@ -84,9 +92,10 @@ def check_rows(fleet: FleetSection) -> Iterator[Finding]:
         yield ("fleet", "labels"), what, "remove it"
     if isinstance(fleet.features, tuple) and len(set(fleet.features)) < len(fleet.features):
         yield ("fleet", "features"), "has a name twice", "name each once"
-    if len(fleet.ranges) not in (0, 1, count := fleet.front.features):
+    if len(fleet.ranges) not in (0, 1, count := fleet.row_values):
         fix = "write one for each feature, or one for all"
         yield ("fleet", "ranges"), f"has {len(fleet.ranges)} pairs, but a row has {count} features", fix
-    for low, high in fleet.ranges:
-        if not (low >= -_FLOAT_MAX and high <= _FLOAT_MAX and high - low >= _SPAN_MIN):
-            yield ("fleet", "ranges"), f"has [{low:g}, {high:g}]", "write the least value, and then a greater one"
+    for name, pairs in ("ranges", fleet.ranges), ("target_range", [fleet.target_range] if fleet.target_range else []):
+        for low, high in pairs:
+            if not (low >= -_FLOAT_MAX and high <= _FLOAT_MAX and high - low >= _SPAN_MIN):
+                yield ("fleet", name), f"has [{low:g}, {high:g}]", "write the least value, and then a greater one"

@@ -16,6 +16,7 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._architectures import ARCHITECTURE_OPTIONS
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._fleets.converting import ConversionError, Rewriter
+from gossamer.experiment._fleets.quantity import narrowed
 from gossamer.experiment._load import frozen_tables
 from gossamer.experiment._network import MisfitError
 
@@ -80,6 +81,7 @@ def _read(source: Path) -> tuple[dict[str, Any], bool]:
     if file.is_file():
         with file.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as archive:
             about = json.loads(str(archive["about"]))
-        return layer_options(about["model"]), about["front"] is not None
+        model = layer_options(about["model"])
+        return narrowed(model) if about.get("target") else model, about["front"] is not None
     tables = tomllib.loads((folder / "experiment.toml").read_text("utf-8"))
     return layer_options(tables["model"]), DataSection(**frozen_tables(tables["data"])).kind == "fleet"

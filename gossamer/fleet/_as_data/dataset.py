@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -13,17 +14,23 @@ from gossamer.fleet._as_data.differences import differences
 from gossamer.fleet._as_data.rehearsal import OUTLINED_SAMPLES, draw_stand_ins, rehearsed_outlines
 from gossamer.fleet._as_data.samples import BoardSamples, board_samples
 from gossamer.fleet._building.given import read_given
+from gossamer.fleet._quantity.rows import SPREAD_STEPS, TARGET, read_rows, stored_inputs, stored_targets
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.models import Dataset, StandIns
+from gossamer.models import Dataset, Scaling, StandIns
+from gossamer.spec.constants import Task
+from gossamer.spec.nn import I64
 
 
 def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
     """Return the boards' samples, grouped by board. Raises ExperimentError, RunError, BuildError."""
     data, nodes = experiment.data, experiment.experiment.nodes
     path = Path(data.files[0])
-    if not experiment.network.objective.has_classes:
+    target = load_sampled_fleet(path).own.target
+    if experiment.network.task is not (Task.REGRESSION if target else Task.CLASSIFICATION):
         what = f"is {experiment.train.task!r}, but a fleet's samples have classes"
-        raise ExperimentError([Problem("", "train.task", what, "remove it")])
+        if target:
+            what = f"is {experiment.train.task!r}, but the samples of {path.name} have a numeric target"
+        raise ExperimentError([Problem("", "train.task", what, 'set it to "regression"' if target else "remove it")])
     with_weights = bool(data.fleet_weights)
     if (sha256 := sampled_digest(path, with_weights)) != data.sha256:
         weights = "the weights, " if with_weights else ""
@@ -39,7 +46,7 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
     # `data.test_max` takes the first test samples, so those must come from all boards and times.
     order = np.random.RandomState(0).permutation(len(samples.y))
     stand_ins = _stand_ins(experiment, fleet)
-    return Dataset(
+    dataset = Dataset(
         name=path.name,
         x=samples.x[order],
         y=samples.y[order],
@@ -54,6 +61,27 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
         notes=tuple(_notes(experiment, fleet, samples, stand_ins is not None)),
         board_scaling=samples.scaling,
         stand_ins=stand_ins,
+    )
+    return _with_targets(dataset, target, samples, order) if target else dataset
+
+
+def _with_targets(dataset: Dataset, name: str, samples: BoardSamples, order: I64) -> Dataset:
+    """Separate the targets from the features, which become floats. Nodes scale both as the boards do."""
+    scaling = samples.scaling
+    x, targets = stored_inputs(samples.x), stored_targets(samples.x, scaling)
+    x[samples.is_test] = read_rows(samples.test_values, scaling)
+    targets[samples.is_test] = samples.test_values[:, TARGET]
+    mean, gain = scaling.astype(np.float64)
+    return replace(
+        dataset,
+        x=x[order],
+        feature_scale=1.0,
+        feature_offset=0.0,
+        scaling=Scaling(mean[:TARGET], SPREAD_STEPS / gain[:TARGET]),
+        targets=targets[order, None],
+        target_names=(name,),
+        board_scaling=scaling[:, :TARGET],
+        target_scaling=(float(mean[TARGET]), float(SPREAD_STEPS / gain[TARGET])),
     )
 
 
@@ -75,7 +103,7 @@ def _notes(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearse
         ("learns", "first", samples.y[~samples.is_test]),
         ("is tested on", "second", samples.y[samples.is_test]),
     ):
-        is_known = verb == "learns" and rehearses  # Lessons for starting weights need not cover every class.
+        is_known = fleet.own.target or (verb == "learns" and rehearses)  # Starting weights know every class.
         if not is_known and (absent := [name for label, name in enumerate(fleet.own.classes) if label not in labels]):
             yield f"no node {verb} {', '.join(absent)}; label every class in the {half} half of the traces"
     if reasons := list(differences(experiment, fleet, samples, rehearses)):

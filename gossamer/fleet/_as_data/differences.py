@@ -72,7 +72,8 @@ def _of_lessons(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> 
     lacks = np.maximum(counts.sum(axis=0) / totals.sum() - counts / totals[:, None], 0).sum(axis=1)
     is_lopsided = np.average(lacks, weights=totals) > _LACK
     if is_lopsided and experiment.burst.gain is not None:
-        yield "the boards are taught different classes, and rehearse those that they lack, which nodes do not"
+        taught = "values" if fleet.own.target else "classes"
+        yield f"the boards are taught different {taught}, and rehearse those that they lack, which nodes do not"
     elif is_lopsided or (not experiment.burst.on and totals.max() > _UNEVEN * totals.min()):
         yield "the boards are taught unevenly, and a burst favours the one with the most lessons"
     if later := np.flatnonzero(samples.is_taught_later).tolist():

@@ -9,6 +9,8 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.weights_file import Given
+from gossamer.fleet._quantity.rows import stored_inputs
+from gossamer.fleet._quantity.weights import answers_to
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.spec import fmath
 from gossamer.spec.nn import F32, Network, forward, ordered_sum
@@ -28,15 +30,20 @@ def rehearsed_outlines(fleet: Fleet, given: Given) -> list[U8]:
     return [given.outlines[name] for name in fleet.own.classes if name in given.outlines]
 
 
-def draw_stand_ins(given: Given, outlines: list[U8]) -> tuple[U8, U8]:
+def draw_stand_ins(given: Given, outlines: list[U8]) -> tuple[U8, U8] | tuple[F32, F32]:
     """Return rows [n, features], and labels [n] that are drawn from the targets which boards would give them.
 
     The rows are the training samples if the boards have those, and otherwise come from the outlines, of which there
-    must be one. Equal arguments give equal results on every machine.
+    must be one. With a numeric target, they are floats, and the labels are the weights' answers [n, 1]. Equal
+    arguments give equal results on every machine.
     """
     random = np.random.RandomState(0)
     count = max(1, min(_ROWS_MAX, _BYTES_MAX // outlines[0].shape[1]))
     samples = given.trained_on.samples
+    if given.target:
+        rows = np.concatenate(list(samples.values())) if samples else _draw_outlined(np.array(outlines), count, random)
+        mean, gain = given.scaling
+        return stored_inputs(rows), answers_to(given, mean + (rows - np.float32(_ZERO)) / gain)[:, None]
     if not samples:
         rows = _draw_outlined(np.array(outlines), count, random)
         return rows, _draw_answers(given, rows, random)

@@ -30,6 +30,7 @@ from gossamer.fleet._building.recordings import Recordings, read_recordings
 from gossamer.fleet._building.windows import BACKGROUND_TIMES, Windows
 from gossamer.fleet._devices.setup import pack_device
 from gossamer.fleet._messages import Line
+from gossamer.fleet._quantity.rows import check_lessons
 from gossamer.fleet._trying.notices import teach_run
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import JOURNAL
@@ -58,6 +59,7 @@ class BoardSamples(NamedTuple):
     lessons_ms: I64  # When the labels of the first part came.
     tests_ms: I64  # When the test windows begin.
     notes: NDArray[np.str_]
+    test_values: F32  # With a numeric target, the test samples in their own units, since boards do not round them.
 
 
 def app_of(fleet_file: Path) -> Path:
@@ -98,6 +100,7 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> 
         recordings = _new_to_weights(fleet, recordings, said.append, reading)
     traces = teach_run(fleet, list(recordings.values()), said.append)
     image = build_fleet_image(fleet, recordings, scaling)
+    check_lessons(fleet, traces, scaling_of(image))
     end_ms = max(int(trace.ms[-1]) for trace in traces)
     stated_s = fleet.own.traces.scored_from_s if with_weights else None
     splits_ms = [1000 * stated_s if stated_s else _split_ms(trace, end_ms) for trace in traces]
@@ -105,6 +108,7 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> 
     _check_lessons(fleet, stored, lessons_ms, max(splits_ms), where, with_weights)
     rows = [(board, False, *row) for board, samples in enumerate(stored) for row in samples]
     tests_ms: list[int] = []
+    test_values = [np.zeros((0, fleet.own.front.features), np.float32)]
     for board, (trace, split_ms) in enumerate(zip(traces, splits_ms, strict=True)):
         windows = Windows(fleet, trace)
         phase, after_ms = (board / len(traces), split_ms - 1) if staggers else (0.0, split_ms)
@@ -112,6 +116,7 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> 
         features = windows.features(chosen, scaling_of(image))
         rows += [(board, True, label, row.tobytes()) for label, row in zip(labels, features, strict=True)]
         tests_ms += windows.first_ms[chosen].tolist()
+        test_values += [windows.values(chosen)] if fleet.own.target else []
     if not tests_ms:
         what = f"has nothing to test on, because no window after {min(splits_ms) / 1000:.0f} s has a class"
         raise RunError(what, where, "add a column truth, or record more after the lessons")
@@ -128,6 +133,7 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> 
         lessons_ms=np.array(lessons_ms, np.int64),
         tests_ms=np.array(tests_ms, np.int64),
         notes=np.array(list(dict.fromkeys(warnings)), np.str_),
+        test_values=np.concatenate(test_values),
     )
 
 
@@ -195,7 +201,7 @@ def _check_lessons(
     if not lessons_ms or not taught:
         fix = "add a column label, gpio0 for the button or a file NAME.told.txt, or use `gossamer fleet traces`"
         raise RunError(f"has no labels {when}", where, fix)
-    if len(taught) == 1 and not with_weights:
+    if len(taught) == 1 and not with_weights and not fleet.own.target:
         raise RunError(f"teaches only {taught.pop()!r} {when}", where, "label another class, or set fleet.background")
 
 

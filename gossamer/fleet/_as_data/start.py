@@ -12,6 +12,7 @@ from gossamer._util.files import whole_file
 from gossamer.errors import RunError
 from gossamer.fleet._building.given import read_given
 from gossamer.fleet._building.trained_on import COUNT_MAX
+from gossamer.fleet._quantity.weights import plain_weights
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -31,13 +32,14 @@ def cached_start(fleet: Fleet) -> Path:
     """Return a .npy file with the weights of a fleet that has `model.weights`, as boards get them. Raises RunError."""
     given = read_given(fleet)
     assert given is not None
-    digest = hashlib.sha256(given.weights.tobytes()).hexdigest()[:_HASH_DIGITS]
+    weights = plain_weights(given) if given.target else given.weights
+    digest = hashlib.sha256(weights.tobytes()).hexdigest()[:_HASH_DIGITS]
     path = make_cache_folder(RunError) / "samples" / f"{digest}.npy"
     if not reuse(path):
         try:
             path.parent.mkdir(exist_ok=True)
             with whole_file(path) as partial, partial.open("wb") as out:
-                np.save(out, given.weights)
+                np.save(out, weights)
         except OSError as error:
             raise RunError(f"cannot be written: {error.strerror}", str(path), "make room in the cache") from error
     return path

@@ -119,7 +119,9 @@ class Statuses:
             "sensed": list(self._sensed),
             "is_tried": self.is_tried,
             "limit": limit_in_use(fleet),
-            "lessons": None if self.lessons is None else [(name, self.lessons[at]) for at, name in classes],
+            "lessons": None
+            if self.lessons is None or fleet.own.target
+            else [(name, self.lessons[at]) for at, name in classes],
         }
         if (text := json.dumps(content)) != self._written:
             write_whole(self._folder / BOARDS, text)
@@ -135,7 +137,7 @@ class Statuses:
                 yield int(asked[1]), asked[2]
 
     def _name(self, label: int) -> str:
-        classes = self._fleet.own.classes
+        classes = self._fleet.own.shown_classes
         return "unknown" if label == UNKNOWN else classes[label] if 0 <= label < len(classes) else ""
 
     def _is_alarm(self, status: Status) -> bool:

@@ -25,6 +25,8 @@ from gossamer.fleet._building.samples_file import read_samples
 from gossamer.fleet._building.tables import image_room_bytes
 from gossamer.fleet._building.trained_on import U8, TrainedOn, choose_samples, samples_that_fit
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of
+from gossamer.fleet._quantity.rows import TARGET
+from gossamer.fleet._quantity.weights import of_regression
 from gossamer.fleet._traces.sample_files import wanted_columns
 from gossamer.fleet.fetch import given_of
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
@@ -32,12 +34,14 @@ from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.recall import recall
 from gossamer.fleet.trace import Trace
 from gossamer.record import read_run
+from gossamer.spec.constants import Task
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Model
 
 _RATE_MAX: Final = 0.1
 _NODES_COMPARED: Final = 16
 _MEAN_LOSS_MOST: Final = 0.02  # The accuracy that a run's mean weights may lose against its typical node.
+_MEAN_ERROR_MOST: Final = 1.01  # The same for a regression, as a factor of the error.
 
 
 def source_of(fleet: Fleet) -> Path | None:
@@ -89,6 +93,7 @@ def read_given(fleet: Fleet) -> Given | None:
         return None
     with _reading(fleet, "model.weights", path):
         given = _read(path)
+    _check_kind(fleet, given)
     if np.isfinite(given.weights).all() and np.isfinite(given.scaling).all():
         with _reading(fleet, "model.weights", path):
             given = adapted(fleet, given)
@@ -97,6 +102,16 @@ def read_given(fleet: Fleet) -> Given | None:
             given = for_classes(given, fleet.own.classes)
     check_given(fleet, given)
     return given
+
+
+def _check_kind(fleet: Fleet, given: Given) -> None:
+    """Raise RunError if only one of the two answers with a number."""
+    if given.target and not fleet.own.target:
+        raise _refusal(fleet, "answers with a number", "replace fleet.classes by fleet.target")
+    if fleet.own.target and not given.target:
+        raise _refusal(fleet, "answers with classes", "replace fleet.target by fleet.classes")
+    if given.target and (features := given.scaling.shape[1] + TARGET) != fleet.own.row_values:
+        raise _refusal(fleet, f"was trained on {features} features, not {fleet.own.row_values}", "train it again")
 
 
 def _samples_of(fleet: Fleet, given: Given) -> dict[str, U8]:
@@ -284,10 +299,14 @@ def _of_run(folder: Path) -> Given:
         raise RunError("holds NaN or infinity", None, "train again with a lower train.lr") from error
     job = kept_job(folder / MODEL, run.experiment, recorded_reading(folder))
     inference = Inference(job)
-    given = Given.of_experiment(run.experiment, job.interface(), inference.with_frozen(trained))
     x, y = inference.shards[0]
     nodes = np.arange(run.nodes)[:: -(-run.nodes // _NODES_COMPARED)]
     _, (of_mean, *of_nodes) = inference.evaluate(x, y, np.column_stack([trained, weights[:, nodes]]))
+    if run.experiment.network.task is Task.REGRESSION:
+        is_spoiled = of_mean > _MEAN_ERROR_MOST * np.median(of_nodes)
+        chosen = weights[:, nodes[np.argmin(of_nodes)]] if is_spoiled else trained
+        return of_regression(run.experiment, inference, inference.with_frozen(chosen))
+    given = Given.of_experiment(run.experiment, job.interface(), inference.with_frozen(trained))
     if of_mean < np.median(of_nodes) - _MEAN_LOSS_MOST:
         node = nodes[np.argmax(of_nodes)]
         note = (

@@ -16,6 +16,7 @@ from gossamer.fleet._building.burst_plan import burst_length
 from gossamer.fleet._building.bursts import air_ms
 from gossamer.fleet._building.front import front_features
 from gossamer.fleet._building.learned_rows import read_learned_rows, row_checksum
+from gossamer.fleet._quantity.rows import TARGET, full_rows, target_moments
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.by_row import SETTLE_MS, deal_rows
 from gossamer.fleet._traces.notes import say_once
@@ -35,19 +36,34 @@ _AROUND_BURST_MS: Final = 30_000  # This covers the wait for the call, and the h
 
 
 def row_scaling(fleet: Fleet, say: Callable[[str], None]) -> tuple[F32, F32]:
-    """Return the mean and gain of each feature, in the application's units. Raises RunError."""
-    if fleet.own.ranges:
-        low, high = np.broadcast_to(fleet.own.ranges, (fleet.own.front.features, 2)).T
-        return _scaling((low + high) / 2, (high - low) / _SPREADS_PER_RANGE)
-    folder = fleet.path.parent / fleet.own.scaling
-    found = _read(fleet, folder, say)
+    """Return the mean and gain of each feature, and of a numeric target, in their own units. Raises RunError."""
+    own = fleet.own
+    needs_tables = not own.ranges or (own.target and not own.target_range)
+    values = _table_values(fleet, say) if needs_tables else np.zeros((0, own.front.features))
+    if own.ranges:
+        mean, spread = _of_ranges(np.broadcast_to(own.ranges, (own.row_values, 2)))
+    else:
+        features = values[:, : own.row_values]
+        mean, spread = _moments(features)
+        # A column that never changes in the tables may well do so on a board, and only its size hints at its unit.
+        is_constant = features.min(axis=0) == features.max(axis=0)
+        spread = np.where(is_constant, np.where(mean == 0, 1, np.abs(mean)), spread)
+    if own.target:
+        moments = _of_ranges(np.array([own.target_range])) if own.target_range else target_moments(values[:, TARGET])
+        mean, spread = full_rows(np.array([mean, spread]), np.ravel(moments)).astype(np.float64)
+    return _scaling(mean, spread)
+
+
+def _of_ranges(pairs: NDArray[np.float64]) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
+    low, high = pairs.T
+    return (low + high) / 2, (high - low) / _SPREADS_PER_RANGE
+
+
+def _table_values(fleet: Fleet, say: Callable[[str], None]) -> NDArray[np.float64]:
+    found = _read(fleet, fleet.path.parent / fleet.own.scaling, say)
     parts: list[Rows | None] = [table.rows for table in found.tables.values()] or [found.tests]
     readings = np.concatenate([rows["readings"] for rows in parts if rows is not None])
-    values = front_features(fleet.own.front, readings[:, None]).astype(np.float64)
-    mean, spread = _moments(values)
-    # A column that never changes in the tables may well do so on a board, and only its size hints at its unit.
-    is_constant = values.min(axis=0) == values.max(axis=0)
-    return _scaling(mean, np.where(is_constant, np.where(mean == 0, 1, np.abs(mean)), spread))
+    return front_features(fleet.own.front, readings[:, None]).astype(np.float64)
 
 
 def range_of(mean: float, gain: float) -> tuple[float, float]:
@@ -66,9 +82,12 @@ def outdated_scaling(fleet: Fleet, kept: F32, out: Path) -> Iterator[str]:
         return
     is_shifted = np.abs(mean - kept[0]) * kept[1] > _SHIFT_MAX * _STEPS_PER_SPREAD
     is_stretched = np.maximum(gain / kept[1], kept[1] / gain) > _STRETCH_MAX
-    if places := np.flatnonzero(is_shifted | is_stretched).tolist():
+    if places := np.flatnonzero((is_shifted | is_stretched)[: fleet.own.row_values + 1]).tolist():
         names = fleet.own.features
-        first = repr(names[places[0]]) if isinstance(names, tuple) else f"feature {places[0] + 1}"
+        if places[0] >= fleet.own.row_values:
+            first = repr(fleet.own.target)
+        else:
+            first = repr(names[places[0]]) if isinstance(names, tuple) else f"feature {places[0] + 1}"
         more = f" and {len(places) - 1} more" if len(places) > 1 else ""
         yield (
             f"warning: the tables' values of {first}{more} no longer fit the scaling in {out}, so boards will do worse "
@@ -92,9 +111,12 @@ def _scaling(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F3
 
 
 def row_traces(
-    fleet: Fleet, folder: Path | None, say: Callable[[str], None], reading: int = READING
+    fleet: Fleet, folder: Path | None, say: Callable[[str], None], reading: int = READING, *, with_learned: bool = False
 ) -> dict[Path, Trace]:
-    """Return what each board is taught and tested on, by default from `fleet.scaling`. Raises RunError."""
+    """Return what each board is taught and tested on, by default from `fleet.scaling`. Raises RunError.
+
+    The rows behind the starting weights are left out, unless `with_learned` is set.
+    """
     own, home = fleet.own, fleet.path.parent / fleet.own.scaling
     if folder is None and own.ranges and "scaling" not in own.model_fields_set and not home.exists():
         say(f"there are no tables in {home}, so the boards learn only the rows that the application adds")
@@ -102,7 +124,7 @@ def row_traces(
         rows["ms"][-1] = _WITHOUT_TABLES_MS
         return {home / str(board): trace_of(str(board), rows) for board in range(own.traces.boards)}
     found = _read(fleet, folder or home, say)
-    found = _without_learned_rows(fleet, found, say)
+    found = found if with_learned else _without_learned_rows(fleet, found, say)
     teachers = len(found.tables) if len(found.tables) > 1 else own.traces.boards
     settle_ms = _settle_ms(fleet, teachers, sum(len(table.rows) for table in found.tables.values()))
     traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home), reading, settle_ms)
@@ -137,6 +159,7 @@ def _settle_ms(fleet: Fleet, teachers: int, rows: int) -> int:
 def _read(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> SampleFiles:
     if not folder.exists():
         fix = "put tables of typical rows there, name their folder in fleet.scaling, or state fleet.ranges"
+        fix += " and fleet.target_range" if fleet.own.target else ""
         raise RunError("does not exist", str(folder), fix)
     found = read_sample_files(fleet, folder, None)
     say_once([(folder, note) for note in found.notes], say)

@@ -20,6 +20,7 @@ from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
 from gossamer.experiment import Experiment, Fleet, MisfitError, layer_options, network_of
 from gossamer.fleet._building.outlines import OUTLINE_ROWS, U8, outlines_by_class
 from gossamer.fleet._building.trained_on import COUNT_MAX, TrainedOn
+from gossamer.fleet._quantity.rows import for_outlines
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum
 
@@ -48,18 +49,20 @@ class Given:
     is_from_tables: bool = False  # `gossamer new` trained them, and left those checksums beside the tables.
     labels: NDArray[np.integer] | None = None  # The outputs that `samples` belong to, unless those are private.
     trained_on: TrainedOn = field(default_factory=TrainedOn)  # A weights file holds only its counts.
+    target: str = ""  # The name of the number that these weights answer with, if they do (SPEC.md 16.17).
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:
         """Describe weights that were trained on a fleet's features with this scaling."""
         names = fleet.own.features if isinstance(fleet.own.features, tuple) else ()
-        return cls(weights, scaling, _model_of(fleet.rules), fleet.own.classes, front_of(fleet), features=names)
+        model, target = _model_of(fleet.rules), fleet.own.target or ""
+        return cls(weights, scaling, model, fleet.own.classes, front_of(fleet), features=names, target=target)
 
     @classmethod
     def of_experiment(cls, experiment: Experiment, interface: Interface, weights: F32) -> Self:
         """Describe the weights of all layers of an experiment's model. Raises RunError if boards cannot use them."""
         if experiment.network.task is not Task.CLASSIFICATION:
-            raise RunError(f"was trained for the task {experiment.train.task}, but fleets classify")
+            raise RunError(f"was trained for the task {experiment.train.task}, but fleets learn classes or one number")
         if interface.by_sample:
             what = "was trained with data.scaling = 'sample', but fleets scale each feature by itself"
             raise RunError(what, None, 'train it with data.scaling = "standard"')
@@ -80,7 +83,7 @@ class Given:
 
     def with_outlines(self, samples: U8, names: NDArray[np.str_]) -> Self:
         """Add outlines of the training samples, from their features as boards store them and their classes' names."""
-        return replace(self, outlines=outlines_by_class(samples, names))
+        return replace(self, outlines=outlines_by_class(for_outlines(samples) if self.target else samples, names))
 
     def with_outlines_of_inputs(self, inputs: F32, labels: NDArray[np.integer]) -> Self:
         """Add outlines of the training samples, from the model's inputs [n, features] and the outputs' numbers."""
@@ -96,6 +99,8 @@ class Given:
         about = {"format": FORMAT, "model": self.model, "classes": self.classes, "front": self.front}
         if self.features:
             about["features"] = self.features
+        if self.target:
+            about["target"] = self.target
         if self.is_from_tables:
             about["from_tables"] = True
         if self.trained_on.counts:
@@ -134,6 +139,7 @@ class Given:
             name in classes and type(count) is int and 0 <= count <= COUNT_MAX for name, count in counts.items()
         ):
             raise RunError("is damaged: its counts of samples do not fit its classes", str(path), "restore it")
+        given = replace(given, target=str(about.get("target", "")))
         return replace(given, is_from_tables=bool(about.get("from_tables")), trained_on=TrainedOn(counts))
 
 

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.front import runnable_front
+from gossamer.fleet._quantity.rows import stored_rows
 from gossamer.fleet._traces.lessons import SAID_MS
 from gossamer.fleet._traces.rows import NOBODY, is_gap
 from gossamer.fleet.score import has_truth
@@ -54,9 +55,15 @@ class Windows:
 
     def features(self, which: I64, scaling: F32) -> NDArray[np.uint8]:
         """Return the bytes [n, features] that a board makes of some windows (gs_sense.c)."""
+        if self._own.target:
+            return stored_rows(self.values(which), scaling)
         count = self._own.front.mean_of
         parts = [to_bytes(self._read(which, part)[0], *scaling) for part in range(count)]
         return np.asarray((np.sum(parts, axis=0, dtype=np.int64) + count // 2) // count, np.uint8)
+
+    def values(self, which: I64) -> F32:
+        """Return the features [n, features] of some windows before they are scaled."""
+        return self._read(which, 0)[0]
 
     def liveliness(self, which: I64) -> F32:
         """Return the measure by which a board chooses the window of an event."""

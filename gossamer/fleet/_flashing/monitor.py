@@ -25,7 +25,7 @@ class Keyboard:
     """Translate between the owner and the boards. A board is sent a class's name, and finds its number itself."""
 
     def __init__(self, fleet: Fleet, register: Register) -> None:
-        self._classes, self._register = fleet.own.classes, register
+        self._classes, self._register = () if fleet.own.target else fleet.own.classes, register
         self._lessons = self._classes[:1] if fleet.learner.learns_normal else self._classes
         self._can_undo = "undo" in fleet.learner.requests
         self._can_forget = fleet.can_forget_others or fleet.learner.learns_normal

@@ -15,13 +15,14 @@ from numpy.typing import NDArray
 
 from gossamer.errors import Problem, RunError
 from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line, complete_data, is_table_name, matching
+from gossamer.fleet._quantity.rows import full_rows
 from gossamer.fleet._traces.by_row import SampleTable
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.columns import ColumnsError, Reference
 from gossamer.fleet._traces.folders import data_files
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.models import Dataset
-from gossamer.models.files import Findings, Remedies, bare, files_below, read_noting
+from gossamer.models.files import ONE_NUMBER, Findings, Remedies, bare, files_below, read_noting
 from gossamer.spec import row_readings
 
 _HEADER_LETTERS: Final = 1 << 16
@@ -49,7 +50,7 @@ def names_sample_files(options: TracesSection) -> bool:
 def wanted_columns(fleet: Fleet) -> tuple[str, int]:
     """Return the option that says how many columns of readings or features a table must have, and its value."""
     front = fleet.own.front
-    return ("fleet.features", front.features) if fleet.own.features else ("fleet.front.channels", front.channels)
+    return ("fleet.features", fleet.own.row_values) if fleet.own.features else ("fleet.front.channels", front.channels)
 
 
 def has_class_columns(path: Path, classes: Sequence[str]) -> bool:
@@ -72,7 +73,7 @@ def read_sample_files(
     Raises RunError.
     """
     try:
-        data, dataset = _read(fleet, folder, label or fleet.own.traces.label)
+        data, dataset = _read(fleet, folder, label or fleet.own.traces.label or _target_column(fleet))
     except RunError as error:
         raise (_more_telling(as_traces, error, folder) if as_traces else error) from None
     names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
@@ -80,6 +81,10 @@ def read_sample_files(
     if sorted(order) == sorted(names):
         dataset, names = replace(dataset, x=dataset.x[:, list(map(names.index, order))]), order
     return _as_samples(fleet, folder, data, dataset, () if "".join(names).isdecimal() else tuple(names))
+
+
+def _target_column(fleet: Fleet) -> tuple[str, ...]:
+    return (fleet.own.target,) if fleet.own.target else ()
 
 
 def _more_telling(as_traces: RunError, as_samples: RunError, folder: Path) -> RunError:
@@ -108,7 +113,8 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
     data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path(), _option)
     findings = Findings(data.files[0], notes=notes, remedies=Remedies.for_classes(_option))
-    dataset, problems = (None, problems) if problems else read_noting(findings, data, inputs=channels)
+    task = ONE_NUMBER if fleet.own.target else None
+    dataset, problems = (None, problems) if problems else read_noting(findings, data, task=task, inputs=channels)
     if problems or dataset is None:
         raise _as_error(problems[0], folder)
     if (width := dataset.x.shape[1]) != channels:
@@ -129,11 +135,13 @@ def _has_only_tests(fleet: Fleet, folder: Path) -> bool:
 def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset, names: tuple[str, ...]) -> SampleFiles:
     """Convert the samples to a board's counts and classes. Raises RunError."""
     rows, notes = blank_rows(len(dataset.x), fleet.own.front.channels), list(dataset.notes)
-    if fleet.own.features:
+    if dataset.targets is not None:
+        rows["readings"] = row_readings(full_rows(dataset.x, dataset.targets[:, 0]))
+    elif fleet.own.features:
         rows["readings"] = row_readings(dataset.x.astype(np.float32))
     else:
         rows["readings"] = _counts(dataset.x.astype(np.float64), fleet.own.traces.counts_per_unit, str(folder), notes)
-    rows["said"] = _classes(dataset.class_names, fleet.own.classes, str(folder))[dataset.y]
+    rows["said"] = 0 if fleet.own.target else _classes(dataset.class_names, fleet.own.classes, str(folder))[dataset.y]
     rows["is_read"] = True
     is_test = np.zeros(len(rows), np.bool_) if dataset.test is None else dataset.test
     groups = np.zeros(len(rows), np.int64) if dataset.groups is None else dataset.groups

@@ -15,13 +15,15 @@ import numpy as np
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.given import read_given
 from gossamer.fleet._devices.setup import pack_device
+from gossamer.fleet._quantity.trial import all_estimates
 from gossamer.fleet._traces.by_row import SETTLE_MS
 from gossamer.fleet._traces.rows import NOBODY, RELEASED, spans
 from gossamer.fleet._trying.guess_file import confusion_of
 from gossamer.fleet._trying.lesson_effect import Judged, compare_answers
-from gossamer.fleet._trying.lesson_summary import LessonSummary, describe_untested, summarize_lessons
+from gossamer.fleet._trying.lesson_summary import LessonSummary, describe_untested, summarize_errors, summarize_lessons
 from gossamer.fleet._trying.scoring import Answers, count_lessons, judge_board
 from gossamer.fleet.boards import Air
+from gossamer.fleet.image import scaling_of
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
 from gossamer.spec.constants import KEY_BYTES, Block
@@ -59,8 +61,12 @@ def weigh_lessons(
     before, after = [], []
     for trace, answers, score in (boards[number] for number in chosen):
         alone = _play_alone(fleet, program, image, trace, end_ms)
-        before.append(Judged(alone, judge_board(fleet, trace, alone, (score.confusion.from_ms, end_ms), sure)))
+        span_ms = score.confusion.from_ms, end_ms
+        before.append(Judged(alone, judge_board(fleet, trace, alone, span_ms, sure, scaling_of(image))))
         after.append(Judged(answers, score))
+    if fleet.own.target:
+        then, now = (all_estimates([one.score for one in judged]) for judged in (before, after))
+        return summarize_errors(chosen, then, now, lessons.total()) if then and now else None
     added = [fleet.own.classes.index(name) for name in given.added]
     effect = compare_answers(fleet, chosen, before, after, added)
     if effect.total is None and effect.alarms is None:

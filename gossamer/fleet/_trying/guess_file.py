@@ -30,6 +30,8 @@ def write_guesses(
 ) -> None:
     """Write the confusion counts of all boards and the timelines of the first ones. Raises OSError."""
     own, end_ms = fleet.own, max(end_ms, 1)
+    if own.target:  # The review has a plot of its answers.
+        return
     quiet = NORMAL if fleet.learner.learns_normal else own.classes.index(own.background) if own.background else NO_CLASS
     counts = sum((confusion_of(fleet, score) for _, _, score in boards), Counter[tuple[int, int]]())
     timelines = [

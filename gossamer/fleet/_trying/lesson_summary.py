@@ -9,6 +9,8 @@ from typing import Any, Final
 
 from gossamer._util.text import aligned, counted
 from gossamer.experiment import Fleet, ranges
+from gossamer.fleet._quantity.scores import Estimates, error_text
+from gossamer.fleet._quantity.trial import is_clearly_worse
 from gossamer.fleet._trying.lesson_effect import AlarmChange, Alarms, LessonEffect, Share, ShareChange
 from gossamer.fleet._trying.limits import duration_text
 from gossamer.fleet._trying.score_table import share_text, unit_of
@@ -51,7 +53,6 @@ def summarize_lessons(fleet: Fleet, effect: LessonEffect, lessons: Counter[int],
     if effect.is_worse:
         remedies = "; ".join(_remedies(fleet, effect, lessons, has_samples))
         warning = f"the lessons made the fleet clearly worse: {', and '.join(_harms(effect, scored))}; {remedies}"
-    boards = f"{'board' if len(effect.boards) == 1 else 'boards'} {ranges(effect.boards)}"
     figures = {
         "count": lessons.total(),
         "boards": list(effect.boards),
@@ -62,8 +63,29 @@ def summarize_lessons(fleet: Fleet, effect: LessonEffect, lessons: Counter[int],
         "false_alarms": _figures(effect.alarms),
     }
     has_fallen = any(change and change.has_fallen for change in (effect.total, effect.old))
-    title = f"what {counted(lessons.total(), 'lesson')} did to {boards}"
-    return LessonSummary(title, rows, warning, figures, has_fallen)
+    return LessonSummary(_title(lessons.total(), effect.boards), rows, warning, figures, has_fallen)
+
+
+def summarize_errors(boards: Sequence[int], before: Estimates, after: Estimates, lessons: int) -> LessonSummary:
+    """Describe what lessons did to some boards of a fleet with a numeric target."""
+    is_worse = is_clearly_worse(before, after)
+    growth = f"the RMSE rose from {error_text(before.rmse)} to {error_text(after.rmse)}"
+    fix = "check their targets and units, and remove or undo wrong ones; after a drift, test on newer rows"
+    return LessonSummary(
+        _title(lessons, boards),
+        [["", "before", "after"], ["RMSE", error_text(before.rmse), error_text(after.rmse)]],
+        f"the lessons made the fleet clearly worse: {growth}; {fix}" if is_worse else "",
+        {
+            "count": lessons,
+            "boards": list(boards),
+            "worse": is_worse,
+            "rmse": {"before": before.rmse, "after": after.rmse},
+        },
+    )
+
+
+def _title(lessons: int, boards: Sequence[int]) -> str:
+    return f"what {counted(lessons, 'lesson')} did to {'board' if len(boards) == 1 else 'boards'} {ranges(boards)}"
 
 
 def describe_untested(fleet: Fleet, names: Sequence[str]) -> str:

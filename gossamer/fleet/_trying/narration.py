@@ -70,7 +70,7 @@ class Narrator:
         return count
 
     def _text(self, event: Event, fleet: Fleet) -> str | None:
-        classes = fleet.own.classes
+        classes = fleet.own.shown_classes
         match event.kind:
             case Line.PIN:
                 return self._pin_change(event, fleet)

@@ -11,13 +11,23 @@ from typing import Final
 from gossamer._util.files import write_whole
 from gossamer._util.text import counted
 from gossamer.experiment import Fleet
+from gossamer.fleet._quantity.scores import error_warnings
+from gossamer.fleet._quantity.trial import all_estimates, error_headlines, scatter_of
 from gossamer.fleet._trying.clip_choice import choose_clips, count_dark
 from gossamer.fleet._trying.cutting import frame_url
 from gossamer.fleet._trying.guess_file import confusion_of
 from gossamer.fleet._trying.lesson_summary import LessonSummary
 from gossamer.fleet._trying.limits import Limits, duration_text, limit_in_use, weigh_limits
 from gossamer.fleet._trying.notices import Notices, notice_rows
-from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+from gossamer.fleet._trying.score_table import (
+    board_notes,
+    count_text,
+    score_notes,
+    score_rows,
+    scored_time,
+    share_text,
+    unit_of,
+)
 from gossamer.fleet._trying.scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
@@ -37,6 +47,32 @@ def write_review(
     summary: LessonSummary | None = None,
 ) -> None:
     """Write the file. A `caveat` says why the scores mean little, and replaces headlines and advice. Raises OSError."""
+    review = (
+        _of_quantity(fleet, boards, summary) if fleet.own.target else _of_classes(fleet, boards, sure, caveat, summary)
+    )
+    write_whole(
+        folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **vars(review)}, separators=(",", ":"), default=vars)
+    )
+
+
+def _of_quantity(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]], summary: LessonSummary | None) -> Review:
+    scores = [score for *_, score in boards]
+    rows = score_rows(fleet, [trace.name for trace, *_ in boards], scores)
+    estimates = all_estimates(scores)
+    notes = [*(error_warnings(estimates) if estimates else ()), *board_notes(scores)]
+    table = ScoreTable(rows, f"Answers are scored {scored_time(scores)}.", notes)
+    lessons, harm = (_lesson_table(summary), summary.warning) if summary else (None, "")
+    headlines, scatter = error_headlines(fleet, scores), scatter_of(fleet, scores)
+    return Review(headlines, "", "", table, None, None, [], lessons=lessons, harm=harm, scatter=scatter)
+
+
+def _of_classes(
+    fleet: Fleet,
+    boards: Sequence[tuple[Trace, Answers, Score]],
+    sure: float,
+    caveat: str,
+    summary: LessonSummary | None,
+) -> Review:
     scores = [score for *_, score in boards]
     pairs = sum((confusion_of(fleet, score) for score in scores), Pairs())
     lessons = count_lessons(answers for _, answers, _ in boards)
@@ -53,7 +89,7 @@ def write_review(
         dark = sum((count_dark(fleet, answers, score) for _, answers, score in boards), Pairs())
         advice = _class_next(fleet, pairs - dark, lessons, has_dark=bool(dark))
     notes = [note for note in score_notes(fleet, scores) if not (caveat and note.endswith(caveat))]
-    review = Review(
+    return Review(
         [] if caveat else [*_headlines(fleet, scores), limit_in_use(fleet, sure)],
         *advice,
         ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", notes),
@@ -66,9 +102,6 @@ def write_review(
         _region_view(fleet, [trace for trace, *_ in boards]),
         _lesson_table(summary) if summary else None,
         summary.warning if summary else "",
-    )
-    write_whole(
-        folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **vars(review)}, separators=(",", ":"), default=vars)
     )
 
 

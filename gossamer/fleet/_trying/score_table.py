@@ -9,6 +9,8 @@ from typing import Final
 
 from gossamer._results.classes import ClassScores
 from gossamer.experiment import Fleet
+from gossamer.fleet._quantity.scores import error_text
+from gossamer.fleet._quantity.trial import error_notes
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
 from gossamer.fleet._trying.results_wait import NO_RESULT
@@ -40,6 +42,11 @@ def scored_time(scores: Sequence[Score]) -> str:
 
 def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
+    lines = error_notes(fleet, scores) if fleet.own.target else _class_notes(fleet, scores)
+    return lines + board_notes(scores)
+
+
+def _class_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_answers(fleet, scores)]
     lines += _constant_warning(fleet, scores)
     if not fleet.learner.learns_normal:
@@ -48,6 +55,12 @@ def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
         lines += by_class.weak_lines(unit, ", on the average board" * (by_class.models > 1))
     if fleet.own.unknown_below and any(score.accuracy >= 0 for score in scores):
         lines.append('"held-out" is the accuracy that on_round reports, before fleet.unknown_below rejects any answer')
+    return lines
+
+
+def board_notes(scores: Sequence[Score]) -> list[str]:
+    """Return each note of the scores once, behind the boards that have it."""
+    lines = []
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         who = _boards(scores, lambda score: text in score.notes)  # noqa: B023 (called at once)
         lines.append(f"warning: {who}: {text}" if text.startswith(NO_RESULT) else f"{who}: {text}")
@@ -79,6 +92,8 @@ def _class_columns(fleet: Fleet) -> Columns:
         columns["rounds"] = lambda score: str(score.rounds)
     if fleet.learner.trains and (fleet.own.held_out or not fleet.bursts):
         columns["held-out"] = lambda score: f"{score.accuracy:.0%}" if score.accuracy >= 0 else "-"
+    if fleet.own.target:
+        return columns | {"RMSE": lambda score: error_text(score.rmse), "MAE": lambda score: error_text(score.mae)}
     if has_notices(fleet):
         columns["runs with one right notice"] = lambda s: (
             count_text(s.notices.right, s.notices.later) if s.notices else "-"

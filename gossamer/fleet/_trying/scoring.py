@@ -13,6 +13,8 @@ import numpy as np
 from gossamer._util.text import counted
 from gossamer.experiment import Fleet
 from gossamer.fleet._messages import Line
+from gossamer.fleet._quantity.rows import TARGET
+from gossamer.fleet._quantity.scores import Estimates
 from gossamer.fleet._trying.clipping import clipping_notes
 from gossamer.fleet._trying.espnow import RadioReport
 from gossamer.fleet._trying.events import (
@@ -122,7 +124,7 @@ def judge_boards(
     is_only_given = fleet.rules.model.weights is not None and not labels_ms  # There is nothing to learn.
     for trace, answers in zip(traces, events, strict=True):
         from_ms, scored, notes = _scored_time(fleet, trace, answers, taught_ms, end_ms)
-        score = judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
+        score = judge_board(fleet, trace, answers, (from_ms, end_ms), sure, scaling)
         score.scored = scored
         score.notes = (*notes, *score.notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms), is_only_given))
         if scaling is not None:
@@ -138,7 +140,8 @@ def judge_boards(
     if needs_labels and not any(score.told for score in scores):
         fix = "add a column label, or gpio0 for the button"
         if fleet.own.features:
-            fix = "put tables into the folder fleet.scaling, or call gossamer_add_row in main/"
+            call = "gossamer_add_value" if fleet.own.target else "gossamer_add_row"
+            fix = f"put tables into the folder fleet.scaling, or call {call} in main/"
         for score in scores:
             score.notes += (f"got no label, so nothing was learned; {fix}",)
     return scores
@@ -208,9 +211,14 @@ def _is_talk(fleet: Fleet, answers: Answers) -> bool:
     return follows_reports(fleet) and has_events(fleet) and not answers.told
 
 
-def judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int, int], sure: float) -> Score:
-    """Score the answers of one board from one time to another."""
+def judge_board(
+    fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int, int], sure: float, scaling: F32 | None = None
+) -> Score:
+    """Score the answers of one board from one time to another. A fleet with a numeric target needs its `scaling`."""
     own, front = fleet.own, fleet.own.front
+    if own.target:
+        assert scaling is not None
+        return _judge_estimates(trace, answers, span_ms, float(scaling[0, TARGET]))
     window_ms, step_ms = (max(1, 1000 * readings // front.rate_hz) for readings in (front.span, front.step))
     background = own.classes.index(own.background) if own.background else None
     by_reports = follows_reports(fleet)
@@ -264,6 +272,14 @@ def judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int
     return score
 
 
+def _judge_estimates(trace: Trace, answers: Answers, span_ms: tuple[int, int], mean: float) -> Score:
+    score = judge(trace, (event for event in answers if event.kind != Line.WINDOW), 0, None, span_ms, 0.0)
+    estimates = Estimates.of_trace(trace, answers.ms, answers.distances, span_ms[0], mean)
+    if len(estimates.answers):
+        score.windows, score.unknown, score.estimates = len(estimates.answers), estimates.unknown, estimates
+    return score
+
+
 def _as_background(event: Event, background: int | None) -> Event:
     """Count "unknown" as the background class, if there is one."""
     if event.kind != Line.WINDOW or event.label != UNKNOWN or background is None:
@@ -313,7 +329,8 @@ def _reasons(
         return
     has_learned = _has_learned(fleet, answers, score) or (is_only_given and fleet.bursts is not None)
     if fleet.bursts and not fleet.has_means and not has_learned:
-        yield "no burst has reached it; one begins 10 s after the last lesson, once two classes have samples"
+        condition = "" if own.target else ", once two classes have samples"
+        yield f"no burst has reached it; one begins 10 s after the last lesson{condition}"
     elif not fleet.has_distance and not has_learned:
         yield f"no round was completed; one begins after {own.round_new} new samples or {own.round_every_s} s"
     elif fleet.learner.trains and own.held_out and score.accuracy < 0:

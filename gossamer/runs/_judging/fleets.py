@@ -10,7 +10,7 @@ from typing import Final
 from gossamer._util.obstacle import OF_FLEETS, Obstacle
 from gossamer._util.text import counted
 from gossamer.experiment import Fleet
-from gossamer.fleet import NOBODY, Strain, describe_driver, has_events, rate_bound, unit_of
+from gossamer.fleet import NOBODY, Strain, all_estimates, describe_driver, error_text, has_events, rate_bound, unit_of
 from gossamer.fleet.score import Score
 from gossamer.runs._judging.boards import board_checks
 from gossamer.runs._judging.thresholds import Thresholds, flag
@@ -54,11 +54,13 @@ class _Ratio:
 
 
 def fleet_figures(fleet: Fleet, scores: Sequence[Score]) -> dict[str, float | None]:
-    """Return `accuracy`, `found` and `false_alarms_per_hour` of all boards together; None if nothing was measured."""
+    """Return the figures of all boards together, by their names in `--json`; None if one was not measured."""
+    estimates = all_estimates(scores)
     return {
         "accuracy": _accuracy(fleet, scores).value,
         "found": _found(fleet, scores).value,
         "false_alarms_per_hour": _false_alarms(fleet, scores).value,
+        "rmse": None if estimates is None else estimates.rmse,
     }
 
 
@@ -71,13 +73,16 @@ def judge_fleet(
 ) -> Verdict:
     """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have."""
     ratios = {"min_accuracy": _accuracy, "min_found": _found, "max_false_alarms": _false_alarms}
+    kind = "a fleet that answers with a number" if fleet.own.target else "a fleet"
     of_strain = ("max_channel_load", "max_gaps") if strain else ()
     of_boards = () if obstacles is None else ("check_boards", "accept")
-    thresholds.check_among([*ratios, *of_strain, *of_boards], "a fleet")
+    thresholds.check_among([*(["target"] if fleet.own.target else ratios), *of_strain, *of_boards], kind)
     thresholds.check_accepted(OF_FLEETS)
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
     for name in filter(ratios.__contains__, thresholds.given()):
         checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
+    if thresholds.target is not None:
+        checks.append(_check_error(scores, thresholds.target))
     if strain is not None:
         checks += _check_strain(strain, thresholds)
     if thresholds.check_boards and obstacles is not None:
@@ -85,6 +90,18 @@ def judge_fleet(
     if not fleet.own.features:
         checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))
+
+
+def _check_error(scores: Sequence[Score], limit: float) -> Check:
+    """Judge the worst board, because those that are taught could hide one that is not."""
+    option = flag("target")
+    errors = {number: score.rmse for number, score in enumerate(scores) if score.rmse is not None}
+    if not errors:
+        reason = "; ".join(dict.fromkeys(note for score in scores for note in score.notes)) or "no row was tested"
+        return Check(option, False, f"{option} {limit:g} had nothing to measure: {reason}", None, limit)
+    worst = max(errors, key=errors.__getitem__)
+    finding = f"the RMSE of the worst board, {worst}, is {error_text(errors[worst])}"
+    return _check_at_most(finding, errors[worst], option, limit)
 
 
 def _check_strain(strain: Strain, thresholds: Thresholds) -> Iterator[Check]:
@@ -169,6 +186,8 @@ def _accuracy(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
     """Count events where there are some: most windows are then background, and a deaf board gets those right."""
     if fleet.learner.learns_normal:
         return _Ratio("accuracy", (), "windows", "a fleet that learns what is normal has no accuracy; use --min-found")
+    if fleet.own.target:
+        return _Ratio("accuracy", (), "rows")
     if not has_events(fleet):
         return _Ratio("accuracy", [(score.right, score.windows) for score in scores], unit_of(fleet))
     return _Ratio("accuracy", [(score.found, score.events) for score in scores], "events")

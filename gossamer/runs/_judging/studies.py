@@ -16,12 +16,13 @@ from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import FAILED_EXIT, Check, Verdict
 
 _FLEET_THRESHOLDS = {"min_accuracy": "accuracy", "min_found": "found", "max_false_alarms": "false_alarms_per_hour"}
+_FLEET_ERROR = {"target": "rmse"}
 
 
 def check_study(study: Study | FleetStudy, thresholds: Thresholds, cases: Collection[str]) -> None:
     """Refuse thresholds and names of cases that do not suit a study. Raises GossamerError."""
     if isinstance(study, FleetStudy):
-        thresholds.check_among(_FLEET_THRESHOLDS, "a study of a fleet")
+        thresholds.check_among(_FLEET_ERROR if study.rank_by == "rmse" else _FLEET_THRESHOLDS, "a study of a fleet")
     else:
         thresholds.check_among(FIGURE_THRESHOLDS, "a study")
         thresholds.check_metric(study.trials[0].experiment.network.objective.metric)
@@ -63,7 +64,7 @@ def _fleet_checks(ending: FleetEnding, thresholds: Thresholds, cases: Collection
             continue
         label = in_line(f"{case}, {where}" if where else case)
         for name in thresholds.given():
-            figure, limit = _FLEET_THRESHOLDS[name], getattr(thresholds, name)
+            figure, limit = (_FLEET_THRESHOLDS | _FLEET_ERROR)[name], getattr(thresholds, name)
             value = ending.mean(where, case, figure).mean
             if math.isnan(value):
                 yield Check(f"{label}: {flag(name)}", False, f"{label}: {figure} was not measured", None, limit)

@@ -117,9 +117,14 @@ def why_no_channel(column: Series) -> str | None:
     return "looks like an interval or a disordered clock" if column.is_other_time() else None
 
 
-def why_no_features(columns: Sequence[Series], y: NDArray[np.uint8]) -> dict[str, str]:
-    """Say why columns of a table are no features. They often tell the class within a file, but never on a board."""
+def why_no_features(columns: Sequence[Series], y: NDArray[np.uint8] | None) -> dict[str, str]:
+    """Say why columns of a table are no features. They often tell the class within a file, but never on a board.
+
+    `y` is None for a numeric target, which a good sensor may well be a copy of.
+    """
     reasons = {column.name: why for column in columns if (why := _why_no_feature(column, column is columns[0], y))}
+    if y is None:
+        return reasons
     # Columns that are 1 in one class and 0 in all others may spell out the class together.
     peaks = {column: y[column.values.argmax()] for column in columns}
     marks = {column.name: label for column, label in peaks.items() if np.array_equal(column.values, y == label)}
@@ -127,7 +132,7 @@ def why_no_features(columns: Sequence[Series], y: NDArray[np.uint8]) -> dict[str
     return reasons | dict.fromkeys(marks if is_complete else (), COPY)
 
 
-def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8]) -> str | None:
+def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8] | None) -> str | None:
     is_whole = bool((column.values == np.floor(column.values)).all())
     if is_whole and (kind := kind_of_id(column.name, is_recording=False)):
         return kind
@@ -137,6 +142,8 @@ def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8]) -> str
         return "looks like the clock of shuffled rows"
     if is_whole and column.is_row_number(is_first):
         return ID
+    if y is None:
+        return None
     levels = class_levels(column.values, y)
     if levels == len(np.unique(y)):
         return COPY

@@ -299,10 +299,11 @@ static inline bool gs_bursts_has_withdrawals(const gs_burst_state_t *bursts)
     return bursts->stored.withdrawals != bursts->tallies.census.withdrawals;
 }
 
-/* Whether the fleet's samples are enough to train on. Random weights need two classes. */
+/* Whether the fleet's samples are enough to train on. A classifier with random weights needs two classes. */
 static inline bool gs_bursts_has_lessons(const gs_fleet_t *fleet)
 {
-    return gs_bursts_of(fleet)->tallies.census.classes >= (fleet->config->init == GS_INIT_GIVEN ? 1u : 2u);
+    return gs_bursts_of(fleet)->tallies.census.classes >=
+           (fleet->config->init == GS_INIT_GIVEN || fleet->fleet.has_quantity ? 1u : 2u);
 }
 
 /* The bytes of a message that fit one encrypted frame. */

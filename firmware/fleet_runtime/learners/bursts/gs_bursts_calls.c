@@ -31,7 +31,7 @@ uint32_t gs_calls_checksum(const gs_fleet_t *fleet, gs_inputs_t inputs)
 static bool calls_can_teach(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    return bursts->samples > 0 && (bursts->tallies.census.classes > 1 || fleet->config->init == GS_INIT_GIVEN);
+    return bursts->samples > 0 && (gs_bursts_has_lessons(fleet) || fleet->config->init == GS_INIT_GIVEN);
 }
 
 /* Whether the weights lack something that this board could add. */

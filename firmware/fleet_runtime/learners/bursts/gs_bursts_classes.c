@@ -6,6 +6,7 @@
 #define CLASSES_SHRINKS_AFTER 16u                       /* bursts with as many samples as now */
 #define CLASSES_RELEARNED_MAX 256u                      /* samples, which the shortest burst can learn again */
 #define CLASSES_PATIENCE_MS (3u * GS_BURST_PATIENCE_MS) /* By then, a teacher that is there has called a burst. */
+#define CLASSES_TRACE_RATIO 100u                        /* One withdrawn sample in so many leaves little trace. */
 #define CLASSES_WHOLE 1024u                             /* the unit of shares */
 #define CLASSES_LACK_MIN (CLASSES_WHOLE / 8)            /* Chance alone makes boards differ by less. */
 #define CLASSES_BALANCED_SHARE 0.75f                    /* of a batch, for a board that lacks everything */
@@ -164,13 +165,25 @@ static void classes_plan_sparing(const gs_fleet_t *fleet, gs_plan_t *plan)
         has_new_class || total->away == 0 ? 1.0f : (float)total->present / (float)(total->present + total->away);
 }
 
+/* Outlines have labels, so a classifier's do without the former weights as soon as a single sample was withdrawn. Numeric
+   targets from outlines are coarse, and would cost more than the trace of a few samples. */
+static bool classes_trusts_former(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint32_t withdrawn = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        withdrawn += bursts->tallies.notes[label].withdrawn;
+    }
+    const bool are_few = fleet->fleet.has_quantity && withdrawn * CLASSES_TRACE_RATIO <= bursts->total.outlined;
+    return classes_has_result(fleet) && (are_few || !gs_bursts_has_withdrawals(bursts));
+}
+
 /* Count the absent samples, and choose the weights that judge their stand-ins. */
 static gs_absent_t classes_count_absent(const gs_fleet_t *fleet, gs_plan_t *plan)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool recalls_given = classes_recalls_given(fleet);
-    /* Outlines have labels, so they do without the former weights as soon as a single sample was withdrawn. */
-    const bool can_distil = classes_has_result(fleet) && !gs_bursts_has_withdrawals(bursts);
+    const bool can_distil = classes_trusts_former(fleet);
     gs_absent_t absent = {.outlined = gs_sources_outlined_of_boards(&bursts->total)};
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         const gs_sources_t *source = &bursts->sources[label];
@@ -310,6 +323,7 @@ static void classes_name_endangered(const gs_fleet_t *fleet)
     const uint32_t news = gs_min_u32(bursts->tallies.changed, total->present);
     const bool changes_much = gs_classes_rehearses_beside_new(fleet) ||
                               GS_BURST_NEWS_FACTOR * news >= total->present + total->outlined + total->in_weights;
+    bool has_news = false;
     for (uint32_t label = 0; classes_has_weights(fleet) && label < fleet->config->model.classes; ++label) {
         const gs_sources_t *source = &bursts->sources[label];
         const bool is_untrained =
@@ -318,7 +332,9 @@ static void classes_name_endangered(const gs_fleet_t *fleet)
         gs_class_notes_t *notes = &bursts->tallies.notes[label];
         const bool is_news = is_endangered && !notes->is_named;
         notes->is_named = is_endangered || (notes->is_named && source->is_fragile);
-        if (is_news && is_untrained) {
+        if (fleet->fleet.has_quantity) {
+            has_news |= is_news;
+        } else if (is_news && is_untrained) {
             gs_owner_log(fleet,
                          "the @ class may be lost, because lessons of it were withdrawn while its other teachers were "
                          "away; switch them on, or teach it again",
@@ -329,6 +345,9 @@ static void classes_name_endangered(const gs_fleet_t *fleet)
                          "them; switch its teachers on, or teach it again",
                          label + 1, 0);
         }
+    }
+    if (has_news) {
+        gs_fleet_log(fleet, "what absent boards were taught may be lost; switch them on, or teach it again");
     }
 }
 
@@ -372,8 +391,12 @@ void gs_classes_adopt(gs_fleet_t *fleet)
 static void classes_name_missing(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    static const char lacks_lessons[] = "the weights lack some lessons; switch all teachers on, or teach them again";
     const uint32_t count = gs_maturity_classes(bursts->stored.result.maturity);
-    if (!bursts->known.is_exact && count > 0 && count < bursts->tallies.census.classes) {
+    const bool lacks_some = !bursts->known.is_exact && count > 0 && count < bursts->tallies.census.classes;
+    if (lacks_some && fleet->fleet.has_quantity) {
+        gs_fleet_log(fleet, lacks_lessons);
+    } else if (lacks_some) {
         gs_owner_log(fleet,
                      "the weights know only # of the # classes that were taught; switch all teachers on, or teach the "
                      "missing classes again",
@@ -381,6 +404,10 @@ static void classes_name_missing(const gs_fleet_t *fleet)
     }
     for (uint32_t label = 0; bursts->known.is_exact && label < fleet->config->model.classes; ++label) {
         if (classes_has_samples(fleet, label) && !gs_set_has(bursts->known.classes, label)) {
+            if (fleet->fleet.has_quantity) {
+                gs_fleet_log(fleet, lacks_lessons);
+                return;
+            }
             gs_owner_log(fleet,
                          "the @ class was taught, but the weights lack it; switch its teacher on, or teach it again",
                          label + 1, 0);

@@ -211,7 +211,7 @@ static bool corrections_is_mistaken(gs_fleet_t *fleet, const gs_sample_t *sample
 bool gs_corrections_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish, const uint8_t *features)
 {
     gs_corrections_t *corrections = corrections_of(fleet);
-    if (wish->quiet || wish->is_answer || fleet->config->bursts.has_means) {
+    if (wish->quiet || wish->is_answer || fleet->config->bursts.has_means || fleet->fleet.has_quantity) {
         return false;
     }
     const bool is_in_table = corrections_is_in_table(fleet, wish);

@@ -1,14 +1,16 @@
 #include "gs_coach.h"
 
+#include "../../sensing/gs_quantity.h"
 #include "gs_math.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
 
-#define COACH_PRIOR 50.0f  /* made-up samples, as in gs_discriminant.c */
-#define COACH_STEP 0x1p-5f /* of a feature's byte, in spreads */
-#define COACH_ZERO 128     /* the byte of a feature at its mean */
-#define COACH_SHRINK 0.8f  /* as a weight decay of about 0.01 would in a burst */
-#define COACH_MARGIN 32.0f /* by which a class without samples loses */
+#define COACH_PRIOR 50.0f       /* made-up samples, as in gs_discriminant.c */
+#define COACH_STEP 0x1p-5f      /* of a feature's byte, in spreads */
+#define COACH_ZERO 128          /* the byte of a feature at its mean */
+#define COACH_SHRINK 0.8f       /* as a weight decay of about 0.01 would in a burst */
+#define COACH_MARGIN 32.0f      /* by which a class without samples loses */
+#define COACH_GRADIENT_MAX 4.0f /* the length of a squared error's gradient, in the target's spreads */
 
 size_t gs_coach_noted_bytes(const gs_config_t *config)
 {
@@ -166,6 +168,57 @@ void gs_coach_classifier(const gs_coach_t *coach, const float *rows, float *laye
     coach_rule_out_absent(coach, present, layer);
 }
 
+/* --- numeric targets -------------------------------------------------------------------------------------------- */
+
+/* Only output 0 answers. With weights and targets of 0, the others have no error, and so do not move the hidden layers. */
+static void coach_silence_outputs(gs_node_t *node)
+{
+    const gs_layer_t *last = &node->config.model.layer[node->config.model.layers - 1];
+    if (gs_layer_learns(last)) {
+        const uint32_t inputs = gs_layer_inputs(last);
+        memset(node->w + last->at + inputs, 0, sizeof(float) * (last->weights - inputs));
+        memset(node->w + last->at + last->weights + 1, 0, sizeof(float) * (last->outputs - 1));
+    }
+}
+
+/* Unlike a cross-entropy's, this gradient grows with the error, so one wild lesson or a wide row could make training
+   diverge. It is therefore shortened where necessary. */
+static void coach_scale_gradient(gs_node_t *node, float factor)
+{
+    const uint32_t count = gs_model_trained(&node->config.model);
+    float squares = 0.0f;
+    for (uint32_t i = 0; i < count; ++i) {
+        squares = squares + node->gradient[i] * node->gradient[i];
+    }
+    const float length = gs_sqrtf(squares);
+    factor = length * factor > COACH_GRADIENT_MAX ? COACH_GRADIENT_MAX / length : factor;
+    for (uint32_t i = 0; i < count; ++i) {
+        node->gradient[i] = node->gradient[i] * factor;
+    }
+}
+
+/* The node takes the task `regression` for one step. That averages over all outputs, which the factor undoes. */
+static float coach_quantity_gradient(const gs_plan_t *plan, const float *w, const gs_batch_t *drawn, float *gradient)
+{
+    static const float unscaled[1 + 2 * GS_QUANTITY_RANGES] = {0, 0, 0, 0, 0, 1, 1, 1, 1};
+    const gs_coach_t *coach = (const gs_coach_t *)(const void *)plan;
+    gs_model_t *model = &coach->node->config.model;
+    gs_samples_t samples = coach->node->samples;
+    (void)w;
+    (void)gradient;
+    gs_rehearsal_fill_quantities(&coach->rehearsal, coach->node, drawn);
+    samples.features = coach->rehearsal.features;
+    samples.labels = (const uint8_t *)coach->rehearsal.targets;
+    model->task = GS_TASK_REGRESSION;
+    model->target_bytes = sizeof(float) * GS_QUANTITY_RANGES;
+    model->constants = unscaled;
+    const float loss = gs_node_task_gradient(coach->node, &(gs_batch_t){.samples = &samples, .count = drawn->count});
+    model->task = GS_TASK_CLASSIFICATION;
+    model->target_bytes = 1;
+    coach_scale_gradient(coach->node, GS_QUANTITY_RANGES);
+    return loss * GS_QUANTITY_RANGES;
+}
+
 /* --- rounds ----------------------------------------------------------------------------------------------------- */
 
 /* The biases stay 0 in the node. Their size would spoil the scale of a quantized message. */
@@ -259,6 +312,10 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
     }
     if (gs_plan_has(plan, GS_PLAN_FROM_GIVEN)) {
         gs_memory_first_weights(node);
+    }
+    if (coach->rehearsal.absent && gs_has_quantity(&node->config)) {
+        node->objective = coach_quantity_gradient;
+        coach_silence_outputs(node);
     }
     if (gs_plan_has(plan, GS_PLAN_SHRINKS)) {
         for (uint32_t i = 0; i < node->config.model.parameters; ++i) {

@@ -1,9 +1,12 @@
 #include "gs_outline.h"
 
+#include "../../sensing/gs_quantity.h"
+
 typedef struct {
     const gs_keep_t *keep;
     uint32_t label;
     uint32_t width;
+    uint32_t values; /* The bytes of a numeric target follow so many features. */
     uint8_t *rows;
     int32_t *rest; /* [width]: what the rows leave of one sample */
     int32_t *sums; /* [width] */
@@ -37,7 +40,9 @@ static void outline_find_rest(const outline_work_t *work, uint32_t place, uint32
     const uint32_t width = work->width;
     const uint8_t *sample = work->keep->features + (size_t)place * width;
     for (uint32_t i = 0; i < width; ++i) {
-        work->rest[i] = sample[i] - (end > GS_OUTLINE_MEAN ? work->rows[i] : 0);
+        const uint8_t value =
+            i < work->values ? sample[i] : gs_quantity_outlined(sample + work->values, i - work->values);
+        work->rest[i] = value - (end > GS_OUTLINE_MEAN ? work->rows[i] : 0);
     }
     for (uint32_t row = GS_OUTLINE_AXIS; row < end; ++row) {
         const int32_t side = outline_side(work, row);
@@ -92,8 +97,13 @@ static void outline_average(const outline_work_t *work, uint32_t row)
 uint32_t gs_outline_make(const gs_keep_t *keep, uint32_t label, int32_t *scratch, uint8_t *rows)
 {
     const uint32_t width = keep->config->row_bytes;
-    outline_work_t work = {
-        .keep = keep, .label = label, .width = width, .rows = rows, .rest = scratch, .sums = scratch + width};
+    outline_work_t work = {.keep = keep,
+                           .label = label,
+                           .width = width,
+                           .values = width - (gs_has_quantity(keep->config) ? GS_QUANTITY_BYTES : 0u),
+                           .rows = rows,
+                           .rest = scratch,
+                           .sums = scratch + width};
     for (uint32_t place = 0; place < keep->count; ++place) {
         work.count += gs_keep_trains(keep, place, label);
     }

@@ -1,5 +1,6 @@
 #include "gs_rehearsal.h"
 
+#include "../../sensing/gs_quantity.h"
 #include "gs_loss.h"
 #include "gs_node_internal.h"
 #include "gs_wire.h"
@@ -494,14 +495,26 @@ static uint32_t rehearsal_count_stand_ins(rehearsal_draws_t *draws, float attend
     return batch > 1 ? gs_min_u32(count, batch - 1) : gs_min_u32(count, rehearsal_draw(draws, 2));
 }
 
+static rehearsal_draws_t rehearsal_begin_step(const gs_node_t *node, const gs_batch_t *batch)
+{
+    const uint32_t draws_per_sample = 2 + REHEARSAL_CANDIDATES * (1 + (node->config.row_bytes + 3) / 4);
+    rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
+    gs_rng_init(&draws.rng, node->config.seed, GS_STREAM_REHEARSAL, node->round, node->id);
+    return draws;
+}
+
+/* Whether a stand-in is for what only the other members have. */
+static bool rehearsal_balances(const gs_plan_t *plan, const rehearsal_choice_t *choice, bool is_absent)
+{
+    return !gs_plan_has(plan, GS_PLAN_REHEARSES) || choice->is_lacked || !is_absent;
+}
+
 float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch)
 {
     gs_config_t *config = &node->config;
     const gs_plan_t *plan = config->model.plan;
     const uint32_t classes = config->model.classes;
-    const uint32_t draws_per_sample = 2 + REHEARSAL_CANDIDATES * (1 + (config->row_bytes + 3) / 4);
-    rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
-    gs_rng_init(&draws.rng, config->seed, GS_STREAM_REHEARSAL, node->round, node->id);
+    rehearsal_draws_t draws = rehearsal_begin_step(node, batch);
     const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
     const uint32_t absent = rehearsal_outlined_samples(rehearsal, config) + rehearsal->absent->others;
     const bool trusts_given = gs_plan_has(plan, GS_PLAN_TRUSTS_GIVEN);
@@ -521,7 +534,7 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
         rehearsal_choice_t choice = {0};
         const uint32_t number = rehearsal_draw(&draws, absent + plan->lacking);
         const bool is_outlined = rehearsal_choose_outline(rehearsal, node, number, &choice);
-        if (!gs_plan_has(plan, GS_PLAN_REHEARSES) || choice.is_lacked || number >= absent) {
+        if (rehearsal_balances(plan, &choice, number < absent)) {
             rehearsal_replace_to_balance(rehearsal, node, &draws, choice.rows, place);
         } else if (choice.is_given && trusts_given) {
             rehearsal_replace_by_given(rehearsal, node, &draws, &choice, place);
@@ -541,4 +554,46 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     const float loss = gs_node_task_gradient(node, &mixed);
     config->model.plan = plan;
     return loss;
+}
+
+/* --- a step with numeric targets -------------------------------------------------------------------------------- */
+
+/* Replace a row by a stand-in. Returns the weights whose answer is its target, or NULL if its outline gives the target. */
+static const float *rehearsal_replace_quantity(const gs_rehearsal_t *rehearsal, gs_node_t *node,
+                                               rehearsal_draws_t *draws, uint8_t *row)
+{
+    const gs_config_t *config = &node->config;
+    const uint32_t absent = rehearsal_outlined_samples(rehearsal, config) + rehearsal->absent->others;
+    const uint32_t number = rehearsal_draw(draws, absent + config->model.plan->lacking);
+    rehearsal_choice_t choice = {0};
+    if (!rehearsal_choose_outline(rehearsal, node, number, &choice)) {
+        rehearsal_draw_row(draws, row, false, config->row_bytes, row);
+        choice.distilled = rehearsal_distillation_weights(rehearsal, node);
+    } else if (choice.is_given) {
+        (void)rehearsal_draw_given(config, draws, choice.rows, row);
+    } else {
+        rehearsal_draw_outlined_row(draws, choice.rows, config->row_bytes, row);
+    }
+    return rehearsal_balances(config->model.plan, &choice, number < absent) ? node->start : choice.distilled;
+}
+
+void gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch)
+{
+    const gs_plan_t *plan = node->config.model.plan;
+    const uint32_t width = node->config.row_bytes;
+    rehearsal_draws_t draws = rehearsal_begin_step(node, batch);
+    const uint32_t stand_ins = !gs_rehearsal_is_planned(plan) ? 0
+                               : node->samples.labels == &rehearsal->borrowed_label
+                                   ? batch->count /* A borrowed sample has no exact target. */
+                                   : rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
+    memset(rehearsal->targets, 0, rehearsal_target_bytes(&node->config));
+    for (uint32_t place = 0; place < batch->count; ++place) {
+        uint8_t *row = rehearsal->features + (size_t)place * width;
+        uint8_t *stored = row + width - GS_QUANTITY_BYTES;
+        memcpy(row, node->samples.features + (size_t)gs_batch_row(batch, place) * width, width);
+        const float *distilled = place < stand_ins ? rehearsal_replace_quantity(rehearsal, node, &draws, row) : NULL;
+        const float target = place < stand_ins ? gs_quantity_of_outline(stored) : gs_quantity_load(stored);
+        memset(stored, REHEARSAL_ZERO, GS_QUANTITY_BYTES);
+        rehearsal->targets[place * GS_QUANTITY_RANGES] = distilled ? rehearsal_logits(node, distilled, row)[0] : target;
+    }
 }

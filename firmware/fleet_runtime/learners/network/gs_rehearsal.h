@@ -77,4 +77,8 @@ void gs_rehearsal_borrow_sample(gs_rehearsal_t *rehearsal, gs_node_t *node);
    Returns the loss. */
 float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch);
 
+/* In a fleet with a numeric target: fill the room for one batch likewise, with rows whose targets are hidden. Each row has
+   one target for each output, of which all but the first are 0. */
+void gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch);
+
 #endif

@@ -87,7 +87,11 @@ uint8_t position_of(const GossamerLabel &label)
 GossamerAnswer answer_of(const gossamer_guess_t &guess)
 {
     GossamerAnswer answer;
-    if (guess.label < fleet.classes_count && guess.probability > 0) {
+    if (fleet.target && guess.label != GOSSAMER_UNKNOWN) {
+        answer.known = true;
+        answer.name = fleet.target;
+        answer.value = guess.value;
+    } else if (guess.label < fleet.classes_count && guess.probability > 0) {
         answer.known = true;
         answer.name = fleet.classes[guess.label];
         answer.label = number_of(guess.label);
@@ -140,6 +144,22 @@ bool is_row(const float *row, size_t count)
         return false;
     }
     return true;
+}
+
+bool takes_classes()
+{
+    if (fleet.target) {
+        COMPLAIN("this fleet learns the number %.40s, not classes; use teachValue()", fleet.target);
+    }
+    return !fleet.target;
+}
+
+bool takes_values()
+{
+    if (!fleet.target) {
+        COMPLAIN("this fleet learns classes, not a number; use teach(), or make the project with --as number");
+    }
+    return fleet.target;
 }
 
 // The firmware itself logs why it refuses a value or a lesson.
@@ -350,8 +370,13 @@ bool GossamerClass::beginWithFloats(bool (*read)(float *reading))
 
 bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
 {
-    const uint8_t at = takes_lessons() && is_row(row, count) ? position_of(label) : GOSSAMER_UNKNOWN;
+    const uint8_t at = takes_lessons() && is_row(row, count) && takes_classes() ? position_of(label) : GOSSAMER_UNKNOWN;
     return at != GOSSAMER_UNKNOWN && is_stored(gossamer_add_row(row, count, at));
+}
+
+bool GossamerClass::teachValue(const float *row, size_t count, float value)
+{
+    return takes_lessons() && is_row(row, count) && takes_values() && is_stored(gossamer_add_value(row, count, value));
 }
 
 GossamerAnswer GossamerClass::predict(const float *row, size_t count)
@@ -368,6 +393,21 @@ bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &na
         return gossamer_rows::take_from_monitor(row, count, name);
     }
     return stream.available() > 0 && gossamer_rows::parse(stream.readStringUntil('\n').c_str(), row, count, name);
+}
+
+bool GossamerClass::readRow(Stream &stream, float *row, size_t count, float &value)
+{
+    String text;
+    if (!readRow(stream, row, count, text)) {
+        return false;
+    }
+    char *end;
+    value = text.length() > 0 ? strtof(text.c_str(), &end) : NAN;
+    if (text.length() > 0 && (*end || !isfinite(value))) {
+        gs_sketch_say("this line is skipped, because \"%.40s\" is no finite number", text.c_str());
+        return false;
+    }
+    return true;
 }
 
 bool GossamerClass::feed(const int16_t *readings, size_t count)

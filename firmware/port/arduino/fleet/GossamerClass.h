@@ -5,6 +5,7 @@
 #include "gs_sketch_version.h"
 
 #include <Arduino.h>
+#include <math.h>
 
 #include "gossamer.h"
 
@@ -27,9 +28,10 @@ struct GossamerLabel {
 
 struct GossamerAnswer {
     bool known = false;           // This is false until the board has learned something, and if no class fits.
-    const char *name = "unknown"; // The name of the class.
+    const char *name = "unknown"; // The name of the class, or of the target.
     int label = -1;               // Its number, as in GossamerLabel.
     float confidence = 0;         // Its probability, from 0 to 1.
+    float value = NAN;            // The answer of a fleet that learns a number, in the target's units.
 };
 
 // How sync() has ended. It counts as true if that is GOSSAMER_SYNC_DONE.
@@ -76,7 +78,14 @@ class GossamerClass
         return teach(row, N, label);
     }
 
-    // Return the class of a row of features.
+    // Do the same with a number, in a fleet that has a `target` in place of classes.
+    bool teachValue(const float *row, size_t count, float value);
+    template <size_t N> bool teachValue(const float (&row)[N], float value)
+    {
+        return teachValue(row, N, value);
+    }
+
+    // Return the class or the value of a row of features.
     GossamerAnswer predict(const float *row, size_t count);
     template <size_t N> GossamerAnswer predict(const float (&row)[N])
     {
@@ -89,6 +98,13 @@ class GossamerClass
     template <size_t N> bool readRow(Stream &stream, float (&row)[N], String &name)
     {
         return readRow(stream, row, N, name);
+    }
+
+    // Do the same for a fleet that learns a number. `value` gets the number that may follow the row, and is otherwise NAN.
+    bool readRow(Stream &stream, float *row, size_t count, float &value);
+    template <size_t N> bool readRow(Stream &stream, float (&row)[N], float &value)
+    {
+        return readRow(stream, row, N, value);
     }
 
     // Supply `count` readings of a signal, oldest first, in place of a function `read`.

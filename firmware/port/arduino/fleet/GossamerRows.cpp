@@ -260,9 +260,8 @@ bool gossamer_rows::parse(const char *line, float *row, size_t count, String &na
     const bool is_quoted = strlen(rest) > 1 && rest[0] == '"' && rest[strlen(rest) - 1] == '"';
     if (found < count || (strchr(rest, ',') && !is_quoted)) {
         if (text.length() > 0) {
-            gs_sketch_say(
-                "this line is skipped; send %u numbers with commas between them, and then a class to teach it",
-                static_cast<unsigned>(count));
+            gs_sketch_say("this line is skipped; send %u numbers with commas between them, and then %s to teach it",
+                          static_cast<unsigned>(count), gs_sketch_fleet.target ? "its target" : "a class");
         }
         return false;
     }

@@ -18,6 +18,7 @@ typedef struct {
     const char *name;
     const char *const *classes;
     uint8_t classes_count;
+    const char *target; /* The name of the number that the fleet learns in place of classes, or NULL. */
     uint32_t features;  /* The length of a row, or 0 if the fleet reads a signal. */
     bool has_events;    /* Its labels name events, not states. */
     bool needs_numbers; /* The fleet file names boards by their numbers. */

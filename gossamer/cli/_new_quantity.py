@@ -1,0 +1,97 @@
+"""The part of `gossamer new --from arduino` that learns a number from tables, and says how well boards do."""
+
+from __future__ import annotations
+
+import textwrap
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from gossamer._new.quantity_files import reword_readme, write_error_checks, write_linear_layer, write_ranges
+from gossamer._new.tables import BoardTables, listed, write_reach, write_weights
+from gossamer._new.with_samples import write_samples
+from gossamer._util.text import counted
+from gossamer.errors import GossamerError, RunError
+from gossamer.experiment import WEIGHTS_FILE, load_fleet
+from gossamer.fleet import (
+    TARGET,
+    error_lines,
+    error_warnings,
+    full_rows,
+    reference_errors,
+    row_scaling,
+    write_learned_rows,
+)
+from gossamer.spec import F32
+
+_WIDTH: Final = 100
+_NAMES_SHOWN: Final = 48  # One of the features may give the target away.
+
+
+def learn_quantity(fleet_file: Path, tables: BoardTables, is_blank: bool, *, with_samples: bool = False) -> None:
+    """Print how the tables were read and their preview. Boards start from its weights unless `is_blank`."""
+    samples = tables.samples
+    assert samples.targets is not None
+    taught, tests = (full_rows(samples.x[rows], samples.targets[rows]) for rows in (tables.taught, tables.tests))
+    for note in samples.notes:
+        print(f"note: {note}")
+    print(textwrap.fill(tables.origin, _WIDTH))
+    print(f"{counted(len(samples.features), 'feature')}: {listed(samples.features, _NAMES_SHOWN)}")
+    print(f"target: {samples.target}, from {samples.targets.min():g} to {samples.targets.max():g}")
+    print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
+    reword_readme(fleet_file.parent)
+    references = reference_errors(taught, tests)
+    write_error_checks(fleet_file, references["linear"], "a linear model")
+    try:
+        _learn(fleet_file, tables, taught, tests, is_blank, with_samples)
+    except GossamerError as error:  # A sketch needs no C compiler on the PC.
+        print(f"warning: boards start blank, because they could not be simulated: {error}")
+        print(f"RMSE on {counted(len(tests), 'test row')}:", *error_lines({}, references), sep="\n")
+
+
+def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_blank: bool, with_samples: bool) -> None:
+    """Complete the project, and print its errors. Raises GossamerError."""
+    from gossamer._new import quantity_preview as preview  # It imports all that runs boards.
+    from gossamer._new.chips import fit_chips
+
+    def scaling() -> F32:
+        return np.array(row_scaling(load_fleet(fleet_file), lambda note: None))
+
+    if (wide := preview.wider_scaling(scaling(), taught)) is not None:
+        write_ranges(fleet_file, wide[:, :TARGET])
+        print(
+            "note: fleet.ranges widens the scaling, because clipping the farthest values gained nothing in validation"
+        )
+    scaled = scaling()
+    if preview.is_linear(scaled, taught):
+        write_linear_layer(fleet_file, len(tables.samples.features))
+        print("note: boards get a linear model, which is precise in validation; model.layers can add a hidden layer")
+    write_reach(fleet_file, preview.quantity_reach(scaled, np.concatenate([taught, tests])))
+    print("teaching the rows to the boards' firmware; the first time, compiling it can take a minute", flush=True)
+    alone = preview.errors_alone(fleet_file)
+    together, weights = preview.errors_together(fleet_file)
+    if weights is None:
+        raise RunError("its boards finished no burst", str(fleet_file), "`gossamer fleet try` shows why")
+    if not is_blank:
+        fleet = load_fleet(fleet_file)
+        given = preview.starting_weights(fleet, scaled, weights, taught)
+        write_weights(fleet_file, given.dumps())
+        write_learned_rows(fleet, given)
+        if with_samples:
+            write_samples(fleet_file, given, preview.rehearsed_rows(scaled, taught))
+    # The weights were learned with all rows. Blank boards still need room for theirs.
+    chip_notes = fit_chips(fleet_file, max(map(len, tables.boards)) if is_blank else 0)
+    if not is_blank:
+        together = preview.errors_together(fleet_file)[0]  # Taught boards also know far rows.
+    write_error_checks(fleet_file, together.rmse, "the simulation")
+    figures = {
+        "alone: each board learns only its own rows": alone.rmse,
+        "together: the boards share weights, with Gist and AdaStair": together.rmse,
+    }
+    print(f"simulated RMSE on {counted(len(tests), 'test row')}, in the units of {tables.samples.target}:")
+    print(*error_lines(figures, together.references), *error_warnings(together), sep="\n")
+    if not is_blank:
+        print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+    for note in chip_notes:
+        print(note)
