@@ -8,6 +8,7 @@ from gossamer.models.data import DATA_SETS, load
 from gossamer.models.prepare import Dealt, deal, file_problems, prepare
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.models._dataset import Scaling
     from gossamer.models._describing import interface_of, model_inputs
     from gossamer.models._frameworks import keras, keras_layers, pytorch
     from gossamer.models._frameworks.keras import ConversionError, convert
