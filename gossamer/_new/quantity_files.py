@@ -33,6 +33,7 @@ _IN_README: Final = {
     "each row that ends in a class": "each row that ends in its true value",
     "an outline of each class, with its mean and spread": "outlines of the rows, with their mean and spread",
     "an outline of each class": "outlines of the rows",
+    "lessons cost the other classes less": "lessons cost the earlier rows less",
 }
 
 

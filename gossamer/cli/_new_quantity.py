@@ -40,7 +40,6 @@ def learn_quantity(fleet_file: Path, tables: BoardTables, is_blank: bool, *, wit
     print(f"{counted(len(samples.features), 'feature')}: {listed(samples.features, _NAMES_SHOWN)}")
     print(f"target: {samples.target}, from {samples.targets.min():g} to {samples.targets.max():g}")
     print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
-    reword_readme(fleet_file.parent)
     references = reference_errors(taught, tests)
     write_error_checks(fleet_file, references["linear"], "a linear model")
     try:
@@ -48,6 +47,7 @@ def learn_quantity(fleet_file: Path, tables: BoardTables, is_blank: bool, *, wit
     except GossamerError as error:  # A sketch needs no C compiler on the PC.
         print(f"warning: boards start blank, because they could not be simulated: {error}")
         print(f"RMSE on {counted(len(tests), 'test row')}:", *error_lines({}, references), sep="\n")
+    reword_readme(fleet_file.parent)
 
 
 def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_blank: bool, with_samples: bool) -> None:

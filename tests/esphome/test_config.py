@@ -65,6 +65,7 @@ front = { kind = "words", file = "english_3" }
 """
 
 REFUSED = {
+    "learn classes, not numbers": f"{FAST}  target: lux\n",
     "Sensor 'slow' is too slow: it updates every 60000 ms, and another every 20 ms": FAST.replace(
         "[fast]", "[fast, slow]"
     ),

@@ -1,4 +1,4 @@
-/* Rows with a numeric target (SPEC.md 16.17).
+/* Rows with a numeric target (SPEC.md 16.18).
 
    A sample's last two bytes hold its target, and the network reads them as 0. Its label is one of four ranges of the
    target, so that everything that counts, stores and outlines samples by class works unchanged. Output 0 is the answer. */

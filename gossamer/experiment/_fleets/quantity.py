@@ -1,4 +1,4 @@
-"""Read the file of a fleet with `fleet.target` as that of a classifier (SPEC.md 16.17).
+"""Read the file of a fleet with `fleet.target` as that of a classifier (SPEC.md 16.18).
 
 Ranges of the target become its classes, and the target's bytes become two more features. Its network gets as many
 inputs and outputs, which the user's layers do not list. `gossamer.fleet._quantity` converts weights and rows likewise.
@@ -36,6 +36,8 @@ def complete_target(tables: Tables) -> list[Finding]:
         return [(("fleet", "classes"), _NOT_WITH_TARGET, "remove one of the two")]
     if isinstance(fleet["features"], list) and fleet["target"] in fleet["features"]:
         return [(key, "is also one of fleet.features", "remove it from those")]
+    if isinstance(model := tables.get("model"), dict) and model.get("kind", "network") != "network":
+        return [(("model", "kind"), _NOT_WITH_TARGET, "remove it")]
     fleet["classes"] = list(RANGE_NAMES)
     return []
 
@@ -114,9 +116,8 @@ def check_target(config: FleetConfig) -> Iterator[Finding]:
             yield ("fleet", "target_range"), "needs fleet.target", "remove it"
         return
     for key, is_set in {
-        ("model", "kind"): model.kind != "network",
         ("model", "means"): model.means,
-        ("model", "bursts"): model.kind == "network" and not model.bursts,
+        ("model", "bursts"): not model.bursts,
         ("fleet", "held_out"): model.bursts and fleet.held_out > 0,
         ("fleet", "unknown_below"): fleet.unknown_below > 0,
         ("fleet", "home"): fleet.home != "off",

@@ -49,7 +49,7 @@ class Given:
     is_from_tables: bool = False  # `gossamer new` trained them, and left those checksums beside the tables.
     labels: NDArray[np.integer] | None = None  # The outputs that `samples` belong to, unless those are private.
     trained_on: TrainedOn = field(default_factory=TrainedOn)  # A weights file holds only its counts.
-    target: str = ""  # The name of the number that these weights answer with, if they do (SPEC.md 16.17).
+    target: str = ""  # The name of the number that these weights answer with, if they do (SPEC.md 16.18).
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:

@@ -174,6 +174,9 @@ CONFIG_SCHEMA = cv.All(
             cv.GenerateID(_CONF_KEY_ID): cv.declare_id(cg.uint8),
             cv.Required(CONF_KEY): cv.sensitive(_key),
             cv.Optional(CONF_CLASSES): _classes,
+            cv.Optional("target"): cv.invalid(
+                "ESPHome boards learn classes, not numbers; for a numeric target, use `gossamer new --from arduino`"
+            ),
             cv.Optional(CONF_LEARN_NORMAL): cv.All(
                 cv.positive_time_period_seconds, cv.Range(cv.TimePeriod(seconds=1), cv.TimePeriod(days=45))
             ),
