@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import textwrap
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 import numpy as np
 
 from gossamer._new.quantity_files import reword_readme, write_error_checks, write_linear_layer, write_ranges
-from gossamer._new.tables import BoardTables, listed, write_reach, write_weights
+from gossamer._new.tables import BoardTables, listed, stray_warnings, write_reach, write_weights
 from gossamer._new.with_samples import write_samples
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError, RunError
@@ -26,6 +27,7 @@ from gossamer.fleet import (
 from gossamer.spec import F32
 
 _WIDTH: Final = 100
+_UNTAUGHT_SHARE: Final = 0.25
 _NAMES_SHOWN: Final = 48  # One of the features may give the target away.
 
 
@@ -47,7 +49,17 @@ def learn_quantity(fleet_file: Path, tables: BoardTables, is_blank: bool, *, wit
     except GossamerError as error:  # A sketch needs no C compiler on the PC.
         print(f"warning: boards start blank, because they could not be simulated: {error}")
         print(f"RMSE on {counted(len(tests), 'test row')}:", *error_lines({}, references), sep="\n")
+    for warning in *stray_warnings(samples), *_range_warnings(taught[:, TARGET], tests[:, TARGET]):
+        print(warning)
     reword_readme(fleet_file.parent)
+
+
+def _range_warnings(taught: F32, tested: F32) -> Iterator[str]:
+    if (share := np.mean((tested < taught.min()) | (tested > taught.max()))) > _UNTAUGHT_SHARE:
+        yield (
+            f"warning: {share:.0%} of the test rows lie beyond the taught {taught.min():g} to {taught.max():g}, where "
+            "boards extrapolate; to teach all rows, test on a file test.csv of your own"
+        )
 
 
 def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_blank: bool, with_samples: bool) -> None:

@@ -85,7 +85,9 @@ def read_bursts(folder: Path) -> list[Burst] | None:
 def bursts_section(bursts: Sequence[Burst], boards: int) -> str:
     """Return a table of the bursts, and the details of the latest ones. The last one with a result is unfolded."""
     if not bursts:
-        return "<h2>Bursts</h2><p>No burst has begun. One follows new lessons, once two classes have samples.</p>"
+        return (
+            "<h2>Bursts</h2><p>No burst has begun. One follows new lessons; a blank classifier needs two classes.</p>"
+        )
     head = ["burst", "began at", "boards that trained", "boards reached", "within", "learning rate", "sent by all"]
     notes = [f"the last {_BURSTS_DRAWN} are drawn below"] if len(bursts) > _BURSTS_DRAWN else []
     table = ScoreTable([head, *(_row(burst, boards, burst is bursts[-1]) for burst in bursts)], _ABOUT, notes)

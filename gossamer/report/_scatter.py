@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from gossamer._util.text import counted
 from gossamer.report._chart import equal_axes, framed_plot
 from gossamer.report._markup import card
 from gossamer.report._numbers import amount
@@ -30,6 +29,6 @@ def scatter_card(scatter: Scatter) -> str:
     points = "".join(f'<circle cx="{across:.1f}" cy="{down:.1f}" r="2"/>' for across, down in places)
     shapes = f'<g class="reference"><line {ends}/></g><g class="c0" opacity=".55">{points}</g>'
     plot = framed_plot("Predicted against true values", x, y, f"true {scatter.target}", amount, shapes, amount)
-    rows = counted(len(scatter.truths), "test row")
-    note = f"What board {scatter.board} answered to {rows}. Right answers lie on the dashed line."
+    note = f"What board {scatter.board} answered to {len(scatter.truths):,} of the test rows. "
+    note += "Right answers lie on the dashed line."
     return card("Predicted against true values", note, plot, "chart")

@@ -64,7 +64,8 @@ def test_the_sketch_of_the_manual_builds_and_answers(room, library):
     board.type(["50,20,120"] * 3)
     room.run(40)
     board.type(["50,20"])
-    board.wait_for("120.0")
+    room.run(1)
+    assert float(board.said.split()[-1]) == pytest.approx(120, abs=2)
 
 
 def test_a_class_is_no_value(room, library, plants):

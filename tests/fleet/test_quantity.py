@@ -7,7 +7,16 @@ import pytest
 
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Estimates, check_lessons, covering, error_warnings, full_rows, read_recordings, row_scaling
+from gossamer.fleet import (
+    Estimates,
+    check_lessons,
+    covering,
+    error_warnings,
+    full_rows,
+    read_recordings,
+    reference_errors,
+    row_scaling,
+)
 from gossamer.fleet._quantity.rows import for_outlines, target_moments
 from gossamer.fleet._quantity.trial import is_clearly_worse
 from gossamer.fleet.image import build_fleet_image, fleet_words
@@ -137,6 +146,15 @@ def test_an_unknown_row_counts_as_the_mean():
 def test_poor_errors_get_a_warning(error, words):
     warnings = list(error_warnings(estimates([error], linear=4, forest=1, mean=10)))
     assert mentions(warnings, words) if words else not warnings
+
+
+@pytest.mark.parametrize("unit", [1, 1e-12])
+def test_the_references_do_not_depend_on_the_units_or_the_order(unit):
+    x = np.linspace(-1, 1, 201)[:, None]
+    rows = full_rows(x * unit, abs(x[:, 0]) * unit)
+    errors = reference_errors(rows[::2], rows[1::2])
+    assert errors == reference_errors(rows[::-2], rows[1::2]) and errors["forest"] < 0.02 * unit
+    assert [errors["linear"] / unit, errors["mean"] / unit] == pytest.approx([12**-0.5] * 2, rel=0.01)
 
 
 def test_lessons_made_it_worse_only_beyond_chance():

@@ -15,7 +15,7 @@ from sklearn.linear_model import LinearRegression
 
 import gossamer
 from gossamer._new.quantity_preview import is_linear, wider_scaling
-from gossamer._new.tables import deal, read_tables
+from gossamer._new.tables import deal, read_tables, stray_warnings
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
@@ -121,6 +121,25 @@ def test_a_log_is_tested_on_its_end_and_a_sensor_may_equal_the_target():
     assert tables.samples.features == ("cheap", "door") and tables.tests.tolist() == list(range(240, 300))
 
 
+def test_a_sweep_is_tested_throughout_unless_it_has_times():
+    x = np.column_stack([np.sort(X[:, 0]), np.arange(300) * 60 + 1_700_000_000])
+    for columns, last in (["adc"], 4), (["adc", "time"], 240):
+        table = write("sweep.csv", [*columns, "y"], x[:, : len(columns)], -np.sort(Y))
+        assert deal(read_tables([table], None)).tests[0] == last
+
+
+def test_stray_values_are_named():
+    assert not list(stray_warnings(read(Y)))
+    typo, code = np.where(np.arange(300) == 9, 51234.5, Y), np.where(np.arange(300) % 10, Y, -200)
+    assert mentions(stray_warnings(read(typo)), "level has 51234.5 in 1 row", "empty their cells")
+    assert mentions(stray_warnings(read(code)), "level has -200 in 30 rows", f"to {Y[np.arange(300) % 10 > 0].max():g}")
+
+
+def test_fractions_that_cannot_be_learned_get_their_own_reason():
+    with pytest.raises(GossamerError, match="varies too little"):
+        read(1e7 + Y / 100)
+
+
 @pytest.mark.parametrize("option", [["--rate", "50"], ["--spare", "x"]])
 def test_signals_are_refused(option, capsys):
     assert main(["new", "p", "--from", "arduino", str(write("t.csv", "abc", X, Y)), "--as", "number", *option])
@@ -196,7 +215,8 @@ def test_wrong_lessons_are_noticed_and_what_boards_learned_is_exported_in_the_sa
         assert main(["codegen", source, "-o", f"c-{source}", "--name", "m"]) == 0
         folder = Path(f"c-{source}")
         (folder / "caller.c").write_text(CALLER)
-        sources = [*folder.glob("*.c"), FIRMWARE / "f32/gs_f32_matrix.c", f"-I{FIRMWARE / 'f32'}"]
+        includes = [f"-I{FIRMWARE / name}" for name in ("f32", "node/base", "core", "q8")]
+        sources = [*folder.glob("*.c"), FIRMWARE / "f32/gs_f32_matrix.c", *includes]
         subprocess.run(
             ["gcc", *sources, "-ffunction-sections", "-Wl,--gc-sections", "-o", folder / "caller"], check=True
         )
@@ -204,6 +224,13 @@ def test_wrong_lessons_are_noticed_and_what_boards_learned_is_exported_in_the_sa
         exported = subprocess.check_output([folder / "caller"], input=rows, text=True).split()
         assert list(map(float, exported)) == pytest.approx(answers, abs=0.01)
     assert load_fleet(project / "fleet.toml", ['model.weights="../fetched"']).rules.network.parameters == 292
+
+
+@pytest.mark.long
+def test_a_lesson_beyond_the_stored_range_is_named(project, capfd):
+    write(project / "data/board_3.csv", ["temp", "pres", "lux"], X[:2], np.array([5000, 1e9]))
+    assert main(["fleet", "try", "p/fleet.toml"])
+    assert mentions(capfd.readouterr().err, "board_3", "lux = 1e+09", "run `gossamer new`")
 
 
 @pytest.mark.long

@@ -2,6 +2,7 @@
 
 from gossamer._new.tables.dealing import BoardTables, deal, example_tables, thinned
 from gossamer._new.tables.finding import EXPORTS, find_files, labels_beside
+from gossamer._new.tables.quantity import stray_warnings
 from gossamer._new.tables.reading import read_tables
 from gossamer._new.tables.samples import listed
 from gossamer._new.tables.writing import (
@@ -28,6 +29,7 @@ __all__ = [
     "labels_beside",
     "listed",
     "read_tables",
+    "stray_warnings",
     "thinned",
     "write_keep",
     "write_min_accuracy",

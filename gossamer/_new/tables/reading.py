@@ -12,7 +12,7 @@ import numpy as np
 
 from gossamer._new.tables.columns import without_unmeasurable
 from gossamer._new.tables.finding import find_tables, labels_beside
-from gossamer._new.tables.quantity import is_quantity, numbered_classes
+from gossamer._new.tables.quantity import is_quantity, is_sweep, numbered_classes
 from gossamer._new.tables.samples import Samples, listed
 from gossamer._new.tables.sources import with_file_sources
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
@@ -27,6 +27,7 @@ from gossamer.models.files import (
     first_cells,
     folded,
     headers,
+    is_moment,
     is_number,
     read_noting,
     roles,
@@ -101,12 +102,16 @@ def read_tables(
         return _read(given, label, columns, has_target=kind == "number")
     try:
         samples = _read(given, label, columns, has_target=False)
-    except ExperimentError:
-        with suppress(GossamerError):
+    except ExperimentError as error:
+        try:
             measured = _read(given, label, columns, has_target=True)
-            if measured.targets is not None and is_quantity(measured.targets):
-                return _guessed(measured)
-        raise
+        except GossamerError:
+            if any(_REMEDIES.for_fractional_labels in (problem.mend or "") for problem in error.problems):
+                raise  # Fractions are no classes, so this is what keeps them from being learned.
+            raise error from None
+        if measured.targets is None or not is_quantity(measured.targets):
+            raise
+        return _guessed(measured)
     if (values := numbered_classes(samples)) is None:
         return samples
     if is_quantity(values):
@@ -151,6 +156,9 @@ def _read(given: Sequence[Path], label: str | None, columns: Sequence[str], *, h
         raise RunError(f"the tables have no column {min(unknown)!r}", "--column")
     samples = _as_samples(data, dataset, files, notes)
     samples = without_unmeasurable(samples, set(map(roles.feature_name, choices)), findings.doubts)
+    has_times = any(headers.is_time_name(name) or is_moment(cells[0]) for name, cells in head.items() if cells)
+    if has_target and not has_times and is_sweep(samples):
+        samples = replace(samples, is_log=False)
     if data.group is None:
         samples = with_file_sources(samples, files, data.groups_of_files)
     return _checked(samples, str(files[0]))

@@ -78,8 +78,9 @@ def new(
         str | None,
         typer.Option(
             metavar="COLUMN",
-            help="The tables' column of classes, by name or number, or the part of each path that names its class:"
-            " `filename`, `foldername`, or a suggested value such as `filename:2`. [default: detected]",
+            help="The tables' column of classes or of a quantity, by name or number, or the part of each path that"
+            " names its class: `filename`, `foldername`, or a suggested value such as `filename:2`."
+            " [default: detected]",
             show_default=False,
         ),
     ] = None,

@@ -94,7 +94,8 @@ def _stand_ins(experiment: Experiment, fleet: Fleet) -> StandIns | None:
     assert given is not None
     if not (outlines := rehearsed_outlines(fleet, given)):
         return None
-    return StandIns(*draw_stand_ins(given, outlines), OUTLINED_SAMPLES * len(outlines))
+    rows, labels = draw_stand_ins(given, outlines)
+    return StandIns(rows, labels, OUTLINED_SAMPLES * len(outlines))
 
 
 def _notes(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearses: bool) -> Iterator[str]:

@@ -223,7 +223,7 @@ def _checked_scaling(fleet: Fleet, given: Given, measured: tuple[F32, F32]) -> F
 
     def size_under(scaling: F32) -> float:
         mean, gain = scaling
-        return root_mean_square(np.hypot(own_mean - mean, spread) * gain / BYTES_PER_UNIT)
+        return root_mean_square((np.hypot(own_mean - mean, spread) * gain / BYTES_PER_UNIT)[: fleet.own.row_values])
 
     least, most = INPUT_RMS
     fitting = [scaling for scaling in _in_counts(fleet, given) if least <= size_under(scaling) <= most]

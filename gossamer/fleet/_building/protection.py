@@ -11,6 +11,9 @@ from gossamer.fleet.image import dropout_words, fleet_words
 from gossamer.spec.constants import FLEET_WORDS, Block
 from gossamer.spec.image import parse_image
 
+_OF_CLASSES = "classes", "eight samples of a class", "all classes"
+_OF_VALUES = "values", "at least 32 rows", "the whole range of values"
+
 
 def only_gains_protection(before: FleetFolder, fleet: Fleet, image: bytes) -> bool:
     """Tell whether an unchanged fleet's image differs from the folder's only by what earlier releases left out."""
@@ -37,8 +40,9 @@ def protection_warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
     if weights is None or not fleet.bursts or fleet.bursts.declines_outlines:
         return
     if Block.OUTLINES not in parse_image(image).blocks:
+        known, enough, everything = _OF_VALUES if fleet.own.target else _OF_CLASSES
         yield (
             f"warning: the weights of {weights} come without outlines, so a few lessons can make boards forget other "
-            "classes; name a folder of `gossamer run`, `fit` or `fleet watch --record` that has eight samples of a "
-            "class and is not private, or teach all classes and set outlines = false under [model]"
+            f"{known}; name a folder of `gossamer run`, `fit` or `fleet watch --record` that has {enough} "
+            f"and is not private, or teach {everything} and set outlines = false under [model]"
         )

@@ -85,22 +85,20 @@ def _root_mean_square(errors: NDArray[np.floating]) -> float:
 
 def reference_errors(taught: F32, tests: F32) -> dict[str, float]:
     """Train each of `REFERENCES` on full rows, and return its RMSE on others."""
-    from sklearn.dummy import DummyRegressor  # These imports take a second.
-    from sklearn.ensemble import RandomForestRegressor
+    from sklearn.ensemble import RandomForestRegressor  # These imports take a second.
     from sklearn.linear_model import RidgeCV
-    from sklearn.pipeline import make_pipeline
-    from sklearn.preprocessing import StandardScaler
 
-    models = {
-        "linear": make_pipeline(StandardScaler(), RidgeCV(np.logspace(-6, 3, 10))),
-        "forest": RandomForestRegressor(_TREES, random_state=0),
-        "mean": DummyRegressor(),
+    taught = taught[np.lexsort(taught.T)]  # The forest's draws must not depend on how the rows were dealt.
+    mean, spread = taught.mean(axis=0, dtype=np.float64), taught.std(axis=0, dtype=np.float64)
+    spread[spread == 0] = 1
+    train, test = (taught - mean) / spread, (tests - mean) / spread  # Trees do not split tiny values.
+    models = {"linear": RidgeCV(np.logspace(-6, 3, 10)), "forest": RandomForestRegressor(_TREES, random_state=0)}
+    answers = {
+        name: one.fit(train[:, :TARGET], train[:, TARGET]).predict(test[:, :TARGET]) for name, one in models.items()
     }
-    taught64, tests64 = taught.astype(np.float64), tests.astype(np.float64)
-    fitted = {name: model.fit(taught64[:, :TARGET], taught64[:, TARGET]) for name, model in models.items()}
     return {
-        name: _root_mean_square(model.predict(tests64[:, :TARGET]) - tests64[:, TARGET])
-        for name, model in fitted.items()
+        name: float(spread[TARGET]) * _root_mean_square(values - test[:, TARGET])
+        for name, values in (answers | {"mean": 0.0}).items()
     }
 
 
@@ -129,5 +127,5 @@ def error_warnings(boards: Estimates) -> Iterator[str]:
         yield f"warning: the boards do hardly better than the mean, or worse; {fix}"
     elif boards.rmse > _BEHIND * references["linear"]:
         features = boards.rows.shape[1] + TARGET
-        fix = f"boards learn a linear model with layers = [{features}, 1] under [model], and without model.weights"
+        fix = f"teach more rows or, if they have a hidden layer, try model.layers = [{features}, 1] without weights"
         yield f"warning: a linear model is clearly better than the boards; {fix}"

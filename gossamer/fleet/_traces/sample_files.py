@@ -104,6 +104,10 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     named = {key: _found(folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
     others = {path for paths in named.values() for path in paths}
     notes: list[str] = []
+
+    def option_name(key: str) -> str:
+        return "fleet.target" if key == "label" and label == (fleet.own.target,) else _option(key)
+
     if only_tests := _has_only_tests(fleet, folder):
         files = named.pop("test_file")
     else:
@@ -111,8 +115,10 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
     given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
-    data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path(), _option)
-    findings = Findings(data.files[0], notes=notes, remedies=Remedies.for_classes(_option))
+    data, problems = complete_data(
+        data if data.kind else data.model_copy(update={"format": "csv"}), Path(), option_name
+    )
+    findings = Findings(data.files[0], notes=notes, remedies=Remedies.for_classes(option_name))
     task = ONE_NUMBER if fleet.own.target else None
     dataset, problems = (None, problems) if problems else read_noting(findings, data, task=task, inputs=channels)
     if problems or dataset is None:
