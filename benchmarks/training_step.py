@@ -4,6 +4,21 @@ Run: python benchmarks/training_step.py studies/tinygist/gestures.toml --set mod
      python benchmarks/training_step.py studies/tinygist/mnist.toml
 
 The samples are shuffled, because batches of one class have more zeros, which the tuned code skips.
+
+The comparison with AIfES was made as follows. The program that timed AIfES is not in this repository.
+
+- Cycles. Both sides are compiled by Debian's GCC 13.3, with code and data in internal RAM, and get float32 batches of
+  the real data, with all classes. AIfES's figure is its first step, since its work hardly depends on the data. Ours is
+  the mean of the first 27 steps, because skipping zeros makes the steps differ.
+- Initial weights. Our CNN's figure is the mean of five seeds with Glorot's initial weights, which range from 7.0 to 7.5
+  million. From PyTorch's initial weights, which the experiment uses, the mean is 6.8 million. Our perceptron was timed
+  with one seed of PyTorch's. AIfES got other batches.
+- Arithmetic. AIfES may fuse multiplications and additions. The cycle model lacks the chip's helper instructions for
+  float division and square roots, so AIfES uses our tuned routines, which take at most 11 % of its step. AIfES has no
+  average pool, so we wrote one in place of tinyGist's; it takes 0.2 %.
+- RAM counts weights, gradients, Adam's state, working memory and the peak stack, but neither the samples nor the
+  descriptions of layers.
+- Accuracy shows that both sides learn. It was measured on a PC, after 240 steps on 6,000 samples with one seed.
 """
 
 from __future__ import annotations
