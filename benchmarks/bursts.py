@@ -2,7 +2,7 @@
 
 Run: python benchmarks/bursts.py DATA [--tasks digits ...] [--situations 1+3 ...] [--learners means ...] [--draws 2]
 
-docs/results/bursts.md has the results. DATA is the folder of recordings that benchmarks/senses.py describes. The
+DATA is the folder of recordings that benchmarks/senses.py describes. The
 firmware runs on this PC, over the model of ESP-NOW with a board's default buffers, and 10 % of the data frames are lost
 besides. A lesson is given every 5 s, three per class unless the situation says otherwise. Each teacher is taught by
 another person or group, and boards are tested on one that taught nobody. A board without an answer is wrong.

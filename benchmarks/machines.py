@@ -11,6 +11,13 @@ The detector was designed with these recordings at hand, so none of them is an i
 A bearing that runs to failure has no labels, so its recorded vibration level decides. It counts as healthy until 30 s
 before that level reaches 1.5 times the initial one, and as worn from twice that on. Synthesized signals have no starts
 or knocks, so their few false reports say little about real use.
+
+The small fan has seven healthy recordings of five minutes, and five of them begin while its speed is still settling.
+Each teaches a board in turn, which then hears the other six, followed by the fan with clogging and with friction.
+
+The ceiling fan and the air conditioner switch between their speeds every 20 s, and then have a fault at each of three
+speeds. Each is played twice, with a different part as the learning time. The ceiling fan's fault is a coin fixed to one
+blade. It is missed at high speed, where it changes the vibration about as much as healthy drift does.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Run: python benchmarks/prediction.py DATA [--tasks digits ...] [--cases dense ...] [--untaught 1] [--seeds 1] [--draw 0]
 
-docs/results/bursts.md has the results. DATA is the folder of recordings that benchmarks/senses.py describes. Four
+DATA is the folder of recordings that benchmarks/senses.py describes. Four
 groups of people are imported as the traces of four boards, with three lessons per class for each taught board. The
 experiment names the fleet file, and sets nothing but its seed and the number of nodes.
 """

@@ -3,7 +3,7 @@
 Run: python benchmarks/table_prediction.py DATA [--cases default ...] [--teachers 3 16] [--tables wifi ...] [--seeds 3]
      python benchmarks/table_prediction.py DATA --lessons all few "one class" none [--tables wifi ...] [--seeds 3]
 
-docs/results/bursts.md has the results. The tables and their test rows are those of benchmarks/tables.py. Each teacher
+The tables and their test rows are those of benchmarks/tables.py. Each teacher
 gets a CSV file, and the fleet runs in `fleet try` on the timed twin. The experiment names only the fleet's file, its
 seed and the number of nodes. A burst lasts from its first teacher's joining until that teacher has finished it.
 

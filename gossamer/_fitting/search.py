@@ -3,6 +3,9 @@
 The amount of work is fixed in advance, every candidate has its own seed, and a generation is complete before the next
 is bred. So the result depends neither on the clock nor on the number of workers.
 
+The search starts from the widest *plain perceptron* (one hidden layer) and *plain CNN* (two convolutions with pooling)
+that fit, and evolves 96 candidates with up to four convolutions and two hidden dense layers.
+
 Source: Real, Aggarwal, Huang, Le: "Regularized Evolution for Image Classifier Architecture Search", AAAI 2019.
 """
 

@@ -6,6 +6,10 @@ receiver must be within `range_m` when the frame starts, and awake at its start 
 within `sense_m` of it may transmit meanwhile. The delays of [link] follow the transmission, and occupy neither the
 channel nor the sender.
 
+In virtual time, `facts.medium` in `run.json` has the total `airtime_s`, and counts the frames that were `sent`,
+`repeated` and `arrived`. A frame that failed its last attempt counts under the first of `collided`, `asleep` and
+`out_of_range` that applied. `lost` frames were dropped by `[link]`, and `unsent` ones had a sender that left for good.
+
 Source: Bianchi, "Performance analysis of the IEEE 802.11 distributed coordination function", JSAC 18 (2000), whose
 throughput and collision rate this model reaches.
 """

@@ -184,7 +184,7 @@ RayAddress = Annotated[
 Json = Annotated[
     bool, typer.Option("--json", help="Print the result as one JSON object, and all other output to standard error.")
 ]
-Folders = Annotated[list[Path], typer.Argument(metavar="RUN...", help="Run folders.", show_default=False)]
+Folders = Annotated[list[Path], typer.Argument(metavar="RUN", help="Run folders.", show_default=False)]
 Figures = Annotated[
     bool,
     typer.Option(

@@ -1,4 +1,11 @@
-"""Print what would have been beside what was: `--set` and `--seeds` of `experiment replay` and `fleet replay`."""
+"""Print what would have been beside what was: `--set` and `--seeds` of `experiment replay` and `fleet replay`.
+
+For an experiment, the estimate simulates the run once per seed with the original and the changed settings, and reports
+the paired difference. The seeds vary the initial weights, the batches and the policy's choices. The samples, the graph,
+the links' random draws and each node's computing times stay as recorded, so a larger model takes longer to send but not
+to train. `--set` can change `[model]`, `[train]`, `[schedule]`, `[policy]`, `[topology]`, `[link]` and `[radio]`, with
+paths relative to the run folder.
+"""
 
 from __future__ import annotations
 

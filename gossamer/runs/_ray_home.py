@@ -3,6 +3,8 @@
 Ray's head node does that even if usage reports are off, unless `~/ray_bootstrap_config.yaml` describes the cluster.
 That file is not ours to put into the user's home, so Ray's processes get another home, and a task returns to the real
 one.
+
+On a machine with a TPU, Ray still asks. A cluster that the user starts keeps Ray's defaults.
 """
 
 from __future__ import annotations

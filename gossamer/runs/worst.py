@@ -1,4 +1,10 @@
-"""Search for the schedule of faults that harms an experiment most, over many fast simulations."""
+"""Search for the schedule of faults that harms an experiment most, over many fast simulations.
+
+The search ends by looking for a smaller schedule that still does 90 % of the harm. By default, a fault affects at most
+a quarter of the nodes and of the rounds, and every fault ends before the last round. If the metric is an error, the
+delay is measured to 105 % of its value without faults. The experiment that the command writes repeats the result in
+every place, or only in virtual time if its nodes run freely.
+"""
 
 from __future__ import annotations
 

@@ -210,8 +210,10 @@ def test_the_api_pages_have_every_supported_name() -> None:
         list(c_api_page(header.replace("/* Start", "void gossamer_new(void);\n\n/* Start")))
 
 
-def test_an_optional_list_of_arguments_has_one_pair_of_brackets() -> None:
-    assert "gossamer new NAME [TABLES]... [OPTIONS]" in "\n".join(commands_page())
+def test_an_optional_list_of_arguments_has_one_pair_of_brackets(capsys: pytest.CaptureFixture[str]) -> None:
+    assert "gossamer new NAME [FILE|RUN]... [OPTIONS]" in "\n".join(commands_page())
+    assert main(["new", "--help"]) == 0
+    assert capsys.readouterr().out.splitlines()[0].endswith(" [FILE|RUN]...")
 
 
 def test_only_four_or_more_equal_rows_become_a_link_to_where_they_are_written() -> None:

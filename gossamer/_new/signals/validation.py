@@ -1,4 +1,10 @@
-"""Compare the narrow network with the wide one on a part of the training recordings. The tests take no part."""
+"""Compare the narrow network with the wide one on a part of the training recordings. The tests take no part.
+
+Without --network, `new` compares the narrow and the wide network on a quarter of the training gestures, on variations
+of them, and on made-up movement. It prints the result, and takes the narrow network if that misses at most 1 % of the
+gestures where the wide one succeeds, with at most two more false alarms. If the narrow one is that close to flawless,
+the wide one is not trained.
+"""
 
 from __future__ import annotations
 

@@ -74,7 +74,8 @@ def _spelling(parameter: Any, kind: Any) -> str:
     choices = "|".join(kind) if isinstance(kind, EnumType) else ""
     value: str = parameter.metavar or choices or _PLACEHOLDERS.get(kind, "TEXT")
     if parameter.param_type_name == "argument":
-        return value if parameter.required or value.startswith("[") else f"[{value}]"
+        value = value if parameter.required or value.startswith("[") else f"[{value}]"
+        return value if parameter.nargs == 1 else f"{value}..."
     flags = ", ".join(parameter.opts) if not parameter.required else parameter.opts[0]
     return flags if parameter.is_flag else f"{flags} {value}"
 

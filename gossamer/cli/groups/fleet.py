@@ -213,7 +213,7 @@ def import_traces(
     recordings: Annotated[
         list[Path],
         typer.Argument(
-            metavar="RECORDINGS...",
+            metavar="RECORDINGS",
             help="Folders or zip files of audio, pictures or tables, sorted by class or labelled in Audacity.",
             show_default=False,
         ),
@@ -425,7 +425,7 @@ def replay_boards(
     folders: Annotated[
         list[Path],
         typer.Argument(
-            metavar="FOLDER...",
+            metavar="FOLDER",
             help="Output folders of `fleet try`, `fleet watch --record` or `fleet build`.",
             show_default=False,
         ),

@@ -85,7 +85,7 @@ def speech(
     corpora: Annotated[
         list[Path],
         typer.Argument(
-            metavar="CORPUS...",
+            metavar="CORPUS",
             help="Folders in the layout of LibriSpeech, Kaldi or Common Voice, or with a folder per word.",
             show_default=False,
         ),

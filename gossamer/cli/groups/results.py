@@ -174,7 +174,7 @@ def study(
     more: Annotated[
         list[Path] | None,
         typer.Argument(
-            metavar="[MORE.toml]...",
+            metavar="MORE.toml",
             help="Further study files to run afterwards. With --out, each study gets a subfolder named after its file.",
             show_default=False,
         ),

@@ -67,7 +67,7 @@ def new(
     tables: Annotated[
         list[Path] | None,
         typer.Argument(
-            metavar="[TABLES]...",
+            metavar="FILE|RUN",
             help="For arduino: your tables or recordings (CSV, or Edge Impulse's exports), or their folder. A file"
             " with `test` in its name is only tested on. Or the folder of a run, whose model and method the boards"
             " take over. [default: a small example]",

@@ -1,4 +1,4 @@
-"""Read and write the entry `gossamer.words` in a .tflite file's metadata (docs/fleets/front-ends.md).
+"""Read and write the entry `gossamer.words` in a .tflite file's metadata (models/speech/README.md).
 
 It marks a speech model whose outputs need no scaling, and holds JSON such as {"pooled": 1, "unknown_below": 0.6}.
 """

@@ -1,5 +1,8 @@
 """Keep releases in an OCI image layout: a layer per file, a manifest per release, its parent as an annotation.
 
+`out/releases` is an OCI image layout, which oras copies to and from any registry. A release holds the image, the fleet
+file with its overrides, the rule file and the backbone, but no keys, identities or signatures.
+
 Source: OCI Image Format Specification 1.1, image-layout.md and manifest.md.
 """
 

@@ -2,6 +2,10 @@
 
 This needs hindsight, as a machine may soak for long. It only chooses lessons and judges notices; boards know nothing of
 it. All functions take a trace's power with one value per second, and give times in seconds.
+
+A run lasts from its first to its last reading above 30 counts, takes at least 15 minutes, and ends at a pause of over
+15 minutes. A notice is right if it is its run's only one, and follows the end by at most the sum of the window,
+`hold_s` and 15 minutes.
 """
 
 from __future__ import annotations
