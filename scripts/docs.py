@@ -6,6 +6,9 @@ The pages are written for a git host, so they link to files outside docs/, such 
 folder. This script therefore copies the README and every file that links lead to into build/docs/source, at the same
 relative paths. The navigation is made from the headings and list items of docs/README.md. The page on which
 the starters run in a browser is built into try/.
+
+The pages use no syntax of the site's generator, Zensical, so they also render on a git host and the generator can be
+replaced.
 """
 
 from __future__ import annotations

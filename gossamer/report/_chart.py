@@ -1,4 +1,8 @@
-"""Draw a chart of lines with bands as inline SVG."""
+"""Draw a chart of lines with bands as inline SVG.
+
+Charts are SVG generated in Python. A report is a single file that shows its charts without network access or scripts.
+The live page uses the same markup. No small chart library on PyPI had a suitable licence and dependencies.
+"""
 
 from __future__ import annotations
 

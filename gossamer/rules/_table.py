@@ -1,4 +1,9 @@
-"""What the language offers: each name with its types and its C. Its Python is the function or method of that name."""
+"""What the language offers: each name with its types and its C. Its Python is the function or method of that name.
+
+A class may have 64 fields with `metric=True`, minus 2 per trainable layer. Its `kept` memory, and likewise its
+`scratch`, may take 64 MiB plus 1 KiB per parameter, and at most 1 GiB. Among the 32 options, `rounds(...)` counts as 9.
+SPEC.md 14 limits the steps.
+"""
 
 from __future__ import annotations
 

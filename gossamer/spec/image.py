@@ -1,4 +1,17 @@
-"""Write and check experiment images and shards (SPEC.md 10, 11)."""
+"""Write and check experiment images and shards (SPEC.md 10, 11).
+
+Data that only some images need goes into a tagged block after the test samples (SPEC.md 11). Images without the block
+stay byte for byte the same, and older firmware refuses an image that has it. To add one:
+
+1. Add a member to `Block` in `gossamer/spec/constants.py`. Its value is four letters, read as a little-endian u32.
+
+2. Write it with `gossamer.spec.image.pack_block`, and pass it to `build_image` in `behind`. Leave it out if it holds
+only defaults.
+
+3. Read it with `gs_config_block(config, GS_BLOCK_NAME, &bytes)` in C, and from `parse_image(image).blocks` in Python.
+The image's reader checks only the chain, so check the length and the values yourself. `read_task` in `gs_config.c` is
+an example.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Make the data set of an experiment whose `data.file` is a fleet file."""
+"""Make the data set of an experiment whose `data.file` is a fleet file.
+
+The common test set has up to 2,000 windows of all boards that have a truth or a label. Each begins after the split, so
+it shares no reading with a training sample. An event gives up to three windows, and the background at most four for
+each of those.
+"""
 
 from __future__ import annotations
 

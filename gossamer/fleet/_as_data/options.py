@@ -1,4 +1,10 @@
-"""Express the plan of a fleet's first burst as the options of an experiment."""
+"""Express the plan of a fleet's first burst as the options of an experiment.
+
+A stated `experiment.rounds` means what `burst_rounds` does on boards: each round takes at least 0.9 s if there are
+several teachers. The run then has exactly so many rounds, over which it spreads the time of the four in which boards
+only share. With a policy that fleets refuse, `pace = "free"`, a directed topology or `[[boards]]`, the run gets only
+the fleet's number of rounds, and says so.
+"""
 
 from __future__ import annotations
 

@@ -8,6 +8,9 @@ heard.
 Two boards that wait together draw the same backoff with a chance of one in the 32 slots of the contention window, and
 then send at once. Only pairs with a broadcast of data are drawn, because addressed packets and greetings are repeated.
 
+`link.loss` is drawn for each receiver of a broadcast, and reports count it as lost by the share of the boards in reach
+that miss it.
+
 Source: IEEE 802.11b has CWmin = 31, and never doubles it for broadcasts, which nobody acknowledges. A board that always
 has a packet meets each rival twice per packet, which gives about the 2 / 33 per rival of G. Bianchi, Performance
 analysis of the IEEE 802.11 distributed coordination function, JSAC 18 (2000).

@@ -1,4 +1,8 @@
-"""Score the answers of all boards of a fleet, and explain the figures that are missing."""
+"""Score the answers of all boards of a fleet, and explain the figures that are missing.
+
+Boards of `examples` are scored from 5 s after the last label, or from the middle of the run if that label comes later.
+A trace that ends before then is scored on its own second half, but never on its own lessons.
+"""
 
 from __future__ import annotations
 
