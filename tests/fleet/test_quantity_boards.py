@@ -18,6 +18,7 @@ from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.journal import read_journal
 from gossamer.spec.constants import Note
+from tests.archives import unpack
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -73,10 +74,10 @@ class Boards(Air):
 
 
 @contextmanager
-def running(folder, count=1, text=FILE):
+def running(folder, count=1, text=FILE, image=None):
     (folder / "fleet.toml").write_text(text)
     fleet = load_fleet(folder / "fleet.toml")
-    program, image = build_board(Path(__file__).with_name("values_app.c")), build_fleet_image(fleet)
+    program, image = build_board(Path(__file__).with_name("values_app.c")), image or build_fleet_image(fleet)
     boards = Boards(program, image, bytes(32), [idle_trace("0", fleet)] * count, folder / "run")
     boards.log, boards.scaling, boards.idle_step_ms = [], scaling_of(image), 1000
     with boards:
@@ -174,6 +175,15 @@ def test_a_miscalibrated_board_is_forgotten_while_the_other_teacher_is_off(tmp_p
         boards.do(2, "f 1")
         boards.wait(150)
         assert boards.rmse(2) < 15  # The outlines are all that is left of the right lessons.
+
+
+def test_a_stored_board_keeps_its_targets_and_its_weights(tmp_path):
+    unpack(Path(__file__).parents[1] / "stored/fleet-values.tar.gz", tmp_path)
+    with running(tmp_path, image=(tmp_path / "run/0/experiment.bin").read_bytes()) as boards:
+        assert boards.rmse(0) < 2
+    samples = stored_samples(boards.boards[0].folder / JOURNAL)
+    codes = sorted(int.from_bytes(features[2:], "little") for _, features in samples)
+    assert codes == pytest.approx(sorted(32768 + 32 * (Y[:200] - 1000)), abs=0.51)
 
 
 def test_wild_lessons_do_not_make_training_diverge(tmp_path):
