@@ -1,13 +1,22 @@
 // Prints a sensor's readings. Close the serial monitor, and save them with: gossamer board monitor --save punch.csv
 #include <Wire.h>
 
-// This reads an MPU-6050 on the board's default I2C pins, in g and degrees per second.
-// Change it for another sensor, and use the same function in the fleet's sketch.
+// The sensor is on the board's default I2C pins, unless one of them is a C3's BOOT button.
+#ifdef CONFIG_IDF_TARGET_ESP32C3
+const bool NEEDS_OTHER_PINS = SDA == BOOT_PIN || SCL == BOOT_PIN;
+#else
+const bool NEEDS_OTHER_PINS = false;
+#endif
+const int SENSOR_SDA = NEEDS_OTHER_PINS ? 6 : SDA;
+const int SENSOR_SCL = NEEDS_OTHER_PINS ? 7 : SCL;
+
+// This reads an MPU-6050, in g and degrees per second.
+// For another sensor, change it in the same way in the sketch that records and in the fleet's.
 bool readSensor(float *channels) {
   const uint8_t address = 0x68;
   static bool isReady = false;
   if (!isReady) {
-    Wire.begin();
+    Wire.begin(SENSOR_SDA, SENSOR_SCL);
     // Wake it, filter at 21 Hz, and choose ranges of 2000 degrees per second and 16 g.
     const uint8_t settings[][2] = {{0x6B, 0x01}, {0x1A, 0x04}, {0x1B, 0x18}, {0x1C, 0x18}};
     for (const uint8_t *setting : settings) {
@@ -43,6 +52,7 @@ void loop() {
   float channels[CHANNELS];
   if (!readSensor(channels)) {
     Serial.println("the sensor does not answer; check its wires");
+    Serial.printf("connect the sensor's SDA to pin %d, and its SCL to pin %d\n", SENSOR_SDA, SENSOR_SCL);
     return;
   }
   Serial.printf("ms:%lu", ms);

@@ -116,12 +116,33 @@ static void drain(void)
     }
 }
 
-static void sense(void *arg)
+/* Take readings at the fleet's rate. The clock goes on during a light sleep, so the schedule starts anew after one. */
+static void poll_sensor(void)
 {
     const uint32_t rate_hz = fleet.fleet.rate_hz;
     int16_t narrow[GS_FLEET_CHANNELS_MAX] = {0};
     int16_t *const wide = gs_sense_wide_reading(&fleet.sense);
     int16_t *const channels = wide ? wide : narrow;
+    gossamer_guess_t guess;
+    uint64_t start_us = gs_os_now_us();
+    gs_os_pace_t pace = {.last_us = start_us, .tolerated_us = gs_os_tolerated_us(&fleet.fleet)};
+    for (uint64_t number = 1;; ++number) {
+        if (gs_fleet_sense(&fleet, gs_os_read(app, channels) ? channels : NULL, &guess)) {
+            on_window(&guess);
+        }
+        gs_os_sleep_until_us(start_us + number * 1000000u / rate_hz);
+        const uint64_t since_us = gs_os_now_us() - pace.last_us;
+        pace.last_us += since_us;
+        if (app->read && gs_os_has_slept(&pace, since_us, rate_hz)) { /* A port's recording misses no reading. */
+            gs_fleet_wake(&fleet, (uint32_t)(since_us / 1000));
+            start_us = pace.last_us;
+            number = 0;
+        }
+    }
+}
+
+static void sense(void *arg)
+{
     gossamer_guess_t guess;
     (void)arg;
     while (!gs_os_open_sensor(app)) {
@@ -132,13 +153,7 @@ static void sense(void *arg)
     if (app->read_block && !board.has_trace) {
         drain();
     }
-    const uint64_t start_us = gs_os_now_us();
-    for (uint64_t number = 1;; ++number) {
-        if (gs_fleet_sense(&fleet, gs_os_read(app, channels) ? channels : NULL, &guess)) {
-            on_window(&guess);
-        }
-        gs_os_sleep_until_us(start_us + number * 1000000u / rate_hz);
-    }
+    poll_sensor();
 }
 
 /* A task of its own, because neither the sensor's pace nor a piece of learning may delay an answer. */
@@ -247,9 +262,14 @@ static uint32_t now_s(void)
     return (uint32_t)(gs_os_now_us() / 1000000u);
 }
 
-/* A microphone's task that has ended, or never began, reports no gaps. */
+/* A microphone's task that has ended, or never began, reports no gaps. It cannot feed while the chip sleeps. */
 static void watch_feeding(void)
 {
+    static uint32_t watched_s;
+    if (now_s() - watched_s > UNFED_S / 2) {
+        fed_s = now_s();
+    }
+    watched_s = now_s();
     if (fleet.sense.plan.is_sound && !board.has_trace && (int32_t)(now_s() - fed_s) > (int32_t)UNFED_S) {
         gs_fleet_set_trouble(&fleet, GS_TROUBLE_SENSOR, true);
     }
@@ -577,6 +597,13 @@ gossamer_err_t gs_flush_queue(void)
 void gs_blame_late_reading(bool is_late)
 {
     fleet.is_read_late = is_late;
+}
+
+bool gs_names_event(uint8_t label)
+{
+    const gs_fleet_config_t *form = &fleet.fleet;
+    return runs && form->meaning == GS_MEANING_EVENT && !fleet.learner->normal &&
+           !(form->has_background && label == form->background);
 }
 
 gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)

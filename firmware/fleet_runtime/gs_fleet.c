@@ -377,6 +377,13 @@ static void take_gap(gs_fleet_t *fleet)
     }
 }
 
+void gs_fleet_wake(gs_fleet_t *fleet, uint32_t slept_ms)
+{
+    const uint32_t silent_ms = fleet->port.now_ms(fleet->port.ctx) - fleet->silent_ms;
+    fleet->silent_ms += silent_ms < slept_ms ? silent_ms : slept_ms;
+    take_gap(fleet);
+}
+
 /* Behind the guard: note whether a window of sound has come at the right rate. */
 static void note_rate(gs_fleet_t *fleet)
 {

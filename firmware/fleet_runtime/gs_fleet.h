@@ -232,6 +232,9 @@ bool gs_fleet_sense(gs_fleet_t *fleet, const int16_t *channels, gossamer_guess_t
 /* Likewise for up to *count readings, at least one: stops at the end of a window, and sets *count to those that it took. */
 bool gs_fleet_feed(gs_fleet_t *fleet, const int16_t *readings, size_t *count, gossamer_guess_t *guess);
 
+/* The chip has slept. That is a gap in the readings, but its time does not count as a silence of the sensor. */
+void gs_fleet_wake(gs_fleet_t *fleet, uint32_t slept_ms);
+
 /* Likewise for a picture of fleet.channels bytes. A fleet of pictures (sense.plan.look) takes only these, and no other does.
    A picture that is too dark gives no window, but the guess GOSSAMER_UNKNOWN. */
 bool gs_fleet_look(gs_fleet_t *fleet, const uint8_t *pixels, gossamer_guess_t *guess);

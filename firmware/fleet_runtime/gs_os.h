@@ -51,6 +51,9 @@ gossamer_err_t gs_flush_queue(void);
 /* For gs_os_read: say whether late readings are the cause of the gaps, which the port has then reported itself. */
 void gs_blame_late_reading(bool is_late);
 
+/* Whether the board runs, and a label names an event. Lessons of a state or of the background may follow without a pause. */
+bool gs_names_event(uint8_t label);
+
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */
 bool gs_os_open(gs_os_board_t *board);
 
@@ -93,11 +96,13 @@ typedef struct {
     uint64_t last_us;
     bool has_read;
     bool is_late;
+    bool has_paused;       /* The last reading came after a pause as long as a sleep. */
     uint64_t lag_us;       /* by which the readings are behind their times */
     uint64_t tolerated_us; /* A port may set this to gs_os_tolerated_us. */
 } gs_os_pace_t;
 
-#define GS_OS_JITTER_US 10000u /* one tick of FreeRTOS at its default rate */
+#define GS_OS_JITTER_US 10000u  /* one tick of FreeRTOS at its default rate */
+#define GS_OS_SLEEP_US 1000000u /* An erase of the flash stops the tasks for less than this. */
 
 /* Return the lag that a front end bears. The readings that catch up repeat one value, which hardly changes a movement's
    features, but would distort a spectrum. */
@@ -106,12 +111,27 @@ static inline uint64_t gs_os_tolerated_us(const gs_fleet_config_t *form)
     return form->front == GS_FRONT_MOTION ? (uint64_t)form->window * 1000000u / form->rate_hz / 8 : 0;
 }
 
+/* Note the time since the last reading, and return whether the chip has slept, in which case the missed readings are left out.
+   A long pause right after another is no sleep, but a reading function that is too slow. */
+static inline bool gs_os_has_slept(gs_os_pace_t *pace, uint64_t since_us, uint32_t rate_hz)
+{
+    const bool had_paused = pace->has_paused;
+    pace->has_paused = since_us > 1000000u / rate_hz + pace->tolerated_us + GS_OS_SLEEP_US;
+    return pace->has_paused && !had_paused;
+}
+
 /* Note a reading and return whether it is late: the first after a stall, such as a flash erase, and those that follow in a
    burst to catch up. They do not show the times that they stand for, so a port reports them as missing. */
 static inline bool gs_os_is_late(gs_os_pace_t *pace, uint64_t now_us, uint32_t rate_hz)
 {
     const uint64_t period_us = 1000000u / rate_hz;
     const uint64_t since_us = pace->has_read ? now_us - pace->last_us : period_us;
+    if (gs_os_has_slept(pace, since_us, rate_hz)) {
+        pace->last_us = now_us;
+        pace->lag_us = 0;
+        pace->is_late = false;
+        return false;
+    }
     const uint64_t behind_us = pace->lag_us + since_us;
     pace->lag_us = behind_us > period_us ? behind_us - period_us - 1 : 0; /* The period was rounded down. */
     const bool has_stalled = since_us > 2 * period_us + GS_OS_JITTER_US && pace->lag_us > pace->tolerated_us;

@@ -7,6 +7,7 @@
 extern "C" {
 #include "esp_now.h"
 #include "esp_wifi.h"
+#include "gossamer/gs_sketch.h"
 }
 
 #ifdef GOSSAMER_FEATURES
@@ -70,6 +71,8 @@ static int call(const char *command, const char *argument) {
   if (is("start")) return esp_wifi_start() == ESP_OK;
   if (is("joined")) return WiFi.isConnected();
   if (is("take-callback")) return take_callback();
+  if (is("take-send-callback")) return esp_now_register_send_cb([](auto, auto) {}) == ESP_OK;
+  if (is("doze")) return esp_sleep_enable_timer_wakeup(1000ull * number) == ESP_OK && esp_light_sleep_start() == ESP_OK;
   if (is("allocate")) return heap_caps_malloc(number, MALLOC_CAP_INTERNAL) != nullptr;
   if (is("heap")) return heap_caps_get_free_size(MALLOC_CAP_INTERNAL);
   if (is("number")) Gossamer.setNumber(number);
@@ -78,6 +81,7 @@ static int call(const char *command, const char *argument) {
   else if (is("join")) WiFi.begin("home", "secret");
   else if (is("battery")) Gossamer.keepRadioOff();
   else if (is("on-packet")) Gossamer.onPacket(print_packet);
+  else if (is("say")) gs_sketch_say("%s", argument);
   else if (is("wait")) delay(number);
   else if (!is("sleep")) abort();
   return 1;

@@ -65,17 +65,21 @@ def example(library: Path, name: str = "Learn") -> Path:
     return library / f"examples/{name}/{name}.ino"
 
 
-def build(library: Path, sketch: Path | str = CALLS, chip: str = "ESP32S3") -> Path:
-    """Return the program of a sketch, which is a file or its text. Objects are cached by what they are made from."""
+def build(library: Path, sketch: Path | str = CALLS, chip: str = "ESP32S3", pins: str = "") -> Path:
+    """Return the program of a sketch, which is a file or its text. Objects are cached by what they are made from.
+
+    With `pins`, the sketch alone is compiled for that other chip, which saves compiling the library again.
+    """
     text = sketch if isinstance(sketch, str) else sketch.read_text("utf-8")
-    program = library.with_name(f"{library.name}-{chip}-{_digest([text])}")
+    program = library.with_name(f"{library.name}-{chip}-{_digest([text, pins])}")
     source = program.with_suffix(".sketch") / "sketch.cpp"
     source.parent.mkdir(exist_ok=True)
     source.write_text(f"#include <{next(library.glob('src/*.h')).name}>\n#line 1\n{text}", "utf-8")
     includes = [*_INCLUDES, f"-I{library / 'src'}", f"-I{library / 'src/gossamer'}"]
     inputs = Inputs(includes, ())
     objects = [_compile(path, (), includes, inputs) for path in _CORE]
-    for path in source, HERE / "probes.c", *sorted(library.glob("src/*/*.c*")):
+    objects.append(_compile(source, chip_flags(pins or chip), includes, inputs))
+    for path in HERE / "probes.c", *sorted(library.glob("src/*/*.c*")):
         is_port = path.name.startswith("gs_sketch") or inputs.mentions(path, "esp_err_t")
         objects.append(_compile(path, chip_flags(chip) if is_port else (), includes, inputs))
     run("g++", *objects, *_linking([*_CORE, HERE / "probes.c"]), "-o", program)

@@ -92,7 +92,7 @@ def test_a_gap_is_reported_by_its_cause_and_again_after_a_good_time(room, tmp_pa
       *level = 1;
       return digitalRead(BOOT_PIN) == HIGH || ++calls % 4;
     }
-    void setup() { Gossamer.begin(read); }
+    void setup() { pinMode(BOOT_PIN, INPUT_PULLUP), Gossamer.begin(read); }
     void loop() {}"""
     board = room.plug(build(library, sketch))
     for is_pressed, warnings in (True, 1), (False, 1), (True, 2):

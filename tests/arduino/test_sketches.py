@@ -116,6 +116,97 @@ def test_the_front_pages_loop_names_gestures_and_teaches_one_per_press(room: Roo
     assert [line for line in board.said.splitlines() if ":" not in line] == ["flex", "punch", "taught"]
 
 
+def gestures(*names: str) -> NDArray[np.float64]:
+    """Return some gestures, with rest before and after each."""
+    parts = [part for name in names for part in (six_channels("", 50, 400), six_channels(name, 50))]
+    return np.concatenate([*parts, six_channels("", 50, 1200)])
+
+
+def wand_rate_hz(tutorial: Path) -> int:
+    return int(re.findall(r"rate_hz = (\d+)", (tutorial / "wand/fleet.toml").read_text("utf-8"))[0])
+
+
+@pytest.mark.parametrize(
+    ("chip", "sda", "scl"), [("ESP32S3", 8, 9), ("ESP32", 21, 22), ("ESP32C3", 6, 7), ("ESP32C6", 23, 22)]
+)
+def test_the_gesture_example_names_gestures_and_teaches_one_per_press(
+    room: Room, tutorial: Path, chip: str, sda: int, scl: int
+) -> None:
+    library = tutorial / "libraries/wand_fleet"
+    program = build(library, example(library), "ESP32C3", pins=chip)
+    board = room.plug(program, cores=1, mpu_rate_hz=wand_rate_hz(tutorial), is_pressed=True)
+    board.play(gestures("flex", "punch"))
+    board.wait_for("\npunch")
+    for is_pressed in False, True, False:
+        board.chip.is_pressed = is_pressed
+        room.run(1.5)
+    wiring, *answers = board.answers
+    assert f"SDA belongs on pin {sda}, and its SCL on pin {scl}" in wiring
+    assert [line.split(" (")[0] for line in answers] == ["flex", "punch", "taught circle"]
+    assert board.said.count("Gossamer: ") == 1
+
+
+@pytest.fixture(scope="module")
+def own_sketch(tutorial: Path) -> Path:
+    return build(tutorial / "libraries/wand_fleet", HERE / "Button.ino", "ESP32C3")
+
+
+@pytest.fixture
+def wand(room: Room, tutorial: Path, own_sketch: Path) -> Board:
+    """A board with Button.ino, which has sensed rest for some seconds."""
+    board = room.plug(own_sketch, cores=1)
+    board.play(six_channels("", 50, 400))
+    room.run(4)
+    return board
+
+
+@pytest.mark.parametrize(
+    ("presses", "lessons", "warning"),
+    [
+        pytest.param(["teach 100 100 3000 circle"], [1], "called again", id="chattering"),
+        pytest.param(["teach 8 900 3000 circle"], [1], "called again", id="stuck"),
+        pytest.param(5 * ["teach 1 50 3000 circle", "teach 1 50 3000 flex"], [1, 1] + 8 * [0], "called again", id="two"),
+        pytest.param(["teach 33 2000 3000 circle"], [33], "in a row", id="stuck in a slow loop"),
+        pytest.param(["teach 6 1100 3000 circle"], [6], None, id="deliberate"),
+        pytest.param(["teach 6 500 400 circle"], [6], None, id="short events"),
+        pytest.param(["teach 6 500 3000 rest"], [6], None, id="background"),
+        pytest.param(["teach 1 0 3000 flex", "undo", "teach 1 0 3000 flex"], [1, 1, 1], None, id="undone"),
+        pytest.param(["teach 1 0 3000 flex", "forget", "teach 1 0 3000 flex"], [1, 1, 1], None, id="forgotten"),
+    ],
+)
+def test_a_faulty_button_in_any_sketch_teaches_once_or_is_reported(
+    wand: Board, presses: list[str], lessons: list[int], warning: str | None
+) -> None:
+    assert wand.send(presses) == [*map(str, lessons)]
+    assert re.findall("called again|in a row", wand.said)[:1] == ([warning] if warning else [])
+    wand.room.run(1)
+    assert wand.send(["teach 1 0 3000 circle"]) == ["1"]
+
+
+@pytest.mark.parametrize(("asleep_s", "awake_s", "sleeps"), [(300, 2.5, 1), (2, 2.5, 30), (100, 0.5, 3)])
+def test_sensing_goes_on_at_once_after_a_light_sleep(
+    wand: Board, tutorial: Path, asleep_s: int, awake_s: float, sleeps: int
+) -> None:
+    before = wand.ask("readings")
+    wand.send(sleeps * [f"doze {asleep_s} {round(1000 * awake_s)}"])
+    assert wand.ask("readings") - before == pytest.approx(sleeps * awake_s * wand_rate_hz(tutorial), rel=0.03)
+    wand.play(gestures("punch"))
+    wand.wait_for("\npunch", 7)
+    wand.room.run(25)
+    assert wand.said.count("Gossamer: ") == 1
+
+
+def test_no_window_spans_a_light_sleep(wand: Board) -> None:
+    assert wand.send(["doze 5 500", "teach 1 1500 3000 circle", "teach 1 0 3000 circle"]) == ["1", "0", "1"]
+    assert "no complete window" in wand.said
+
+
+def test_a_reading_function_that_takes_seconds_is_no_sleep(wand: Board) -> None:
+    wand.do("slow 1500")
+    wand.room.skim(4000)
+    assert "read too late" in wand.said
+
+
 def test_gestures_start_in_a_classic_chips_memory_with_psram_or_narrow_or_blank(
     room: Room, tutorial: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -391,8 +482,9 @@ def test_a_sketch_passes_floats_and_gets_one_answer_per_gesture(room: Room, tmp_
     project, library = tmp_path / "moves", tmp_path / "moves_fleet"
     assert main(["new", str(project), "--from", "arduino", str(write_blocks(tmp_path / "in"))]) == 0
     assert main(["fleet", "build", str(project / "fleet.toml"), "--package", "arduino", "-o", str(library)]) == 0
-    assert len(example(library).read_text().splitlines()) < 30
-    in_counts = room.plug(build(library, example(library)), level=2000)
+    assert len(example(library).read_text().splitlines()) < 70
+    too_large = room.plug(build(library, example(library)), mpu_rate_hz=100)
+    too_large.play([[0, 0, 9.81, 0, 0, 0]])
 
     signal = np.concatenate([gesture(name, 50, 60 if name else 200) for name in ("", "wave", "", "poke", "")])
     sketch = f"""
@@ -412,5 +504,5 @@ def test_a_sketch_passes_floats_and_gets_one_answer_per_gesture(room: Room, tmp_
     board = room.plug(build(library, sketch))
     board.wait_for("\nend")
     assert [line for line in board.said.splitlines() if ":" not in line] == ["wave 1", "poke 1", "end"]
-    in_counts.wait_for("in the unit")
+    too_large.wait_for("in the unit")
     assert "in the unit" not in board.said

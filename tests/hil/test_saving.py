@@ -22,6 +22,7 @@ WIRE = """
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+const uint8_t SDA = 8, SCL = 9;
 unsigned long now = 7;
 unsigned long millis() { return now; }
 void delay(unsigned long ms) { now += ms; }
@@ -32,7 +33,7 @@ struct {
 } Serial;
 struct {
   uint8_t set[256], at;
-  void begin() {}
+  void begin(int, int) {}
   void beginTransmission(uint8_t) {}
   void write(uint8_t first) { at = first; }
   void write(const uint8_t *bytes, size_t) { set[bytes[0]] = bytes[1]; }

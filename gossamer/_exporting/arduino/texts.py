@@ -1,13 +1,13 @@
-"""Write what the user of a fleet's Arduino library reads: its header, example, manifests and README."""
+"""Write what the user of a fleet's Arduino library reads: its header, examples, manifests and README."""
 
 from __future__ import annotations
 
 import json
-import textwrap
 from typing import Final
 
 from gossamer._exporting.arduino.chips import pins_macro, pins_table
-from gossamer._exporting.arduino.sources import count_features, takes_floats
+from gossamer._exporting.arduino.sketches import battery_sketch, learning_sketch
+from gossamer._exporting.arduino.sources import count_features
 from gossamer.experiment import Fleet
 
 EXAMPLE: Final = "Learn"
@@ -15,137 +15,6 @@ PLATFORM: Final = (
     "PlatformIO's own platform espressif32 has too old an Arduino core; in platformio.ini, write platform = "
     "https://github.com/pioarduino/platform-espressif32/releases/download/stable/platform-espressif32.zip"
 )
-_COLUMNS: Final = 100
-_LESSON_MS: Final = 3000
-_ROWS: Final = """
-void setup() {
-  Serial.setRxBufferSize(4096);  // Pasted lines wait here while loop() is busy.
-  Serial.begin(115200);
-  Gossamer.begin();
-}
-
-void loop() {
-  float row[GOSSAMER_FEATURES];
-  String name;
-  if (!Gossamer.readRow(Serial, row, name)) return;  // Fill `row` from your own sensors instead.
-
-  if (name.length() == 0) {
-    GossamerAnswer answer = Gossamer.predict(row);
-    Serial.printf("%s (%.0f %%), peers: %d\\n", answer.name, 100 * answer.confidence, Gossamer.peers());
-  } else if (Gossamer.teach(row, name)) {
-    Serial.printf("taught %s\\n", name.c_str());
-  }
-}
-"""
-_VALUES: Final = """
-void setup() {
-  Serial.setRxBufferSize(4096);  // Pasted lines wait here while loop() is busy.
-  Serial.begin(115200);
-  Gossamer.begin();
-}
-
-void loop() {
-  float row[GOSSAMER_FEATURES];
-  float value;
-  if (!Gossamer.readRow(Serial, row, value)) return;  // Fill `row` from your own sensors instead.
-
-  if (isnan(value)) {
-    GossamerAnswer answer = Gossamer.predict(row);
-    if (answer.known) Serial.printf("%s = %g, peers: %d\\n", answer.name, answer.value, Gossamer.peers());
-    else Serial.printf("unknown, peers: %d\\n", Gossamer.peers());
-  } else if (Gossamer.teachValue(row, value)) {
-    Serial.printf("taught %g\\n", value);
-  }
-}
-"""
-_SENSOR: Final = """
-// This is called GOSSAMER_RATE_HZ times a second. Read your own sensor here, in the units of your recordings.
-bool readSensor(TYPE *channels) {
-  const int pins[] = {GOSSAMER_ADC1_PINS};  // The library's README lists them for each chip.
-  static_assert(sizeof pins / sizeof *pins >= GOSSAMER_CHANNELS, "too few analog pins; read your own sensor here");
-  for (int i = 0; i < GOSSAMER_CHANNELS; i++) channels[i] = analogRead(pins[i]);
-  return true;
-}
-
-void setup() {
-  Serial.begin(115200);
-  Gossamer.begin(readSensor);
-}
-
-void loop() {
-"""
-_MICROPHONE: Final = """\
-#include <ESP_I2S.h>
-
-#ifndef CONFIG_IDF_TARGET_ESP32S3
-#error "The microphone's pins and mode in setup() need an ESP32-S3. Write those of your board, and remove this line."
-#endif
-
-I2SClass microphone;
-
-void setup() {
-  Serial.begin(115200);
-  microphone.setPinsPdmRx(42, 41);  // These are the clock and data pins of the XIAO ESP32S3 Sense.
-  microphone.begin(I2S_MODE_PDM_RX, GOSSAMER_RATE_HZ, I2S_DATA_BIT_WIDTH_16BIT, I2S_SLOT_MODE_MONO);
-  Gossamer.begin();
-}
-
-void loop() {
-  int16_t sound[256];
-  Gossamer.feed(sound, microphone.readBytes((char *)sound, sizeof sound) / sizeof *sound);
-
-"""
-_ANSWERING: Final = f"""\
-  GossamerAnswer answer;
-  if (Gossamer.nextAnswer(answer)) Serial.printf("%s (%.0f %%)\\n", answer.name, 100 * answer.confidence);
-
-  if (Serial.available()) {{
-    String name = Serial.readStringUntil('\\n');
-    name.trim();
-    if (Gossamer.teachLast({_LESSON_MS}, name)) Serial.printf("taught %s\\n", name.c_str());
-  }}
-}}
-"""
-_BATTERY: Final = """\
-#include <esp_sleep.h>
-
-RTC_DATA_ATTR unsigned wakes;  // This survives deep sleep.
-
-void setup() {
-  Serial.begin(115200);
-  Gossamer.keepRadioOff();
-  Gossamer.begin();
-
-  // After a reset, take lessons from the serial monitor, until none has come for 20 s.
-  float row[GOSSAMER_FEATURES];
-  String name;
-  for (uint32_t last = millis(); wakes == 0 && millis() - last < 20000; delay(1)) {
-    if (!Gossamer.readRow(Serial, row, name)) continue;
-    if (name.length() == 0) Serial.println(Gossamer.predict(row).name);
-    else if (Gossamer.teach(row, name)) Serial.printf("taught %s\\n", name.c_str());
-    last = millis();
-  }
-
-  if (wakes++ % 12 == 0) Serial.printf("sync: %s\\n", Gossamer.sync().text);
-
-  for (int i = 0; i < GOSSAMER_FEATURES; i++) row[i] = 0;  // Read your own sensors here.
-  Serial.println(Gossamer.predict(row).name);
-
-  Serial.flush();
-  esp_deep_sleep(5 * 60 * 1000000ULL);
-}
-
-void loop() {}
-"""
-# These turn that sketch into one for a numeric target.
-_BATTERY_VALUES: Final = {
-    "String name;": "float value;",
-    "row, name)": "row, value)",
-    "name.length() == 0": "isnan(value)",
-    "Serial.println(Gossamer.predict(row).name)": 'Serial.printf("%g\\n", Gossamer.predict(row).value)',
-    "teach(": "teachValue(",
-    '%s\\n", name.c_str()': '%g\\n", value',
-}
 
 
 def library_texts(fleet: Fleet, name: str) -> dict[str, str]:
@@ -176,23 +45,11 @@ def library_texts(fleet: Fleet, name: str) -> dict[str, str]:
         "library.properties": "".join(f"{key}={value}\n" for key, value in properties.items()),
         "library.json": json.dumps(manifest, indent=2) + "\n",
         f"src/{name}.h": _header(fleet),
-        f"examples/{EXAMPLE}/{EXAMPLE}.ino": _sketch(fleet, name),
+        f"examples/{EXAMPLE}/{EXAMPLE}.ino": learning_sketch(fleet, name),
     }
     if count_features(fleet):
-        usage = (
-            "A board on a battery wakes every five minutes, answers, and syncs once an hour. "
-            f"Upload the example {EXAMPLE} to another board, which stays on."
-        )
-        body = _BATTERY
-        for old, new in _BATTERY_VALUES.items() if fleet.own.target else ():
-            body = body.replace(old, new)
-        texts["examples/Battery/Battery.ino"] = f"{_comment(usage)}#include <{name}.h>\n{body}"
+        texts["examples/Battery/Battery.ino"] = battery_sketch(fleet, name)
     return texts
-
-
-def _comment(*paragraphs: str) -> str:
-    lines = (line for text in paragraphs for line in textwrap.wrap(text, _COLUMNS, break_on_hyphens=False))
-    return "".join(f"// {line}\n" for line in lines).replace("\\\n", "\\ .\n")  # A backslash would join two lines.
 
 
 def _header(fleet: Fleet) -> str:
@@ -206,26 +63,6 @@ def _header(fleet: Fleet) -> str:
     # PlatformIO finds the libraries that this one needs by the includes of its public header.
     includes = '#include "gossamer/gs_sketch_version.h"\n\n#include <WiFi.h>\n\n#include "gossamer/GossamerClass.h"\n'
     return f"// Generated by gossamer fleet build; do not edit.\n#pragma once\n\n{includes}\n{defines}\n{pins_macro()}"
-
-
-def _sketch(fleet: Fleet, name: str) -> str:
-    own = fleet.own
-    classes = f"Classes: {', '.join(own.classes)}."
-    upload = "Upload this to every board, and open the serial monitor."
-    if not count_features(fleet):
-        usage = f"{upload} Send the name of a class to teach that the last {_LESSON_MS // 1000} seconds were of it."
-        sensor = _SENSOR.replace("TYPE", "float" if takes_floats(fleet) else "int16_t")
-        body = (_MICROPHONE if own.front.is_sound else sensor) + _ANSWERING
-        if own.traces.channels:
-            usage += f" Channels: {', '.join(own.traces.channels)}."
-        return f"{_comment(usage, classes)}#include <{name}.h>\n{body}"
-    names = ", ".join(own.features) if isinstance(own.features, tuple) else f"{own.features} numbers"
-    usage = f"{upload} Send a row of numbers, separated by commas, to ask for its"
-    if own.target:
-        usage += f" {own.target}. Add the true value to teach it."
-        return f"{_comment(usage, f'Features: {names}.')}#include <{name}.h>\n{_VALUES}"
-    usage += " class. Add a class to teach it."
-    return f"{_comment(usage, f'Features: {names}.', classes)}#include <{name}.h>\n{_ROWS}"
 
 
 def _readme(name: str, sentence: str) -> str:
@@ -244,9 +81,12 @@ Tools > USB CDC On Boot before you upload, or the monitor stays empty. In Platfo
 ## Pins
 
 While Wi-Fi is on, `analogRead` is reliable only on the pins of ADC1. `GOSSAMER_ADC1_PINS` lists them in this order.
-Your board may lack some, or use them for something else. The BOOT button is `BOOT_PIN` on every chip.
+Your board may lack some, or use them for something else.
 
 {pins_table()}
+
+The BOOT button is `BOOT_PIN` on every chip, and needs `pinMode(BOOT_PIN, INPUT_PULLUP)`. On most C3 boards, it is also the
+default clock of I2C, so start that bus with `Wire.begin(6, 7)`. On most S3 boards, I2C takes the analog pins 8 and 9.
 
 ## Sketches with files
 

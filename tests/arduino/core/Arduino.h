@@ -14,6 +14,34 @@ extern "C" {
 #include "freertos/task.h"
 }
 
+// The pins of the chip that a sketch is compiled for, which is an ESP32-S3 by default. Source: the data sheets, and the
+// variants esp32, esp32s3, esp32c3 and esp32c6 of arduino-esp32. STUB_FREE_PINS lacks those of the flash, PSRAM and USB.
+#ifndef CONFIG_IDF_TARGET
+#define CONFIG_IDF_TARGET_ESP32S3 1
+#endif
+#define STUB_PINS(first, last) ((2ull << (last)) - (1ull << (first)))
+#if defined(CONFIG_IDF_TARGET_ESP32)
+constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 32, STUB_ADC1_LAST = 39, SDA = 21, SCL = 22, TX = 1, RX = 3;
+constexpr uint64_t STUB_FREE_PINS = STUB_PINS(0, 5) | STUB_PINS(12, 15) | STUB_PINS(18, 19) | STUB_PINS(21, 23) |
+                                    STUB_PINS(25, 27) | STUB_PINS(32, 36) | STUB_PINS(39, 39);
+#elif defined(CONFIG_IDF_TARGET_ESP32C3)
+constexpr uint8_t BOOT_PIN = 9, STUB_ADC1_FIRST = 0, STUB_ADC1_LAST = 4, SDA = 8, SCL = 9, TX = 21, RX = 20;
+constexpr uint64_t STUB_FREE_PINS = STUB_PINS(0, 10) | STUB_PINS(20, 21);
+#elif defined(CONFIG_IDF_TARGET_ESP32C5)
+constexpr uint8_t BOOT_PIN = 28, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 6, TX = 11, RX = 12;
+constexpr uint64_t STUB_FREE_PINS = STUB_PINS(0, 12) | STUB_PINS(23, 28);
+#elif defined(CONFIG_IDF_TARGET_ESP32C6)
+constexpr uint8_t BOOT_PIN = 9, STUB_ADC1_FIRST = 0, STUB_ADC1_LAST = 6, SDA = 23, SCL = 22, TX = 16, RX = 17;
+constexpr uint64_t STUB_FREE_PINS = STUB_PINS(0, 11) | STUB_PINS(15, 23);
+#else
+constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 10, SDA = 8, SCL = 9, TX = 43, RX = 44;
+constexpr uint64_t STUB_FREE_PINS = STUB_PINS(0, 18) | STUB_PINS(21, 21) | STUB_PINS(38, 48);
+#endif
+#define gpioNumberToDigitalPin(gpio) (gpio)
+
+// Stop the board if the pin is not among the free ones, or if it has had another use since the start.
+void stub_use_pin(int pin, const char *use, uint64_t free_pins = STUB_FREE_PINS);
+
 class String
 {
   public:
@@ -57,6 +85,8 @@ class Stream
   public:
     void begin(unsigned long)
     {
+        stub_use_pin(TX, "Serial's TX");
+        stub_use_pin(RX, "Serial's RX");
     }
     void flush()
     {
@@ -78,39 +108,24 @@ extern Stream Serial;
 unsigned long millis();
 void delay(uint32_t ms);
 
-// The pins of the chip that a sketch is compiled for, which is an ESP32-S3 by default. Source: the data sheets.
-#ifndef CONFIG_IDF_TARGET
-#define CONFIG_IDF_TARGET_ESP32S3 1
-#endif
-#if defined(CONFIG_IDF_TARGET_ESP32)
-constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 32, STUB_ADC1_LAST = 39;
-#elif defined(CONFIG_IDF_TARGET_ESP32C3)
-constexpr uint8_t BOOT_PIN = 9, STUB_ADC1_FIRST = 0, STUB_ADC1_LAST = 4;
-#elif defined(CONFIG_IDF_TARGET_ESP32C5)
-constexpr uint8_t BOOT_PIN = 28, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 6;
-#elif defined(CONFIG_IDF_TARGET_ESP32C6)
-constexpr uint8_t BOOT_PIN = 9, STUB_ADC1_FIRST = 0, STUB_ADC1_LAST = 6;
-#else
-constexpr uint8_t BOOT_PIN = 0, STUB_ADC1_FIRST = 1, STUB_ADC1_LAST = 10;
-#endif
-#define gpioNumberToDigitalPin(gpio) (gpio)
-
 uint16_t stub_analog_level(bool is_adc1);
-bool stub_is_boot_pressed();
+bool stub_is_pressed(int pin, bool is_boot);
 bool stub_read_signal(float *reading, size_t channels, unsigned rate_hz); // what Board.play was given
 
 static inline uint16_t analogRead(int pin)
 {
+    stub_use_pin(pin, "an analog input");
     return stub_analog_level(pin >= STUB_ADC1_FIRST && pin <= STUB_ADC1_LAST);
 }
 
 enum { LOW, HIGH, INPUT_PULLUP };
-inline void pinMode(uint8_t, uint8_t)
+static inline void pinMode(uint8_t pin, uint8_t)
 {
+    stub_use_pin(pin, "a button");
 }
 static inline int digitalRead(uint8_t pin)
 {
-    return pin == BOOT_PIN && stub_is_boot_pressed() ? LOW : HIGH;
+    return stub_is_pressed(pin, pin == BOOT_PIN) ? LOW : HIGH;
 }
 
 void setup();

@@ -2,6 +2,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <map>
+
 #include "parts.h"
 
 extern "C" {
@@ -10,6 +12,7 @@ extern "C" {
 }
 
 static bool is_noise_source;
+static std::map<int, std::string> pin_uses;
 
 static uint8_t draw(int64_t &state)
 {
@@ -51,9 +54,20 @@ uint32_t esp_random()
     return number;
 }
 
-bool stub_is_boot_pressed()
+void stub_use_pin(int pin, const char *use, uint64_t free_pins)
 {
-    return chip->is_pressed;
+    const std::string name = "pin " + std::to_string(pin);
+    require(pin >= 0 && pin < 64 && (free_pins >> pin & 1), (name + " is not free to be " + use).c_str());
+    const std::string &first = pin_uses.emplace(pin, use).first->second;
+    require(first == use, (name + " is used twice: as " + first + ", and as " + use).c_str());
+    chip->used_pins |= 1ll << pin;
+}
+
+bool stub_is_pressed(int pin, bool is_boot)
+{
+    require(pin_uses.count(pin), "digitalRead needs pinMode first");
+    stub_use_pin(pin, "a button", UINT64_MAX);
+    return is_boot && chip->is_pressed;
 }
 
 uint16_t stub_analog_level(bool is_adc1)

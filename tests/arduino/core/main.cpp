@@ -99,7 +99,7 @@ const char *esp_err_to_name(esp_err_t code)
 {
     static char name[16];
     snprintf(name, sizeof name, "0x%x", code);
-    return name;
+    return code == ESP_ERR_TIMEOUT ? "ESP_ERR_TIMEOUT" : name;
 }
 
 unsigned long millis()
@@ -125,6 +125,13 @@ void esp_restart()
 esp_err_t esp_sleep_enable_timer_wakeup(uint64_t time_in_us)
 {
     sleep_us = time_in_us;
+    return ESP_OK;
+}
+
+// No task runs, but the clock goes on.
+esp_err_t esp_light_sleep_start()
+{
+    tasks::stall(sleep_us);
     return ESP_OK;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "GossamerButton.h"
 #include "GossamerComplain.h"
 #include "GossamerRadio.h"
 #include "GossamerRows.h"
@@ -40,6 +41,8 @@ bool (*read_floats)(float *reading);
 QueueHandle_t newest_guess;
 bool has_number;
 const char *store_problem; // The board runs without a store, for this reason.
+GossamerButton button;
+gs_sketch_checks_t checks;
 
 // --- classes ---------------------------------------------------------------------------------------------------------
 
@@ -183,6 +186,15 @@ bool is_stored(gossamer_err_t err)
     return succeeded(err) && succeeded(gs_sketch_flush(!read_sensor));
 }
 
+bool is_taught(gossamer_err_t err, float class_or_value)
+{
+    if (!is_stored(err)) {
+        return false;
+    }
+    button.note_lesson(class_or_value);
+    return true;
+}
+
 // --- floats ----------------------------------------------------------------------------------------------------------
 
 bool takes_floats()
@@ -198,7 +210,6 @@ bool takes_floats()
 
 bool convert(const float *reading, int16_t *counts)
 {
-    static gs_sketch_checks_t checks;
     if (!gs_sketch_convert(&fleet.signal, &checks, reading, millis(), counts)) {
         COMPLAIN("a reading is NaN or infinite, and is left out; check the sensor");
         return false;
@@ -215,6 +226,9 @@ bool read_and_convert(int16_t *counts)
     static float newest_floats[GS_SKETCH_CHANNELS_MAX];
     static uint32_t newest_ms;
     float reading[GS_SKETCH_CHANNELS_MAX] = {};
+    if (gs_sketch_skip_sleep(&fleet.signal, &checks, millis())) {
+        repeats_left = 0;
+    }
     if (read_floats(reading) && convert(reading, newest)) {
         repeats_left = REPEATS_MAX;
         newest_ms = millis();
@@ -291,6 +305,7 @@ float track_confidence(const gossamer_guess_t &guess)
 void on_window(void *, const gossamer_guess_t *guess)
 {
     const float confidence = track_confidence(*guess);
+    button.see_window();
     if (!fleet.has_events) {
         (void)xQueueOverwrite(newest_guess, guess);
     } else if (guess->event != GOSSAMER_UNKNOWN) {
@@ -371,12 +386,12 @@ bool GossamerClass::beginWithFloats(bool (*read)(float *reading))
 bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
 {
     const uint8_t at = takes_lessons() && is_row(row, count) && takes_classes() ? position_of(label) : GOSSAMER_UNKNOWN;
-    return at != GOSSAMER_UNKNOWN && is_stored(gossamer_add_row(row, count, at));
+    return at != GOSSAMER_UNKNOWN && is_taught(gossamer_add_row(row, count, at), at);
 }
 
 bool GossamerClass::teachValue(const float *row, size_t count, float value)
 {
-    return takes_lessons() && is_row(row, count) && takes_values() && is_stored(gossamer_add_value(row, count, value));
+    return takes_lessons() && is_row(row, count) && takes_values() && is_taught(gossamer_add_value(row, count, value), value);
 }
 
 GossamerAnswer GossamerClass::predict(const float *row, size_t count)
@@ -448,7 +463,17 @@ bool GossamerClass::hasChannels(size_t count)
 bool GossamerClass::teachLast(uint32_t ms, GossamerLabel label)
 {
     const uint8_t at = takes_lessons() && takes_signal() ? position_of(label) : GOSSAMER_UNKNOWN;
-    return at != GOSSAMER_UNKNOWN && is_stored(gossamer_label(at, ms));
+    if (at == GOSSAMER_UNKNOWN) {
+        return false;
+    }
+    const bool is_event = gs_sketch_names_event(at);
+    if ((is_event && button.repeats(at, ms)) || !is_taught(gossamer_label(at, ms), at)) {
+        return false;
+    }
+    if (is_event) {
+        button.note_event(at);
+    }
+    return true;
 }
 
 bool GossamerClass::nextAnswer(GossamerAnswer &answer)
@@ -463,6 +488,7 @@ bool GossamerClass::nextAnswer(GossamerAnswer &answer)
 
 bool GossamerClass::undo()
 {
+    button.release();
     return takes_lessons() && is_stored(gossamer_undo());
 }
 
@@ -473,6 +499,7 @@ bool GossamerClass::forget()
 
 bool GossamerClass::forget(uint16_t number)
 {
+    button.release();
     return takes_lessons() && is_stored(gossamer_forget(number));
 }
 
@@ -489,8 +516,8 @@ GossamerSync GossamerClass::sync(uint32_t limit_ms)
         COMPLAIN("sync() found no peer; keep a board with the same library and without keepRadioOff() running in "
                  "reach, on the same channel");
     } else if (end == GOSSAMER_SYNC_TIMEOUT) {
-        COMPLAIN("sync() ran out of time, and the next one tries again; if this repeats, raise its limit, or move the "
-                 "boards closer");
+        COMPLAIN("sync() ran out of time, and the next one tries again; if this repeats, raise its limit, which is in "
+                 "milliseconds, or move the boards closer");
     } else if (end == GOSSAMER_SYNC_DONE && store_problem) {
         COMPLAIN("a deep sleep will lose what sync() has fetched: %s", store_problem);
     }

@@ -62,6 +62,7 @@ class GossamerClass
 
     // Do the same in a fleet that reads a sensor. Another task calls `read` at the fleet file's rate. It writes one
     // value per channel, and returns false if there is no reading. That task has only 4 kB of stack, half of loop()'s.
+    // The readings that a light sleep of over two seconds has missed are left out.
     bool begin(bool (*read)(int16_t *channels));
 
     // Do the same with floats in the units of the recordings. Another unit or rate gets one warning. The calls for floats
@@ -107,7 +108,8 @@ class GossamerClass
         return readRow(stream, row, N, value);
     }
 
-    // Supply `count` readings of a signal, oldest first, in place of a function `read`.
+    // Supply `count` readings of a signal, oldest first, in place of a function `read`. After a sleep or another gap,
+    // call feed(nullptr, 0), so that no window spans it.
     bool feed(const int16_t *readings, size_t count);
     template <typename = void> bool feed(const float *readings, size_t count)
     {
@@ -121,7 +123,8 @@ class GossamerClass
     }
 
     // Give a class to the last `ms` milliseconds of the signal, and store that lesson. Only a sound that has just ended is
-    // stored later, when up to half a window more has been fed.
+    // stored later, when up to half a window more has been fed. A gesture or another event is taught once per press: while
+    // calls for its class follow each other within a second and overlap, all but the first return false.
     bool teachLast(uint32_t ms, GossamerLabel label);
 
     // Get the answer to the signal's next window, or to its next event in a fleet of events. Returns false if there is

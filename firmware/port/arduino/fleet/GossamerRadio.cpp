@@ -25,6 +25,7 @@ constexpr uint32_t ANNOUNCE_MS = 100;
 constexpr int POWER_DBM_MIN = 2;
 constexpr int POWER_DBM_MAX = 20;
 constexpr int DEFAULT_CHANNEL = 1; // A station that starts is on this one.
+constexpr int CHANNEL_MAX = 11;    // A station may choose no higher one by itself, unless its country is set.
 
 bool has_network()
 {
@@ -41,7 +42,11 @@ bool apply_power()
 void on_joined(arduino_event_id_t)
 {
     const int joined = WiFi.channel();
-    if (joined != settings.channel) {
+    if (joined != settings.channel && joined > CHANNEL_MAX) {
+        COMPLAIN("this board is in a network on channel %d, and hears only boards on that channel; let the others "
+                 "join the same access point, or set the router to a channel from 1 to 11",
+                 joined);
+    } else if (joined != settings.channel) {
         COMPLAIN("this board is in a network on channel %d, and hears only boards on that channel; let the others "
                  "join the same access point, or call Gossamer.setChannel(%d) on them",
                  joined, joined);
@@ -76,7 +81,7 @@ void check_callback()
     esp_log_level_set("ESPNOW", level);
     if (is_started) {
         gs_sketch_say("the sketch has started ESP-NOW, whose callbacks the library now takes; to receive your own "
-                      "packets, call Gossamer.onPacket() before begin()");
+                      "packets, call Gossamer.onPacket() before begin(), and register no callback of your own");
     }
 }
 
@@ -151,8 +156,18 @@ extern "C" bool gs_sketch_has_wifi()
 
 extern "C" void gs_sketch_watch_peers(uint32_t hosts)
 {
+    constexpr uint32_t SLEEP_MS = 5000;   // Without a call for so long, the chip has slept, and could hear nobody.
+    constexpr uint32_t RETURN_MS = 130000; // In this time, every peer greets twice.
     static bool had_hosts;
     static bool has_warned;
+    static uint32_t watched_ms;
+    static uint32_t woken_ms;
+    const uint32_t now_ms = millis();
+    woken_ms = now_ms - watched_ms > SLEEP_MS ? now_ms : woken_ms;
+    watched_ms = now_ms;
+    if (hosts == 0 && now_ms - woken_ms < RETURN_MS) {
+        return;
+    }
     if (had_hosts && hosts == 0) {
         has_warned = true;
         gs_sketch_say("all peers have vanished; check that they are on and still use channel %d (a router can change "

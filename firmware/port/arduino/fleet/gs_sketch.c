@@ -11,17 +11,34 @@
 #define LINE_BYTES 320u
 #define FNV_OFFSET 2166136261u
 #define FNV_PRIME 16777619u
+#define OTHER_NUMBER "on one of them, call Gossamer.setNumber() with another number before begin()"
+#define BUILD_AGAIN "write the library again with `gossamer fleet build --package arduino`"
 
-/* The firmware's messages end in a fix. These fixes suit only an ESP-IDF project, and a sketch gets the second. */
+/* The firmware's messages end in a fix. These fixes suit only an ESP-IDF project, so in a sketch, the second text
+   replaces the first and all that follows it. */
 static const struct {
     const char *in_project;
     const char *in_sketch;
 } fixes[] = {
-    {"flash a unique identity", "on one of them, call Gossamer.setNumber() with another number before begin()"},
+    {"flash a unique identity", OTHER_NUMBER},
+    {"give one another number", OTHER_NUMBER},
+    {"give each board its own", OTHER_NUMBER},
+    {"give all boards the same image", "upload the same library to all boards, or lower train.lr if weights grow"},
+    {"run `gossamer fleet flash`", BUILD_AGAIN},
+    {"build and flash both from the same", BUILD_AGAIN},
     {"flash both from one build", "upload to both with the same library"},
     {"or lower its transmit power", "or call Gossamer.setPower(8) before begin()"},
     {"enable it in Mbed TLS", "leave more free heap"},
     {"raise GOSSAMER_INBOX", "if this repeats, choose a smaller model"},
+    {"choose a smaller GOSSAMER_INBOX", "call Gossamer.begin() before the sketch takes much of the heap"},
+    {"leave it NULL, and call gossamer_feed", "call Gossamer.begin() without a function, and then Gossamer.feed()"},
+    {"add no rows in on_round", "let the sketch's tasks call delay() now and then"},
+    {"call it from one task, not in on_round", "call it only from setup() or loop(), and let other tasks call delay()"},
+    {"(ESP_ERR_TIMEOUT), so no board hears", "reliably, because no packet is confirmed; remove the sketch's "
+                                             "esp_now_register_send_cb(), as the library needs that callback, or else "
+                                             "check the power supply"},
+    {"or use a faster chip", "use a faster chip, or make light sleeps rarer and longer than two seconds"},
+    {"resample it", "resample it, or if the sketch pauses or sleeps, call Gossamer.feed(nullptr, 0) after that"},
     {"check the `samples` partition", "see the first message after a restart"},
     {"check the `checkpoints` partition", "see the first message after a restart"},
 };
@@ -42,6 +59,11 @@ uint16_t gs_sketch_number_of(const uint8_t mac[6])
 gossamer_err_t gs_sketch_flush(bool is_fed)
 {
     return is_fed ? gs_flush_queue() : gossamer_flush();
+}
+
+bool gs_sketch_names_event(uint8_t label)
+{
+    return gs_names_event(label);
 }
 
 void gs_sketch_say(const char *format, ...)

@@ -49,6 +49,9 @@ void gs_sketch_await_pause(void);
 /* Wait until the lessons are in flash. A sketch that feeds its signal cannot wait for one that needs more of it. */
 gossamer_err_t gs_sketch_flush(bool is_fed);
 
+/* Tell whether a class stands for an event, rather than for a state or the background. */
+bool gs_sketch_names_event(uint8_t label);
+
 /* Find or claim the flash for the lessons. Returns NULL, or what is wrong and how to fix it. Sets *can_answer if the board
    is of use without that flash. */
 const char *gs_sketch_open_flash(bool *can_answer);

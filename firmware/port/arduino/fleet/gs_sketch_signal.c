@@ -6,6 +6,7 @@
 
 #define PERIOD_MS 3000u
 #define PERIOD_READINGS_MIN 20u
+#define SLEEP_MS 1000u /* as GS_OS_SLEEP_US */
 #define RATE_RATIO_MAX 1.25f
 #define OFF_RATE_PERIODS 2u /* A single delay in the sketch is no wrong rate. */
 #define UNIT_RATIO_MAX 5.0f /* Shaking stays below this; g and m/s^2 differ by 9.8. */
@@ -71,6 +72,19 @@ static void end_period_if_due(const gs_sketch_signal_t *signal, gs_sketch_checks
     if (checks->period.readings == 0) {
         checks->period = (gs_sketch_period_t){.began_ms = now_ms};
     }
+}
+
+bool gs_sketch_skip_sleep(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, uint32_t now_ms)
+{
+    const uint32_t since_ms = now_ms - checks->polled_ms;
+    const uint32_t period_ms = 1000u / signal->rate_hz;
+    const bool has_slept = since_ms > period_ms + SLEEP_MS;
+    checks->polled_ms = now_ms;
+    if (has_slept) {
+        const uint32_t passed_ms = now_ms - checks->period.began_ms;
+        checks->period.began_ms += passed_ms < since_ms ? passed_ms : since_ms - period_ms;
+    }
+    return has_slept;
 }
 
 bool gs_sketch_convert(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, const float *reading,
