@@ -49,7 +49,7 @@ def sketch_of(text, folder):
 def joined(sketches):
     """Return one sketch that runs any of these, since each build takes a second. A line from Serial chooses which."""
     text = "#include <ESP_I2S.h>\n#include <Wire.h>\n#define GOSSAMER_FEATURES 2\nvoid (*chosen_loop)();\n"
-    setup = 'void setup() {\nconst std::string name = Serial.readStringUntil(\'\\r\').c_str();\nSerial.read();\n'
+    setup = "void setup() {\nconst std::string name = Serial.readStringUntil('\\r').c_str();\nSerial.read();\n"
     for at, (name, sketch) in enumerate(sketches.items()):
         text += f"namespace sketch{at} {{\n{re.sub('#include .*', '', sketch)}\n}}\n"
         setup += f'if (name == "{name}") sketch{at}::setup(), chosen_loop = sketch{at}::loop;\n'

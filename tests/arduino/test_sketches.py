@@ -165,7 +165,9 @@ def wand(room: Room, tutorial: Path, own_sketch: Path) -> Board:
     [
         pytest.param(["teach 100 100 3000 circle"], [1], "called again", id="chattering"),
         pytest.param(["teach 8 900 3000 circle"], [1], "called again", id="stuck"),
-        pytest.param(5 * ["teach 1 50 3000 circle", "teach 1 50 3000 flex"], [1, 1] + 8 * [0], "called again", id="two"),
+        pytest.param(
+            5 * ["teach 1 50 3000 circle", "teach 1 50 3000 flex"], [1, 1] + 8 * [0], "called again", id="two"
+        ),
         pytest.param(["teach 33 2000 3000 circle"], [33], "in a row", id="stuck in a slow loop"),
         pytest.param(["teach 6 1100 3000 circle"], [6], None, id="deliberate"),
         pytest.param(["teach 6 500 400 circle"], [6], None, id="short events"),

@@ -228,7 +228,11 @@ def _accelerometer_unit(fleet: Fleet) -> str | None:
         return None
     if tuple(traces.steady_channels) != (0, 1, 2):
         return None
-    fits = (unit for unit, per_g in _UNITS.items() if 1 / _UNIT_RATIO_MAX < traces.steady_magnitude / per_g < _UNIT_RATIO_MAX)
+    fits = (
+        unit
+        for unit, per_g in _UNITS.items()
+        if 1 / _UNIT_RATIO_MAX < traces.steady_magnitude / per_g < _UNIT_RATIO_MAX
+    )
     return next(fits, None)
 
 

@@ -391,7 +391,8 @@ bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
 
 bool GossamerClass::teachValue(const float *row, size_t count, float value)
 {
-    return takes_lessons() && is_row(row, count) && takes_values() && is_taught(gossamer_add_value(row, count, value), value);
+    return takes_lessons() && is_row(row, count) && takes_values() &&
+           is_taught(gossamer_add_value(row, count, value), value);
 }
 
 GossamerAnswer GossamerClass::predict(const float *row, size_t count)

@@ -156,7 +156,7 @@ extern "C" bool gs_sketch_has_wifi()
 
 extern "C" void gs_sketch_watch_peers(uint32_t hosts)
 {
-    constexpr uint32_t SLEEP_MS = 5000;   // Without a call for so long, the chip has slept, and could hear nobody.
+    constexpr uint32_t SLEEP_MS = 5000;    // Without a call for so long, the chip has slept, and could hear nobody.
     constexpr uint32_t RETURN_MS = 130000; // In this time, every peer greets twice.
     static bool had_hosts;
     static bool has_warned;
