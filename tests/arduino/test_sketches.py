@@ -168,6 +168,8 @@ def wand(room: Room, tutorial: Path, own_sketch: Path) -> Board:
         pytest.param(
             5 * ["teach 1 50 3000 circle", "teach 1 50 3000 flex"], [1, 1] + 8 * [0], "called again", id="two"
         ),
+        pytest.param(["teach 10 500 3000 circle", "teach 3 1500 3000 circle"], [1, 0], "called again", id="faltering"),
+        pytest.param(["teach 2 50 3000 flex", "teach 3 1100 3000 flex"], [1, 2], "called again", id="bouncing"),
         pytest.param(["teach 33 2000 3000 circle"], [33], "in a row", id="stuck in a slow loop"),
         pytest.param(["teach 6 1100 3000 circle"], [6], None, id="deliberate"),
         pytest.param(["teach 6 500 400 circle"], [6], None, id="short events"),
@@ -181,7 +183,7 @@ def test_a_faulty_button_in_any_sketch_teaches_once_or_is_reported(
 ) -> None:
     assert wand.send(presses) == [*map(str, lessons)]
     assert re.findall("called again|in a row", wand.said)[:1] == ([warning] if warning else [])
-    wand.room.run(1)
+    wand.room.run(4)
     assert wand.send(["teach 1 0 3000 circle"]) == ["1"]
 
 

@@ -87,7 +87,9 @@ void loop() {{
   delay(20);  // The button stops bouncing in this time.
   static bool wasPressed = true;  // A button that is stuck from the start teaches nothing.
   const bool isPressed = digitalRead(BOOT_PIN) == LOW;
-  if (isPressed && !wasPressed && Gossamer.teachLast({_LESSON_MS}, BUTTON_CLASS)) Serial.printf("taught %s\\n", BUTTON_CLASS);
+  if (isPressed && !wasPressed && Gossamer.teachLast({_LESSON_MS}, BUTTON_CLASS)) {{
+    Serial.printf("taught %s\\n", BUTTON_CLASS);
+  }}
   wasPressed = isPressed;
 
 """
@@ -215,7 +217,8 @@ def _sensing(fleet: Fleet) -> str:
         return analog + _POLLING
     # Spare classes come last.
     taught = next((name for name in reversed(own.classes) if name != own.background), own.classes[0])
-    button = f"// Make this movement, and then press the BOOT button.\nconst char *const BUTTON_CLASS = {c_string(taught)};\n\n"
+    button = _comment("Make this movement, and then press the BOOT button.")
+    button += f"const char *const BUTTON_CLASS = {c_string(taught)};\n\n"
     if (unit := _accelerometer_unit(fleet)) is None:
         return analog + button + _BUTTON
     return _mpu(own.front.channels, unit) + button + _BUTTON.replace(_MPU_START, _MPU_START + _MPU_WIRING)

@@ -85,8 +85,9 @@ Your board may lack some, or use them for something else.
 
 {pins_table()}
 
-The BOOT button is `BOOT_PIN` on every chip, and needs `pinMode(BOOT_PIN, INPUT_PULLUP)`. On most C3 boards, it is also the
-default clock of I2C, so start that bus with `Wire.begin(6, 7)`. On most S3 boards, I2C takes the analog pins 8 and 9.
+The BOOT button is `BOOT_PIN` on every chip, and needs `pinMode(BOOT_PIN, INPUT_PULLUP)`. On most C3 boards, it is
+also the default clock of I2C, so start that bus with `Wire.begin(6, 7)`. On most S3 boards, I2C takes the analog pins
+8 and 9.
 
 ## Sketches with files
 

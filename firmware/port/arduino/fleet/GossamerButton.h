@@ -18,16 +18,19 @@ class GossamerButton
     }
 
     // Return whether a lesson of an event belongs to a press that has already taught its class, and then say so. A press
-    // lasts until the calls pause, or until they name a part of the signal that the previous one did not.
+    // lasts until the calls pause, or until they name a part of the signal that the previous one did not. One that
+    // has gone on for seconds is a fault, which may falter, so only a longer pause ends it.
     bool repeats(uint8_t label, uint32_t last_ms)
     {
         const uint32_t pause_ms = millis() - pressed_ms_;
-        if (windows_.exchange(0) >= WINDOWS_HELD || pause_ms >= last_ms || pause_ms >= PRESS_PAUSE_MS) {
+        const bool is_faulty = taught_.any() && pressed_ms_ - began_ms_ >= FAULT_MS;
+        const bool has_paused = is_faulty ? pause_ms >= FAULT_MS : pause_ms >= last_ms || pause_ms >= PRESS_PAUSE_MS;
+        if (windows_.exchange(0) >= WINDOWS_HELD || has_paused) {
             taught_.reset();
         }
         pressed_ms_ = millis();
         if (taught_[label]) {
-            COMPLAIN("teachLast() was called again within a second, so only its first lesson is kept; call it once "
+            COMPLAIN("teachLast() was called again without a pause, so only its first lesson is kept; call it once "
                      "per press. If nobody pressed, call undo(), and check that the button has pinMode(pin, "
                      "INPUT_PULLUP) and a pin that I2C does not use");
         }
@@ -37,8 +40,9 @@ class GossamerButton
     // Note that an event was stored. The time that this took is no pause.
     void note_event(uint8_t label)
     {
-        taught_[label] = true;
         pressed_ms_ = millis();
+        began_ms_ = taught_.any() ? began_ms_ : pressed_ms_;
+        taught_[label] = true;
     }
 
     // Note any stored lesson by its class or value. A long series of one is only reported, since a table or a lasting state
@@ -66,6 +70,7 @@ class GossamerButton
 
   private:
     static constexpr uint32_t PRESS_PAUSE_MS = 1000;
+    static constexpr uint32_t FAULT_MS = 4000;
     static constexpr uint32_t WINDOWS_HELD = 32; // A sketch that feeds a recording can replace them all in no time.
     static constexpr uint32_t SERIES_PAUSE_MS = 5000;
     static constexpr uint32_t SERIES_MS = 60000;
@@ -80,6 +85,7 @@ class GossamerButton
 
     std::bitset<UINT8_MAX + 1> taught_; // the classes of the current press
     std::atomic<uint32_t> windows_{0};  // since the last call
+    uint32_t began_ms_ = 0;
     uint32_t pressed_ms_ = 0;
     Series series_ = {};
 };
