@@ -31,8 +31,8 @@ class GossamerButton
         pressed_ms_ = millis();
         if (taught_[label]) {
             COMPLAIN("teachLast() was called again without a pause, so only its first lesson is kept; call it once "
-                     "per press. If nobody pressed, call undo(), and check that the button has pinMode(pin, "
-                     "INPUT_PULLUP) and a pin that I2C does not use");
+                     "per press. If nobody pressed, undo() the lessons, and check that the button has "
+                     "pinMode(pin, INPUT_PULLUP) and a pin that I2C does not use");
         }
         return taught_[label];
     }
