@@ -43,7 +43,7 @@ def test_only_a_channel_that_begin_takes_is_advised(room, calls, channel, advice
 def test_a_sketch_that_takes_the_callback_for_sending_is_told_so(room, calls):
     board = room.plug(calls)
     board.do("begin", "wait 100", "take-send-callback", "wait 130000")
-    assert "remove the sketch's esp_now_register_send_cb()" in board.said
+    assert re.search(r"remove any esp_now_register_send_cb.*power supply\n", board.said)
 
 
 @pytest.mark.parametrize("peer_stays", [True, False])

@@ -99,7 +99,7 @@ const char *esp_err_to_name(esp_err_t code)
 {
     static char name[16];
     snprintf(name, sizeof name, "0x%x", code);
-    return code == ESP_ERR_TIMEOUT ? "ESP_ERR_TIMEOUT" : name;
+    return name;
 }
 
 unsigned long millis()
