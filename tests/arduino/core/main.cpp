@@ -128,6 +128,13 @@ esp_err_t esp_sleep_enable_timer_wakeup(uint64_t time_in_us)
     return ESP_OK;
 }
 
+// No task runs, but the clock goes on.
+esp_err_t esp_light_sleep_start()
+{
+    tasks::stall(sleep_us);
+    return ESP_OK;
+}
+
 void esp_deep_sleep_start()
 {
     if (__start_rtc_data) {
