@@ -17,8 +17,10 @@ from gossamer.fleet import (
     reference_errors,
     row_scaling,
 )
+from gossamer.fleet._building.weights_file import Given
 from gossamer.fleet._quantity.rows import for_outlines, target_moments
 from gossamer.fleet._quantity.trial import is_clearly_worse
+from gossamer.fleet._quantity.weights import answers_to, fitted_to
 from gossamer.fleet.image import build_fleet_image, fleet_words
 from gossamer.fleet.score import Score
 from gossamer.runs import Thresholds, fleet_figures, judge_fleet
@@ -82,6 +84,7 @@ def test_a_classifier_with_the_same_shape_is_another_model(tmp_path):
         (PLAIN + "[model]\nbursts = false", ("model.bursts", "fleet.target")),
         (PLAIN + "[model]\nlayers = [2, 8, 4]", ("has 4 outputs", "[2, 32, 1]")),
         (PLAIN + "[model]\nlayers = [4, 8, 1]", ("reads 4 values", "a row has 2")),
+        (PLAIN + '[model]\ninput = [2, 2, 2]\nlayers = [{ kind = "dense", width = 1 }]', ("reads 8 values",)),
         (PLAIN + f"[model]\ninput = [1, 1, 2]\nlayers = [{DENSE}]", ("model.layers", "without an activation")),
         (PLAIN + '[model]\nlayers = [{ kind = "conv" }]', ("'conv'", "dense layers")),
     ],
@@ -155,6 +158,19 @@ def test_the_references_do_not_depend_on_the_units_or_the_order(unit):
     errors = reference_errors(rows[::2], rows[1::2])
     assert errors == reference_errors(rows[::-2], rows[1::2]) and errors["forest"] < 0.02 * unit
     assert [errors["linear"] / unit, errors["mean"] / unit] == pytest.approx([12**-0.5] * 2, rel=0.01)
+
+
+def test_weights_give_the_same_answers_in_another_scaling():
+    scaling = np.array([[1, -2, 50, 50], [16, 8, 4, 4]], np.float32)  # The spreads are 2, 4 and 8.
+    weights = np.zeros(20, np.float32)
+    weights[[0, 1, 16]] = 0.5, -1, 0.25
+    given = Given(weights, scaling, {"layers": [4, 4]}, (), None, target="lux")
+    x = np.random.RandomState(0).normal((2, 0), (0.5, 3), (50, 2)).clip(-6, 6)
+    rows = full_rows(x, 3 * x[:, 1] - 20)
+    expected = 50 + 8 * (0.5 * (x[:, 0] - 1) / 2 - (x[:, 1] + 2) / 4 + 0.25)
+    fitted = fitted_to(given, rows, rows)
+    assert not np.isclose(fitted.scaling, scaling).any()
+    assert answers_to(given, rows) == pytest.approx(expected, abs=1e-3) == answers_to(fitted, rows)
 
 
 def test_lessons_made_it_worse_only_beyond_chance():
