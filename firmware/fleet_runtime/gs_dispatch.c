@@ -1,10 +1,11 @@
 /* Which module takes a frame from the radio (SPEC.md 15.5). A new message needs one row in `messages`. */
 #include "gs_fleet_internal.h"
+#include "gs_uses.h"
 #include "learners/network/gs_asking.h"
 #include "outputs/gs_outputs.h"
 #include "regions/gs_regions.h"
 
-/* A row has one of the two functions. */
+/* A row has one of the two functions, or none if this build lacks its module. */
 typedef struct {
     uint8_t type;
     /* For a message that the module authenticates itself. It may be a replay, or a copy that another board passed on, so
@@ -20,11 +21,14 @@ static bool hear_owner(gs_fleet_t *fleet, const gs_frame_t *ask)
     return false;
 }
 
-/* Data types without a row belong to the learner. */
+/* Data types without a row belong to the learner. A board without outputs still answers offers of them. */
 static const message_t messages[] = {
-    {GS_MESSAGE_HELLO, .hear_frame = gs_fleet_hear_here}, {GS_OWNER_ASK, .hear_frame = hear_owner},
-    {GS_MESSAGE_QUESTION, .hear_bytes = gs_asking_hear},  {GS_MESSAGE_ANSWER, .hear_bytes = gs_asking_hear},
-    {GS_MESSAGE_OUTPUTS, .hear_bytes = gs_outputs_hear},  {GS_MESSAGE_REGIONS, .hear_bytes = gs_regions_hear},
+    {GS_MESSAGE_HELLO, .hear_frame = gs_fleet_hear_here},
+    {GS_OWNER_ASK, .hear_frame = hear_owner},
+    {GS_MESSAGE_QUESTION, .hear_bytes = GS_IF_USED(GS_USES_ASKING, gs_asking_hear)},
+    {GS_MESSAGE_ANSWER, .hear_bytes = GS_IF_USED(GS_USES_ASKING, gs_asking_hear)},
+    {GS_MESSAGE_OUTPUTS, .hear_bytes = gs_outputs_hear},
+    {GS_MESSAGE_REGIONS, .hear_bytes = GS_IF_USED(GS_USES_REGIONS, gs_regions_hear)},
 };
 
 static const message_t *find_message(uint8_t type)
@@ -54,8 +58,10 @@ bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
         return false;
     }
     const message_t *message = find_message(bytes[1]);
-    if (message && message->hear_bytes) {
-        message->hear_bytes(fleet, bytes, len);
+    if (message && !message->hear_frame) {
+        if (message->hear_bytes) {
+            message->hear_bytes(fleet, bytes, len);
+        }
         return false;
     }
     if (!message && bytes[1] >= GS_DATA_TYPE_MIN) {

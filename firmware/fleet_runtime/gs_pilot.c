@@ -2,11 +2,18 @@
 #include "gs_fleet_internal.h"
 #include "gs_nn.h"
 #include "gs_row.h"
+#include "gs_uses.h"
 #include "learners/network/gs_asking.h"
 #include "outputs/gs_outputs.h"
 #include "regions/gs_regions.h"
 
+/* A build for one fleet names its learner, so that the linker drops the others. */
+#ifdef GS_ONLY_LEARNER
+#define LEARNER_ENTRY(NAME, name) \
+    [GS_LEARNER_##NAME] = GS_LEARNER_##NAME == GS_ONLY_LEARNER ? &gs_learner_##name : NULL,
+#else
 #define LEARNER_ENTRY(NAME, name) [GS_LEARNER_##NAME] = &gs_learner_##name,
+#endif
 static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
@@ -190,8 +197,12 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     }
     derive_key(&fleet->fleet, key, data_key);
     gs_hmac_init(&fleet->key, data_key, sizeof data_key);
-    gs_asking_open(fleet, at[PART_ASKING]);
-    gs_regions_open(fleet, at[PART_REGIONS]);
+    if (GS_USES_ASKING) {
+        gs_asking_open(fleet, at[PART_ASKING]);
+    }
+    if (GS_USES_REGIONS) {
+        gs_regions_open(fleet, at[PART_REGIONS]);
+    }
     gs_fleet_greet(fleet);
     fleet->parts = at;
     const gs_err_t opened = fleet->learner->open(fleet, data_key);
@@ -255,7 +266,7 @@ void gs_fleet_end_wish(gs_fleet_t *fleet)
     if (is_lesson && fleet->rows) {
         gs_row_note(fleet, &sample);
     }
-    if (fleet->regions) {
+    if (GS_USES_REGIONS && fleet->regions) {
         gs_regions_end_wish(fleet, &sample);
     }
     if (is_lesson && !sample.quiet && sample.number > fleet->worn_number) { /* A repeated label writes nothing. */
@@ -353,18 +364,22 @@ bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data,
 
 bool gs_fleet_work(gs_fleet_t *fleet)
 {
-    gs_outputs_work(fleet);
+    if (GS_USES_OUTPUTS) {
+        gs_outputs_work(fleet);
+    }
     const bool has_told = !gs_fleet_is_offline(fleet) && gs_gossip_work(fleet->gossip);
     gs_owner_show(fleet);
     if (has_told && fleet->outputs) {
         return true; /* A command may wait for further boards, and must not wait for a training step or the flash. */
     }
-    gs_outputs_save(fleet);
-    if (fleet->regions) {
+    if (GS_USES_OUTPUTS) {
+        gs_outputs_save(fleet);
+    }
+    if (GS_USES_REGIONS && fleet->regions) {
         gs_regions_review(fleet);
         gs_regions_save(fleet);
     }
-    const bool is_asking = gs_asking_work(fleet);
+    const bool is_asking = GS_USES_ASKING && gs_asking_work(fleet);
     return fleet->learner->work(fleet) || is_asking || has_told;
 }
 

@@ -42,7 +42,12 @@ void gs_front_transform(const float *cosine, const float *sine, uint32_t count, 
     }
 }
 
+/* A build for one fleet names its front end, so that the linker drops the others. */
+#ifdef GS_ONLY_FRONT
+#define FRONT_ENTRY(NAME, name) [GS_FRONT_##NAME] = GS_FRONT_##NAME == GS_ONLY_FRONT ? &gs_front_end_##name : NULL,
+#else
 #define FRONT_ENTRY(NAME, name) [GS_FRONT_##NAME] = &gs_front_end_##name,
+#endif
 static const gs_front_t *const fronts[] = {GS_EACH_FRONT(FRONT_ENTRY)};
 
 const gs_front_t *gs_front_get(uint32_t number)

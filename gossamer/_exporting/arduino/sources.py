@@ -6,7 +6,7 @@ subfolder, and each begins with the header that stands for its flags.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -16,6 +16,8 @@ from gossamer.experiment import Fleet
 from gossamer.fleet import export_backbone, needs_numbers, rules_text
 from gossamer.native import FIRMWARE, core_sources, fleet_sources
 from gossamer.spec import Backbone
+from gossamer.spec.constants import Block, Front, Learner, PolicyKind
+from gossamer.spec.image import Image, parse_image
 
 PORT: Final = FIRMWARE / "port/arduino/fleet"
 KEY_HEADER: Final = "gs_sketch_key.h"
@@ -52,7 +54,10 @@ def source_files(fleet: Fleet, image: bytes) -> dict[str, bytes]:
     others = [*fleet_sources(), FIRMWARE / "port/bare/gs_flash.c", *sorted(PORT.glob("*.c"))]
     files = _read(others, _SMALL) | _read([*core_sources(), *fronts], _FAST) | _read(_IDF_SOURCES, _LOGGING)
     files |= _read(PORT.glob("*.cpp"), b"") | {DEFINITION: _SMALL + _definition(fleet, image).encode()}
+    parsed = parse_image(image)
+    files = _with_macros(files, _table_macros(fleet, parsed))
     parts = [f"#define GS_LAYERS_ROOM {fleet.rules.network.layers_room}u"]
+    parts += (f"#define {macro} 1" for macro in _core_macros(fleet, parsed))
     if (rules := rules_text(fleet, image)) is not None:
         files["rules.c"] = _FAST + rules.encode()
         parts.append("#define GS_HAS_RULES")
@@ -66,6 +71,40 @@ def source_files(fleet: Fleet, image: bytes) -> dict[str, bytes]:
 def key_header(key: bytes) -> str:
     """Return the one file of the library that is secret."""
     return f"/* The secret key of the fleet. Keep it out of git. */\n{_array('key', key)}"
+
+
+def _core_macros(fleet: Fleet, image: Image) -> Iterator[str]:
+    """Yield the macros with which the core's headers leave out what this fleet cannot use."""
+    # Voters have a model of their own, and a role may freeze layers.
+    if fleet.rules.network.is_perceptron and not {Block.VOTERS, Block.ROLES} & image.blocks.keys():
+        yield "GS_ONLY_PERCEPTRON"
+    if "rules_hash" not in image.config:
+        yield "GS_WITHOUT_RULES"
+    if Block.FRAMES not in image.blocks:
+        yield "GS_WITHOUT_SLICES"
+
+
+def _table_macros(fleet: Fleet, image: Image) -> dict[str, str]:
+    """Return the macros that leave only this fleet's entries in the firmware's tables, so the linker drops the rest."""
+    uses = {
+        "BURSTS": Block.BURSTS in image.blocks,
+        "PERIODIC": Block.BURSTS not in image.blocks,
+        "ASKING": Block.ASKING in image.blocks,
+        "OUTPUTS": Block.ACTIONS in image.blocks,
+        "REGIONS": Block.REACH in image.blocks,
+        "RELEASES": False,  # A sketch is updated by uploading it.
+    }
+    return {
+        "GS_ONLY_LEARNER": f"GS_LEARNER_{Learner(fleet.kind).name}",
+        "GS_ONLY_FRONT": f"GS_FRONT_{Front(fleet.own.front.number).name}",
+        "GS_ONLY_POLICY": f"GS_POLICY_{PolicyKind(int(image.config['policy'])).name}",
+    } | {f"GS_USES_{part}": str(int(is_used)) for part, is_used in uses.items()}
+
+
+def _with_macros(files: Mapping[str, bytes], macros: Mapping[str, str]) -> dict[str, bytes]:
+    """Define each macro in the sources that name it. The others stay the same for most fleets, as do their objects."""
+    lines = {macro.encode(): f"#define {macro} {value}\n".encode() for macro, value in macros.items()}
+    return {name: b"".join(lines[macro] for macro in lines if macro in text) + text for name, text in files.items()}
 
 
 def _read(paths: Iterable[Path], head: bytes) -> dict[str, bytes]:

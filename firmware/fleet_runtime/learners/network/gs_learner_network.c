@@ -2,6 +2,7 @@
    round, whoever asks for it. A pacer decides when rounds happen (gs_learner_network.h). */
 #include "gs_learner_network.h"
 #include "../../gs_seal.h"
+#include "../../gs_uses.h"
 #include "../bursts/gs_bursts.h"
 #include "../gs_cosine.h"
 #include "gs_node_internal.h"
@@ -10,6 +11,12 @@
 
 #define NETWORK_PRODUCTS_PER_MS 17000u /* that an ESP32-S3 trains, with its rests */
 #define NETWORK_PIECE_MS 2u            /* of work and of the rest behind it */
+
+const gs_pacer_t *gs_pacer_of(const gs_config_t *config)
+{
+    return config->bursts.rounds ? GS_IF_USED(GS_USES_BURSTS, &gs_pacer_bursts)
+                                 : GS_IF_USED(GS_USES_PERIODIC, &gs_pacer_periodic);
+}
 
 /* --- what outlives a restart ------------------------------------------------------------------------------------ */
 
@@ -130,7 +137,7 @@ static size_t list_network_parts(const gs_config_t *config, const gs_learning_t 
 static size_t network_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     size_t parts[NETWORK_PARTS];
-    return learning->options_bytes ? 0 : list_network_parts(config, learning, parts);
+    return learning->options_bytes || !gs_pacer_of(config) ? 0 : list_network_parts(config, learning, parts);
 }
 
 /* Go on from the newest checkpoint that is whole, or begin anew. */
@@ -430,11 +437,11 @@ const gs_learner_t gs_learner_network = {.bytes = network_bytes,
                                          .open = network_open,
                                          .work = network_work,
                                          .guess = network_guess,
-                                         .save = network_save,
+                                         .save = GS_IF_USED(GS_USES_PERIODIC, network_save),
                                          .hear = network_hear,
                                          .meet = network_meet,
-                                         .greet = gs_periodic_greet,
-                                         .hear_greeting = gs_periodic_hear_greeting,
+                                         .greet = GS_IF_USED(GS_USES_PERIODIC, gs_periodic_greet),
+                                         .hear_greeting = GS_IF_USED(GS_USES_PERIODIC, gs_periodic_hear_greeting),
                                          .undo = gs_fleet_wish_undo,
-                                         .in_bursts = &network_in_bursts,
+                                         .in_bursts = GS_IF_USED(GS_USES_BURSTS, &network_in_bursts),
                                          .trains = true};

@@ -59,10 +59,8 @@ typedef struct {
 extern const gs_pacer_t gs_pacer_periodic;
 extern const gs_pacer_t gs_pacer_bursts;
 
-static inline const gs_pacer_t *gs_pacer_of(const gs_config_t *config)
-{
-    return config->bursts.rounds ? &gs_pacer_bursts : &gs_pacer_periodic;
-}
+/* Return NULL if this build lacks the image's pacer. The learner refuses such an image. */
+const gs_pacer_t *gs_pacer_of(const gs_config_t *config);
 
 #define GS_UNDO_SPANS 16u
 
