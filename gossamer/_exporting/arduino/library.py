@@ -35,8 +35,8 @@ from gossamer.spec.constants import BURST_TEACHERS_MAX
 _SOURCES: Final = "src/gossamer"
 _PLATFORMIO: Final = "platformio.ini"
 _NAME_LENGTH_MAX: Final = 56
-_SPARE_PROGRAM_BYTES: Final = 100_000  # The default scheme leaves about this much for a backbone and given weights.
-_SPARE_SAMPLES_BYTES: Final = 10_000  # By estimate, a sketch for a C6 nearly fills the default scheme without any.
+_SPARE_PROGRAM_BYTES: Final = 100_000  # The default scheme leaves at least this much for a backbone and given weights.
+_SPARE_SAMPLES_BYTES: Final = 10_000  # This is cautious, since no sketch has been linked for a C6 or with core 4.0.
 
 
 def write_fleet_library(
