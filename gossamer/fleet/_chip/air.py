@@ -29,6 +29,8 @@ class ChipAir(Air):
         folder: Path,
         chips: Sequence[ChipProgram],
     ) -> None:
+        self._image = image
+        self._chips: list[ChipBoard] = []
         super().__init__(program or Path(), image, key, traces, folder)
         self._chips = [
             ChipBoard(board.number, board.folder, board.trace, chip, is_compared=program is not None)
@@ -36,8 +38,17 @@ class ChipAir(Air):
         ]
         self.boards = [*self._chips]
         keep_out_of_git(folder, [f"*/{FLASH}"])
+        self._flash()
+
+    def set_ids(self, ids: Sequence[int]) -> None:
+        """Give the boards other numbers before they start. A chip reads its number from its flash."""
+        super().set_ids(ids)
+        self._flash()
+
+    def _flash(self) -> None:
         for board in self._chips:
-            (board.folder / FLASH).write_bytes(board.program.flash(image, (board.folder / "identity.bin").read_bytes()))
+            identity = (board.folder / "identity.bin").read_bytes()
+            (board.folder / FLASH).write_bytes(board.program.flash(self._image, identity))
             (board.folder / EFUSES).write_bytes(BLANK_EFUSES)
 
     @property

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._system import IS_WINDOWS
+from gossamer._util.git import add_lines
 from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet
 from gossamer.fleet._chip.emulator import Qemu, find_qemu, qemu_command
@@ -58,6 +59,8 @@ def build_for_chip(
     for warning in qemu.warnings():
         say(warning)
     variants = hooked_variants("chip", fleet, app, image, [next(iter(fleet.own.board), None)] * boards)
+    if (project := variants[0].project) != fleet.path.parent:
+        add_lines(project / ".gitignore", "Gossamer generates this project for --on chip.", ["*"])
     built = build_hooked(idf, variants, say)
     return [_describe(variant, hooked, qemu) for variant, hooked in zip(variants, built, strict=True)]
 

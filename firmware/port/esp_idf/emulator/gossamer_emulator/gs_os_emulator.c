@@ -304,15 +304,20 @@ bool __wrap_gs_os_open_sensor(const gossamer_app_t *app)
     return gs_devices_open_sensor(app);
 }
 
+static bool has_reading;
+
+/* Without a device, the gaps of a trace are no fault of a driver. So the port is not told, and blames no wiring. */
 static bool read_trace(void *app, int16_t *channels)
 {
-    return gs_device.kind == GS_DEVICE_NONE ? gs_player_read(2 * period_ms, channels) : gs_devices_read(app, channels);
+    const bool has_device = gs_device.kind != GS_DEVICE_NONE;
+    has_reading = has_device ? gs_devices_read(app, channels) : gs_player_read(2 * period_ms, channels);
+    return has_reading || !has_device;
 }
 
 bool __wrap_gs_os_read(const gossamer_app_t *app, int16_t *channels)
 {
     const gossamer_app_t driver = {.ctx = (void *)app, .read = read_trace};
-    return __real_gs_os_read(&driver, channels);
+    return __real_gs_os_read(&driver, channels) && has_reading;
 }
 
 gossamer_err_t __wrap_gossamer_feed(const int16_t *readings, size_t count)
