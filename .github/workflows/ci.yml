@@ -111,7 +111,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        version: [3.1.3, 3.3.11, 4.0.0]
+        version: [3.1.3, 3.3.11, 4.0.0] # on ESP-IDF 5.3, 5.5 and 6.1; the last has Mbed TLS 4
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
