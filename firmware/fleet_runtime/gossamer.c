@@ -9,6 +9,7 @@
 #include "gs_os.h"
 #include "gs_row.h"
 #include "gs_switching.h"
+#include "gs_uses.h"
 #include "learners/network/gs_asking.h"
 #include "sensing/gs_interest.h"
 #include "updates/gs_release_transfer.h"
@@ -217,7 +218,7 @@ static bool open(void)
     board.port.on_round = on_round;
     board.port.rules = &gs_rules;
     open_radio_mode();
-    if (board.releases) {
+    if (GS_USES_RELEASES && board.releases) {
         gs_release_hold_trial(&board, &fleet, refusal);
         gs_release_open_transfer(board.releases, board.key);
         board.port.release = &board.releases->running->number;
@@ -293,7 +294,8 @@ static void learn(void *arg)
                 gs_fleet_lose(&fleet, item.board);
             } else if (item.kind == GS_OS_OPEN) {
                 gs_fleet_greet(&fleet);
-            } else if (board.releases && gs_release_hear(board.releases, &fleet, item.frame, item.len)) {
+            } else if (GS_USES_RELEASES && board.releases &&
+                       gs_release_hear(board.releases, &fleet, item.frame, item.len)) {
                 continue;
             } else if (gs_fleet_on_frame(&fleet, item.frame, item.len)) {
                 gs_os_trust();
@@ -302,7 +304,7 @@ static void learn(void *arg)
         watch_feeding();
         watch_port();
         copy_status();
-        const bool is_updating = board.releases && gs_release_work(board.releases, &fleet);
+        const bool is_updating = GS_USES_RELEASES && board.releases && gs_release_work(board.releases, &fleet);
         const bool is_busy = gs_fleet_work(&fleet) || is_updating;
         gs_os_rest(gs_switching_work(&switching, &fleet, &board, is_busy) || is_busy);
     }

@@ -480,7 +480,7 @@ def _read_scene(
     Raises GossamerError.
     """
     app = request.app or fleet.path.parent / "main"
-    if request.app is None and not app.exists() and not request.chip:
+    if request.app is None and not app.exists():
         taken = "rows" if takes_rows(fleet.own.front) else "signal"
         say(f"there is no folder {app}, so the boards run an application that only takes the {taken}")
         app = IDLE_APP

@@ -20,7 +20,7 @@ OPTIONAL = NETWORK | {
     *("gs_learner_examples", "gs_learner_anomaly", "gs_pacer_bursts", "gs_pacer_periodic", "gs_periodic_greet"),
     *("gs_front_end_rows", "gs_front_end_raw", "gs_front_end_motion", "gs_front_end_words", "gs_front_end_model"),
     *("gs_asking_hear", "gs_asking_work", "gs_outputs_work", "gs_regions_hear", "gs_regions_open"),
-    "gs_rules_share",
+    *("gs_release_hear", "gs_release_work", "gs_rules_share"),
 }
 
 
@@ -60,4 +60,4 @@ def test_a_linked_sketch_of_dense_layers_trains_no_other_kind(calls):
     linked = symbols(calls)
     assert {"gs_perceptron_backward", "gs_pacer_bursts"} <= linked
     assert not linked & {"gs_conv_backward", "gs_depthwise_backward", "gs_pool_backward", "gs_norm_backward"}
-    assert not linked & {"gs_learner_examples", "gs_pacer_periodic"}
+    assert not linked & {"gs_learner_examples", "gs_pacer_periodic", "gs_release_hear"}

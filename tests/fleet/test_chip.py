@@ -14,6 +14,7 @@ import gossamer as gs
 from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
 from gossamer.cli import main
 from gossamer.errors import RunError
+from gossamer.fleet import IDLE_APP
 from gossamer.fleet._chip import console, emulator
 from gossamer.fleet._flashing import idf
 from gossamer.fleet.boards import build_board
@@ -237,3 +238,15 @@ def test_a_callback_that_never_returns_fails_after_the_last_step(plan, monkeypat
     monkeypatch.setenv("LOOP", "suspended callback")
     plan(program=str(build_board(HERE / "busy_app.c")))
     assert mentions(failure(capsys), "board 0", "on_window", "does not return")
+
+
+@pytest.mark.long
+def test_a_fleet_without_an_application_gets_the_idle_one(plan, capsys):
+    """Projects of `gossamer new --from arduino` have no `main`, and their `.gitignore` does not cover a build."""
+    shutil.rmtree("main")
+    Path("CMakeLists.txt").unlink()
+    plan(program=str(build_board(IDLE_APP)))
+    assert main([*TRY, "--seconds", "3", "--set=fleet.traces.scored_from_s=0"]) == 0
+    assert mentions(capsys.readouterr().out, "derive from their addresses"), "the chips must have those numbers too"
+    assert (IDLE_APP / "main.c").as_posix() in Path("build-chip-app/main/CMakeLists.txt").read_text()
+    assert "*" in Path("build-chip-app/.gitignore").read_text().splitlines()
