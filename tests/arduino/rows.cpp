@@ -7,6 +7,7 @@
 static const char *input;
 static unsigned long now_ms;
 Stream Serial;
+const gs_sketch_fleet_t gs_sketch_fleet = {};
 
 int Stream::available()
 {

@@ -86,6 +86,8 @@ RULES: dict[str, tuple[set[str], set[str]]] = {
     "gossamer.fleet._importing.finding": ({"gossamer", "models"}, set()),
     "gossamer.fleet._building.given": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._building.register": ({"gossamer", "hil"}, set()),
+    "gossamer.fleet._quantity.scores": ({"gossamer"}, {"numpy", "sklearn"}),
+    "gossamer.fleet._quantity.weights": ({"gossamer", "models"}, {"numpy"}),
     "gossamer.fleet._releases.signing": ({"gossamer"}, {"cryptography"}),
     "gossamer.fleet._broker.sealing": ({"gossamer.spec"}, {"cryptography"}),
     "gossamer.fleet._traces": ({"gossamer", "models"}, {"numpy"}),
