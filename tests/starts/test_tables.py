@@ -252,10 +252,10 @@ def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
     ("arguments", "words"),
     [
         (["--from=arduino", "missing.csv"], ["missing.csv", "exist"]),
-        (["--from=arduino", "measured.csv"], ["measured.csv", "--label"]),
+        (["--from=arduino", "measured.csv", "--as=classes"], ["measured.csv", "--label"]),
         (["--from=arduino", "measured.csv", "--label=kind"], ["kind"]),
-        (["--from=arduino", "counted.csv"], ["last column", "measured", "--label"]),
-        (["--from=arduino", "measured.csv", "counted.csv"], ["each file", "one class"]),
+        (["--from=arduino", "counted.csv", "--as=classes"], ["last column", "measured", "--label"]),
+        (["--from=arduino", "measured.csv", "counted.csv"], ["each file", "one class", "--as number"]),
         (["--from=arduino", "good.csv", "--column", "-z"], ["--column", "z"]),
         (["--from=arduino", "--label=a"], ["--label", "tables"]),
         (["--from=arduino", "--board=xiao-esp32s3-sense", "good.csv"], ["--board", "IDE"]),

@@ -74,7 +74,9 @@ def find_run(paths: Sequence[Path]) -> Recorded | None:
         fix = "repeat it with one column in data.label, or export its model with `gossamer codegen`"
         raise RunError(f"has {outputs} targets, but a fleet learns one number", where, fix)
     if experiment.network.task not in (Task.CLASSIFICATION, Task.REGRESSION):
-        what = f"was trained for the task {experiment.train.task}, but the boards of a fleet learn classes or a number"
+        what = (
+            f"was trained for the task {experiment.train.task}, but a fleet's boards classify, or answer with a number"
+        )
         fix = "export its model with `gossamer codegen`, or run it on boards with --on hil"
         if experiment.network.task is Task.AUTOENCODER:
             learner = "the anomaly learner (fleet.learn_normal_s), as `gossamer new NAME --from machine` does"

@@ -36,6 +36,7 @@ from gossamer.spec import ROW_FEATURES_MAX
 from gossamer.spec.constants import QUANTITY_BYTES
 
 _CLASSES_MAX: Final = 255
+_IF_FILES_ARE_CLASSES: Final = "if each file holds one class, add --label filename"
 _OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
 _OPTIONS: Final = {"label": "--label", "features": "--column", "test_file": "the test files"}
 # This command has --label and --column, but none of the options of an experiment.
@@ -103,6 +104,8 @@ def read_tables(
     try:
         samples = _read(given, label, columns, has_target=False)
     except ExperimentError as error:
+        if any(problem.mend == _IF_FILES_ARE_CLASSES for problem in error.problems):
+            raise  # The last column may as well be a feature.
         try:
             measured = _read(given, label, columns, has_target=True)
         except GossamerError:
@@ -204,7 +207,7 @@ def _read_with_guess(
                 errors[guess] = error
     likeliest = next(iter(errors))
     what = f"has no column 'label', so the last column that may hold classes, {likeliest!r}, was tried"
-    fix = "if each file holds one class, add --label filename" if len(tables.files) > 1 else None
+    fix = _IF_FILES_ARE_CLASSES if len(tables.files) > 1 else None
     raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *errors[likeliest].problems])
 
 
