@@ -55,6 +55,8 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("riscv")
     library = write_moves(folder, "hidden")
     sources = library / "src/gossamer"
+    pilot = sources / "gs_pilot.c"  # This one program runs the images of all learners.
+    pilot.write_text(pilot.read_text().replace("#define GS_ONLY_LEARNER", "// "))
     for name in "psa", "mbedtls":  # The PC's other headers must stay out of reach.
         (folder / name).symlink_to(f"/usr/include/{name}")
     flags = ["-c", *chip_flags("ESP32C3"), *(f"-I{path}" for path in (folder, HERE / "core", *HEADERS, sources.parent))]

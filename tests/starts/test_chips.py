@@ -10,7 +10,6 @@ import numpy as np
 import pytest
 
 from gossamer._new.chips import fit_chips
-from gossamer._new.table_preview import Preview
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet import board_sizes, image_of
@@ -85,13 +84,13 @@ def test_a_tables_weights_are_learned_before_keep_is_lowered_and_blank_boards_ho
 ) -> None:
     keeps = []
 
-    def simulate(self: Preview, *overrides: str) -> tuple[list[Score], F32]:
-        fleet = load_fleet(tmp_path / "p/fleet.toml")
+    def simulate(fleet_file: Path, *overrides: str) -> tuple[list[Score], F32]:
+        fleet = load_fleet(fleet_file)
         keeps.append(fleet.own.keep)
         right = Confusion(windows=Counter({(label, label): 30 for label in range(10)}))
         return [Score(confusion=right)], np.zeros(fleet.rules.network.parameters, np.float32)
 
-    monkeypatch.setattr(Preview, "_try", simulate)
+    monkeypatch.setattr("gossamer._new.table_preview.try_project", simulate)
     labels = np.arange(1500) % 10
     table = np.c_[np.random.default_rng(0).normal(size=(1500, 64)) + 9 * np.eye(64)[labels], labels]
     header = ",".join([*(f"f{column}" for column in range(64)), "label"])

@@ -91,7 +91,6 @@ void loop() {{
     Serial.printf("taught %s\\n", BUTTON_CLASS);
   }}
   wasPressed = isPressed;
-
 """
 _MPU_START: Final = "Gossamer.begin(readSensor);\n"
 _MPU_WIRING: Final = """\

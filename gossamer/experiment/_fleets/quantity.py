@@ -13,6 +13,7 @@ from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.config import FleetConfig
 from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment
+from gossamer.spec import learner_named
 from gossamer.spec.constants import QUANTITY_BYTES, QUANTITY_RANGES
 
 RANGE_NAMES: Final = ("lowest values", "low values", "high values", "highest values")
@@ -36,7 +37,7 @@ def complete_target(tables: Tables) -> list[Finding]:
         return [(("fleet", "classes"), _NOT_WITH_TARGET, "remove one of the two")]
     if isinstance(fleet["features"], list) and fleet["target"] in fleet["features"]:
         return [(key, "is also one of fleet.features", "remove it from those")]
-    if isinstance(model := tables.get("model"), dict) and model.get("kind", "network") != "network":
+    if isinstance(model := tables.get("model"), dict) and not learner_named(model.get("kind", "network")).trains:
         return [(("model", "kind"), _NOT_WITH_TARGET, "remove it")]
     fleet["classes"] = list(RANGE_NAMES)
     return []
