@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -55,8 +56,8 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("riscv")
     library = write_moves(folder, "hidden")
     sources = library / "src/gossamer"
-    pilot = sources / "gs_pilot.c"  # This one program runs the images of all learners.
-    pilot.write_text(pilot.read_text().replace("#define GS_ONLY_LEARNER", "// "))
+    for source in sources.glob("*.c"):  # This one program runs the images of all learners, with their policies.
+        source.write_bytes(re.sub(rb"#define GS_ONLY_(LEARNER|POLICY) .*", b"", source.read_bytes()))
     for name in "psa", "mbedtls":  # The PC's other headers must stay out of reach.
         (folder / name).symlink_to(f"/usr/include/{name}")
     flags = ["-c", *chip_flags("ESP32C3"), *(f"-I{path}" for path in (folder, HERE / "core", *HEADERS, sources.parent))]
