@@ -54,18 +54,28 @@ static bool read_nothing(void *ctx, int16_t *channels)
     return false;
 }
 
-/* Two pauses of 40 s with sound between them are harmless. The second then grows to 80 s, and ends when the test creates the
-   file that STOPS names. */
+/* Let time pass in small steps, which the other tasks see. One long step would be a light sleep. */
+static void stay_awake(int seconds)
+{
+    for (int passed = 0; passed < seconds; passed += 5) {
+        skipped_us += 5000000;
+        vTaskDelay(pdMS_TO_TICKS(150));
+    }
+}
+
+/* A sleep of 100 s is harmless, and so are two pauses of 40 s with sound between them. The second then grows to 80 s, and ends
+   when the test creates the file that STOPS names. */
 static void stop_feeding(const char *resume)
 {
     static const int16_t sound[1280] = {[100] = 900, [740] = 900};
+    skipped_us += 100000000;
+    vTaskDelay(pdMS_TO_TICKS(300));
     for (int pause = 0; pause < 2; ++pause) {
         (void)gossamer_feed(sound, 1280);
-        skipped_us += 40000000;
-        vTaskDelay(pdMS_TO_TICKS(300));
+        stay_awake(40);
     }
     ESP_LOGI("app", "the long pause begins");
-    skipped_us += 40000000;
+    stay_awake(40);
     while (access(resume, F_OK) != 0) {
         vTaskDelay(pdMS_TO_TICKS(10));
     }
