@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.table_preview import reach_of, try_project
+from gossamer._new.table_preview import reach_of, try_alone, try_project
 from gossamer.errors import RunError
 from gossamer.experiment import RANGE_NAMES, Fleet
 from gossamer.fleet import (
@@ -80,7 +80,7 @@ def quantity_reach(scaling: F32, rows: F32) -> float:
 
 def errors_alone(fleet_file: Path) -> Estimates:
     """Return the answers of teachers that do not hear each other. Raises GossamerError."""
-    return _answers(fleet_file, try_project(fleet_file, "fleet.trial.reach=[]", "fleet.traces.untaught=0")[0])
+    return _answers(fleet_file, try_alone(fleet_file))
 
 
 def errors_together(fleet_file: Path) -> tuple[Estimates, F32 | None]:

@@ -122,9 +122,7 @@ class Preview:
 
     def alone(self) -> ClassScores:
         """Return the score of teachers that do not hear each other."""
-        return class_scores(
-            self._fleet, try_project(self._fleet.path, "fleet.trial.reach=[]", "fleet.traces.untaught=0")[0]
-        )
+        return class_scores(self._fleet, try_alone(self._fleet.path))
 
     def as_uploaded(self) -> ClassScores:
         """Return the untaught board's score once the project has starting weights."""
@@ -167,6 +165,11 @@ def distances_of(scaling: F32, x: F32) -> F32:
     spreads = np.minimum(np.abs((x - mean) * gain / BYTES_PER_UNIT), _SPREADS_MAX)
     distances: F32 = np.sqrt(np.square(spreads).mean(axis=1))
     return distances
+
+
+def try_alone(fleet_file: Path) -> list[Score]:
+    """Return the scores of a project's teachers if they do not hear each other."""
+    return try_project(fleet_file, "fleet.trial.reach=[]", "fleet.traces.untaught=0")[0]
 
 
 def try_project(fleet_file: Path, *overrides: str) -> tuple[list[Score], F32 | None]:

@@ -12,7 +12,7 @@ from gossamer._new.tables.samples import Samples
 from gossamer._util.text import counted
 
 _CODES_MAX: Final = 16  # So few different numbers may always be classes.
-_CLASSES_MAX: Final = 255
+CLASSES_MAX: Final = 255
 _SINGLES_MAX: Final = 8  # The reader of classes refuses more values that occur only once.
 _TESTED_ROWS_MIN: Final = 5  # A class with fewer rows has none to be tested on.
 _SORTED_SHARE: Final = 0.9
@@ -26,7 +26,7 @@ def is_quantity(values: NDArray[np.floating]) -> bool:
     if (held != np.floor(held)).any():
         return True
     is_scattered = np.ptp(held) > 2 * len(held) > 2 * _CODES_MAX and np.median(counts) < _TESTED_ROWS_MIN
-    return bool(len(held) > _CLASSES_MAX or np.count_nonzero(counts == 1) > _SINGLES_MAX or is_scattered)
+    return bool(len(held) > CLASSES_MAX or np.count_nonzero(counts == 1) > _SINGLES_MAX or is_scattered)
 
 
 def numbered_classes(samples: Samples) -> NDArray[np.float64] | None:

@@ -12,7 +12,7 @@ import numpy as np
 
 from gossamer._new.tables.columns import without_unmeasurable
 from gossamer._new.tables.finding import find_tables, labels_beside
-from gossamer._new.tables.quantity import is_quantity, is_sweep, numbered_classes
+from gossamer._new.tables.quantity import CLASSES_MAX, is_quantity, is_sweep, numbered_classes
 from gossamer._new.tables.samples import Samples, listed
 from gossamer._new.tables.sources import with_file_sources
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
@@ -35,7 +35,6 @@ from gossamer.models.files import (
 from gossamer.spec import ROW_FEATURES_MAX
 from gossamer.spec.constants import QUANTITY_BYTES
 
-_CLASSES_MAX: Final = 255
 _IF_FILES_ARE_CLASSES: Final = "if each file holds one class, add --label filename"
 _OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
 _OPTIONS: Final = {"label": "--label", "features": "--column", "test_file": "the test files"}
@@ -238,8 +237,8 @@ def _checked(samples: Samples, where: str) -> Samples:
     most = ROW_FEATURES_MAX - (QUANTITY_BYTES if samples.target else 0)
     if len(samples.features) > most:
         raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {most:,}")
-    if len(samples.classes) > _CLASSES_MAX:
-        raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {_CLASSES_MAX}")
+    if len(samples.classes) > CLASSES_MAX:
+        raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {CLASSES_MAX}")
     notes = list(samples.notes)
     numbers = [name for name in samples.classes if name.removeprefix("-").isdecimal()]
     if 0 < len(numbers) < len(samples.classes):

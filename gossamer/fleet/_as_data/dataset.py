@@ -30,7 +30,8 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
     """Return the boards' samples, grouped by board. Raises ExperimentError, RunError, BuildError."""
     data, nodes = experiment.data, experiment.experiment.nodes
     path = Path(data.files[0])
-    target = load_sampled_fleet(path).own.target
+    sampled = load_sampled_fleet(path)
+    target = sampled.own.target
     if experiment.network.task is not (Task.REGRESSION if target else Task.CLASSIFICATION):
         what = f"is {experiment.train.task!r}, but a fleet's samples have classes"
         if target:
@@ -44,7 +45,7 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
             [Problem("", "data.sha256", what, "restore them, or start a new run without this option")]
         )
     fleet = read_fleet(path)
-    samples = board_samples(load_sampled_fleet(path), sha256, with_weights, reading)
+    samples = board_samples(sampled, sha256, with_weights, reading)
     if data.partition == "nodes" and 1 < nodes < (boards := len(samples.has_truth)):
         what = f"is {nodes}, but {path.name} has traces for {boards} boards"
         raise ExperimentError([Problem("", "experiment.nodes", what, f"give {boards}")])
