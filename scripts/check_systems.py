@@ -43,8 +43,10 @@ __declspec(dllexport) int ProcessPrng(void *to, unsigned long long bytes) { retu
 # The kernel does not know that programs for Arm need QEMU, so each is replaced by a script that starts it.
 ARM_CC: Final = """#!/bin/sh
 aarch64-linux-gnu-gcc "$@" || exit
-case " $* " in *" -c "* | *" -E "* | *" -shared "*) exit ;; esac
-for output; do :; done
+case " $* " in *" -c "* | *" -E "* | *" -S "* | *" -shared "*) exit ;; esac
+while [ $# -gt 1 ] && [ "$1" != -o ]; do shift; done
+[ "$1" = -o ] || exit 0
+output=$2
 kept=$(mktemp -p {programs})
 mv "$output" "$kept"
 printf '#!/bin/sh\\nexec {qemu} %s "$@"\\n' "$kept" >"$output"

@@ -6,6 +6,7 @@ import json
 import os
 import resource
 import runpy
+import subprocess
 from unittest.mock import Mock
 
 import pytest
@@ -60,6 +61,22 @@ def test_a_system_that_fails_does_not_hide_the_others(tmp_path, capsys):
     said = capsys.readouterr().out
     assert "one: failed: false" in said and "two: failed" in said and "three: passed" in said
     assert script["side_by_side"]({"three": checks["three"]})
+
+
+@pytest.mark.parametrize(
+    ("arguments", "is_program"),
+    [("a.c -o out", True), ("-o out a.c", True), ("-S -o out a.c", False), ("a.c -c -o out", False)],
+)
+def test_the_compiler_for_arm_replaces_only_programs_by_scripts(arguments, is_program, tmp_path):
+    wrapper = runpy.run_path(str(ROOT / "scripts/check_systems.py"))["ARM_CC"]
+    (tmp_path / "cc.sh").write_text(wrapper.replace("aarch64-linux-gnu-gcc", "gcc").format(qemu="env", programs="."))
+    source = "int main(void) { return 7; }\n"
+    (tmp_path / "a.c").write_text(source)
+    subprocess.run(["sh", "cc.sh", *arguments.split()], cwd=tmp_path, check=True)
+    assert (tmp_path / "a.c").read_text() == source
+    assert (tmp_path / "out").read_bytes().startswith(b"#!/bin/sh") == is_program
+    if is_program:
+        assert subprocess.run(["./out"], cwd=tmp_path, check=False).returncode == 7
 
 
 @pytest.mark.parametrize(("before", "after"), [("SCHED_OTHER", "SCHED_BATCH"), ("SCHED_IDLE", None)])
