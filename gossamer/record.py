@@ -270,6 +270,11 @@ class Recorder:
         self._info["facts"] = dict(facts)
         self._save_info()
 
+    def note_target(self, name: str) -> None:
+        """Keep the name of the number that a fleet answers with. Its recorded layers are padded (SPEC.md 16.18)."""
+        self._info["target"] = name
+        self._save_info()
+
     def note_warnings(self, warnings: Sequence[str]) -> None:
         """Keep the warnings about the experiment, for `Run.warnings` and the report."""
         if warnings:

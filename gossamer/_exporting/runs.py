@@ -241,23 +241,26 @@ def _of_board(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     if node == "mean":
         what = "belongs to a fleet, whose boards each calibrate only their own weights"
         raise RunError(what, str(run.folder), "give the number of a board")
-    if (run.folder / WEIGHTS_FILE).is_file() if folder is None else folder.fleet.own.target:
-        if given := _with_quantity(run, folder, node, listener):
-            network, flat, of_rows = exported(given)
-            return _Learned(network, flat, float_graph(network, flat, name), of_rows, (), target=given.target)
-    if folder is None or not folder.has_journals:
-        flat, ranges = read_fetched(run, node)
-    else:
+    is_fetched = folder is None and (run.folder / WEIGHTS_FILE).is_file()
+    given = Given.read(run.folder / WEIGHTS_FILE) if is_fetched else None
+    if folder is not None and folder.has_journals:
         board, own = min(recall(folder, [] if node is None else [node], listener.note).items())
         listener.say(f"{run.folder}: board {board} after {counted(own.rounds, 'round')}, computed from its journal")
+        if folder.fleet.own.target:
+            return _of_quantity(given_of(folder, [own]), name)
         flat, ranges = own.weights, calibration(run, board, Counter(own.labels).values(), own.ranges)
+    elif given is not None and given.target:
+        network = network_with(run.experiment.network, given.weights)
+        weights = network.model.joined(fetched_weights(run, node)[1], network.frozen)
+        return _of_quantity(replace(given, weights=weights), name)
+    else:
+        flat, ranges = read_fetched(run, node)
     interface = None
     network = Network(run.experiment.network)
     if folder is not None:
         interface = _of_features(scaling_of(folder.image), folder.fleet.own.classes)
         network = folder.network
-    elif (run.folder / WEIGHTS_FILE).is_file():
-        given = Given.read(run.folder / WEIGHTS_FILE)
+    elif given is not None:
         interface = _of_features(given.scaling, given.classes)
         network = network_with(network.model, given.weights)
     elif network.model.frozen:
@@ -267,18 +270,9 @@ def _of_board(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     return _Learned(network, flat, quantized, interface, interface.classes if interface else ())
 
 
-def _with_quantity(run: Run, folder: FleetFolder | None, node: int | None, listener: Listener) -> Given | None:
-    """Return the weights of a board if it answers with a number. Raises RunError."""
-    if folder is not None and folder.has_journals:
-        own = min(recall(folder, [] if node is None else [node], listener.note).items())[1]
-        return given_of(folder, [own])
-    given = Given.read(run.folder / WEIGHTS_FILE) if folder is None else None
-    if given is not None and not given.target:
-        return None
-    weights = fetched_weights(run, node)[1]
-    assert given is not None  # The folder of a fleet has no fetched weights.
-    network = network_with(run.experiment.network, given.weights)
-    return replace(given, weights=network.model.joined(weights, network.frozen))
+def _of_quantity(given: Given, name: str) -> _Learned:
+    network, flat, interface = exported(given)
+    return _Learned(network, flat, float_graph(network, flat, name), interface, (), target=given.target)
 
 
 def _of_features(scaling: F32, classes: tuple[str, ...]) -> Interface:

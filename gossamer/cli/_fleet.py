@@ -56,7 +56,7 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
     What the boards do is printed too, but in a terminal only with `logs` or at a given speed.
     """
     narrator = Narrator()
-    request = replace(request, weighs_lessons=True)
+    request = replace(request, weighs_lessons=True, thresholds=thresholds)
     if logs or request.speed is not None or not sys.stdout.isatty():
         tried = try_boards(request, print, partial(_tell, narrator))
     else:

@@ -46,7 +46,10 @@ def open_record(
     if resume and (weights := experiment.model.weights) is not None:  # reading a record makes its paths absolute
         model = experiment.model.model_copy(update={"weights": str((path / weights).resolve())})
         experiment = experiment.model_copy(update={"model": model})
-    return begin(path, experiment, FLEET, engine)
+    recorder = begin(path, experiment, FLEET, engine)
+    if fleet.own.target:
+        recorder.note_target(fleet.own.target)
+    return recorder
 
 
 def row_of(node: int, present: bool, known: Mapping[str, Any]) -> Row:

@@ -10,6 +10,7 @@ from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell, recor
 from gossamer._results.recorded import Recorded, read_events
 from gossamer._results.references import as_shown, labelled
 from gossamer._util.text import counted
+from gossamer.experiment import narrowed
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._boards import boards_section, mend_ended, read_boards
 from gossamer.report._bursts import bursts_section, read_bursts
@@ -292,6 +293,9 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
 
 
 def _options(run: Recorded) -> str:
+    tables = run.experiment.values()
+    if run.info.get("target"):
+        tables["model"] = narrowed(tables["model"])
     sections = [
         f"<section><h4>[{name}]</h4>"
         + "".join(
@@ -299,7 +303,7 @@ def _options(run: Recorded) -> str:
             for key, value in options.items()
         )
         + "</section>"
-        for name, options in run.experiment.values().items()
+        for name, options in tables.items()
     ]
     return (
         '<details class="card"><summary>All settings, including defaults</summary>'

@@ -83,6 +83,8 @@ from gossamer.record import read_run
 from gossamer.report import write_report
 from gossamer.runs._asking import Asked, Questions, load_teacher
 from gossamer.runs._judging.boards import require_fit
+from gossamer.runs._judging.fleets import check_fleet
+from gossamer.runs._judging.thresholds import Thresholds
 
 if TYPE_CHECKING:  # Only the runs that use emulators import them.
     from gossamer.fleet import ChipAir, ChipProgram, Margins
@@ -135,6 +137,7 @@ class TryRequest:
     chip: bool = False  # The boards are whole emulated chips, which run the project as ESP-IDF builds it.
     weighs_lessons: bool = False  # If a fleet with starting weights is taught, a further run scores those weights.
     accepted: tuple[str, ...] | None = None  # With `--check-boards`, any other finding ends the trial before it begins.
+    thresholds: Thresholds | None = None  # Those that do not suit the fleet are refused before the trial.
 
 
 @dataclass(frozen=True)
@@ -405,6 +408,8 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     if request.emulate:
         need_linux("--on emu", instead="leave the option out")
     fleet = load_fleet(request.file, request.overrides)
+    if request.thresholds is not None:
+        check_fleet(fleet, request.thresholds)
     chip_tools = None
     if request.chip:
         from gossamer.fleet import build_for_chip, find_chip_tools

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -11,6 +13,8 @@ from gossamer.spec._fronts.motion import Tables
 from gossamer.spec.constants import Front
 
 __all__ = ["F32", "Tables", "feature_count", "features", "to_bytes"]
+
+BYTES_PER_UNIT: Final = 32  # A model's input changes by 1 when the byte of a feature changes by this much.
 
 
 def feature_count(kind: Front, channels: int, window: int) -> int:

@@ -195,6 +195,7 @@ def test_a_project_reports_errors_in_the_units_of_its_table(project, capfd, tmp_
     assert scatter["truths"] == pytest.approx(Y[240:].tolist())
     assert rmse(np.array(scatter["answers"]), Y[240:]) == pytest.approx(found["rmse"], rel=1e-3)
     assert mentions(Path("run/report.html").read_text(), "Predicted against true values", "true lux", "<circle")
+    assert "<span>layers</span><code>[2, 32, 1]</code>" in Path("run/report.html").read_text()
     test = runpy.run_path(str(project / "tests/test_untaught.py"))
     test["test_an_untaught_board_estimates_the_test_rows"](tmp_path)
     assert test["MAX_RMSE"] == pytest.approx(1.2 * found["rmse"], rel=0.01)
@@ -224,6 +225,13 @@ def test_wrong_lessons_are_noticed_and_what_boards_learned_is_exported_in_the_sa
         exported = subprocess.check_output([folder / "caller"], input=rows, text=True).split()
         assert list(map(float, exported)) == pytest.approx(answers, abs=0.01)
     assert load_fleet(project / "fleet.toml", ['model.weights="../fetched"']).rules.network.parameters == 292
+
+
+@pytest.mark.long
+def test_a_threshold_for_classes_is_refused_before_the_trial(project, capfd):
+    assert main(["fleet", "try", "p/fleet.toml", "-o", "run", "--min-accuracy", "0.5"]) == 2
+    assert mentions(capfd.readouterr().err, "--min-accuracy", "answers with a number", "--target")
+    assert not Path("run").exists()
 
 
 @pytest.mark.long

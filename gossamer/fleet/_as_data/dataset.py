@@ -19,10 +19,11 @@ from gossamer.fleet._as_data.differences import differences
 from gossamer.fleet._as_data.rehearsal import OUTLINED_SAMPLES, draw_stand_ins, rehearsed_outlines
 from gossamer.fleet._as_data.samples import BoardSamples, board_samples
 from gossamer.fleet._building.given import read_given
-from gossamer.fleet._quantity.rows import SPREAD_STEPS, TARGET, read_rows, stored_inputs, stored_targets
+from gossamer.fleet._quantity.rows import TARGET, read_rows, stored_inputs, stored_targets
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.models import Dataset, Scaling, StandIns
 from gossamer.spec.constants import Task
+from gossamer.spec.front import BYTES_PER_UNIT
 from gossamer.spec.nn import I64
 
 
@@ -83,11 +84,11 @@ def _with_targets(dataset: Dataset, name: str, samples: BoardSamples, order: I64
         x=x[order],
         feature_scale=1.0,
         feature_offset=0.0,
-        scaling=Scaling(mean[:TARGET], SPREAD_STEPS / gain[:TARGET]),
+        scaling=Scaling(mean[:TARGET], BYTES_PER_UNIT / gain[:TARGET]),
         targets=targets[order, None],
         target_names=(name,),
         board_scaling=scaling[:, :TARGET],
-        target_scaling=(float(mean[TARGET]), float(SPREAD_STEPS / gain[TARGET])),
+        target_scaling=(float(mean[TARGET]), float(BYTES_PER_UNIT / gain[TARGET])),
     )
 
 

@@ -22,11 +22,11 @@ from gossamer.fleet._building.outlines import OUTLINE_ROWS, U8, outlines_by_clas
 from gossamer.fleet._building.trained_on import COUNT_MAX, TrainedOn
 from gossamer.fleet._quantity.rows import for_outlines
 from gossamer.spec.constants import Task
+from gossamer.spec.front import BYTES_PER_UNIT as BYTES_PER_UNIT
 from gossamer.spec.nn import Model, ordered_sum
 
 F32 = NDArray[np.float32]
 FORMAT: Final = 1
-BYTES_PER_UNIT: Final = 32  # a model's input changes by 1 when the byte of a feature changes by this much
 _ZERO_BYTE: Final = 128  # The byte of an input that is 0.
 
 

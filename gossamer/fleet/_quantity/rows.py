@@ -17,11 +17,11 @@ from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.spec import F32
 from gossamer.spec.constants import QUANTITY_BYTES, QUANTITY_QUARTILE
-from gossamer.spec.front import to_bytes
+from gossamer.spec.front import BYTES_PER_UNIT, to_bytes
 
 U8 = NDArray[np.uint8]
 TARGET: Final = -QUANTITY_BYTES  # The column of the target in a full row.
-SPREAD_STEPS: Final = 32  # A feature's byte has so many steps per spread, and a target has so many codes per step.
+_CODES_PER_STEP: Final = 32  # A target has so many codes for each step of a feature's byte.
 _HELD_SPREADS: Final = 4  # A feature's byte holds so many to either side.
 _ZERO_CODE: Final = 32768
 _ZERO_BYTE: Final = 128
@@ -49,21 +49,21 @@ def covering(scaling: F32, rows: F32) -> F32:
     """Widen the scaling of each feature that some of these full rows would be clipped in."""
     mean, gain = scaling.astype(np.float64)
     steps = np.abs((rows - mean) * gain).max(axis=0)
-    factors = np.maximum(steps / (_HELD_SPREADS * SPREAD_STEPS - 1), 1)
+    factors = np.maximum(steps / (_HELD_SPREADS * BYTES_PER_UNIT - 1), 1)
     factors[TARGET:] = 1
     return np.array([mean, gain / factors], np.float32)
 
 
 def read_rows(rows: F32, scaling: F32) -> F32:
     """Return the inputs [n, F] with which a board answers full rows. They are clipped, but not rounded."""
-    spreads: F32 = ((rows - scaling[0]) * scaling[1] / np.float32(SPREAD_STEPS))[:, :TARGET]
+    spreads: F32 = ((rows - scaling[0]) * scaling[1] / np.float32(BYTES_PER_UNIT))[:, :TARGET]
     return spreads.clip(-_HELD_SPREADS, _HELD_SPREADS)
 
 
 def _codes(rows: F32, scaling: F32) -> F32:
     mean, gain = scaling[:, TARGET]
     with np.errstate(over="ignore"):
-        codes: F32 = (rows[:, TARGET] - mean) * gain * np.float32(SPREAD_STEPS) + np.float32(_ZERO_CODE)
+        codes: F32 = (rows[:, TARGET] - mean) * gain * np.float32(_CODES_PER_STEP) + np.float32(_ZERO_CODE)
     return codes
 
 
@@ -80,13 +80,13 @@ def _offsets(stored: U8) -> NDArray[np.int64]:
 
 def stored_inputs(stored: U8) -> F32:
     """Return the inputs [n, F] on which a board trains for stored samples."""
-    return (stored[:, :TARGET] - np.float32(_ZERO_BYTE)) / np.float32(SPREAD_STEPS)
+    return (stored[:, :TARGET] - np.float32(_ZERO_BYTE)) / np.float32(BYTES_PER_UNIT)
 
 
 def stored_targets(stored: U8, scaling: F32) -> F32:
     """Return the targets of stored samples, in their own units."""
     mean, gain = scaling[:, TARGET].astype(np.float64)
-    return np.asarray(mean + _offsets(stored) / SPREAD_STEPS / gain, np.float32)
+    return np.asarray(mean + _offsets(stored) / _CODES_PER_STEP / gain, np.float32)
 
 
 def ranges_of(stored: U8) -> U8:
@@ -103,7 +103,7 @@ def for_outlines(stored: U8) -> U8:
     """Return stored samples as outlines see them: the target is scaled as a feature is, and followed by a constant."""
     outlined = stored.copy()
     outlined[:, TARGET:] = _ZERO_BYTE
-    outlined[:, TARGET] = ((_offsets(stored) + SPREAD_STEPS // 2) // SPREAD_STEPS + _ZERO_BYTE).clip(0, 255)
+    outlined[:, TARGET] = ((_offsets(stored) + _CODES_PER_STEP // 2) // _CODES_PER_STEP + _ZERO_BYTE).clip(0, 255)
     return outlined
 
 

@@ -22,9 +22,8 @@ from gossamer.experiment import (
     widened,
 )
 from gossamer.fleet._building.trained_on import TrainedOn
-from gossamer.fleet._building.weights_file import Given
+from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, Given
 from gossamer.fleet._quantity.rows import (
-    SPREAD_STEPS,
     TARGET,
     covering,
     full_rows,
@@ -56,11 +55,11 @@ def _rescale(layers: _Layers, old: F32, new: F32) -> None:
     (old_mean, old_gain), (mean, gain) = old.astype(np.float64), new.astype(np.float64)
     matrix, bias = layers[0]
     features = len(mean) + TARGET
-    bias += matrix[:, :features] @ ((mean - old_mean) * old_gain / SPREAD_STEPS)[:features]
+    bias += matrix[:, :features] @ ((mean - old_mean) * old_gain / BYTES_PER_UNIT)[:features]
     matrix[:, :features] *= (old_gain / gain)[:features]
     matrix, bias = layers[-1]
     matrix[0] *= gain[TARGET] / old_gain[TARGET]
-    bias[0] = bias[0] * gain[TARGET] / old_gain[TARGET] + (old_mean - mean)[TARGET] * gain[TARGET] / SPREAD_STEPS
+    bias[0] = bias[0] * gain[TARGET] / old_gain[TARGET] + (old_mean - mean)[TARGET] * gain[TARGET] / BYTES_PER_UNIT
 
 
 def of_regression(experiment: Experiment, inference: Inference, weights: F32) -> Given:
@@ -97,9 +96,9 @@ def _for_boards(
         what = "was trained with data.scaling = 'sample', but fleets scale each feature by itself"
         raise RunError(what, None, 'train it with data.scaling = "standard"')
     centre, unit = interface.affine()
-    scaling = np.array([centre, SPREAD_STEPS / unit])
+    scaling = np.array([centre, BYTES_PER_UNIT / unit])
     rewriter.permute(interface.positions)
-    of_target = np.array([[moments[0]], [SPREAD_STEPS / moments[1]]]).repeat(QUANTITY_BYTES, axis=1)
+    of_target = np.array([[moments[0]], [BYTES_PER_UNIT / moments[1]]]).repeat(QUANTITY_BYTES, axis=1)
     scaling = np.hstack([scaling[:, np.argsort(interface.positions)], of_target]).astype(np.float32)
     layers = _split(rewriter.model, rewriter.weights)
     layers[0] = np.pad(layers[0][0], ((0, 0), (0, QUANTITY_BYTES))), layers[0][1]
@@ -115,7 +114,7 @@ def plain_weights(given: Given, *, in_own_units: bool = False) -> F32:
     layers = _split(given.model, given.weights)
     if in_own_units:
         unscaled = given.scaling.copy()
-        unscaled[:, TARGET] = 0, SPREAD_STEPS
+        unscaled[:, TARGET] = 0, BYTES_PER_UNIT
         _rescale(layers, given.scaling, unscaled)
     layers[0] = layers[0][0][:, :TARGET], layers[0][1]
     layers[-1] = layers[-1][0][:1], layers[-1][1][:1]
@@ -125,7 +124,7 @@ def plain_weights(given: Given, *, in_own_units: bool = False) -> F32:
 def exported(given: Given) -> tuple[Network, F32, Interface]:
     """Return a network that answers in the target's units, its weights, and the way from a row to its inputs."""
     mean, gain = given.scaling[:, :TARGET].astype(np.float64)
-    interface = Interface((len(mean),), features=given.features, shift=mean, divisor=SPREAD_STEPS / gain)
+    interface = Interface((len(mean),), features=given.features, shift=mean, divisor=BYTES_PER_UNIT / gain)
     return Network(network_of(narrowed(given.model))), plain_weights(given, in_own_units=True), interface
 
 
@@ -142,7 +141,7 @@ def fitted_to(given: Given, taught: F32, tests: F32) -> Given:
     spread = taught.std(axis=0, dtype=np.float64)
     moments = np.array([taught.mean(axis=0, dtype=np.float64), np.where(spread > 0, spread, 1)])
     moments[:, TARGET:] = np.array(target_moments(taught[:, TARGET]))[:, None]
-    scaling = covering(np.array([moments[0], SPREAD_STEPS / moments[1]], np.float32), np.concatenate([taught, tests]))
+    scaling = covering(np.array([moments[0], BYTES_PER_UNIT / moments[1]], np.float32), np.concatenate([taught, tests]))
     layers = _split(given.model, given.weights)
     _rescale(layers, given.scaling, scaling)
     return replace(given, weights=_joined(layers), scaling=scaling, outlines={})

@@ -64,6 +64,15 @@ def fleet_figures(fleet: Fleet, scores: Sequence[Score]) -> dict[str, float | No
     }
 
 
+def check_fleet(fleet: Fleet, thresholds: Thresholds, *, has_strain: bool = True, has_obstacles: bool = True) -> None:
+    """Refuse thresholds that do not suit a fleet, or what was measured of it. Raises GossamerError."""
+    names = ["target"] if fleet.own.target else ["min_accuracy", "min_found", "max_false_alarms"]
+    names += ["max_channel_load", "max_gaps"] if has_strain else []
+    names += ["check_boards", "accept"] if has_obstacles else []
+    thresholds.check_among(names, "a fleet that answers with a number" if fleet.own.target else "a fleet")
+    thresholds.check_accepted(OF_FLEETS)
+
+
 def judge_fleet(
     fleet: Fleet,
     scores: Sequence[Score],
@@ -73,11 +82,7 @@ def judge_fleet(
 ) -> Verdict:
     """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have."""
     ratios = {"min_accuracy": _accuracy, "min_found": _found, "max_false_alarms": _false_alarms}
-    kind = "a fleet that answers with a number" if fleet.own.target else "a fleet"
-    of_strain = ("max_channel_load", "max_gaps") if strain else ()
-    of_boards = () if obstacles is None else ("check_boards", "accept")
-    thresholds.check_among([*(["target"] if fleet.own.target else ratios), *of_strain, *of_boards], kind)
-    thresholds.check_accepted(OF_FLEETS)
+    check_fleet(fleet, thresholds, has_strain=strain is not None, has_obstacles=obstacles is not None)
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
     for name in filter(ratios.__contains__, thresholds.given()):
         checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
