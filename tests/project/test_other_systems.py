@@ -69,12 +69,15 @@ def test_a_system_that_fails_does_not_hide_the_others(tmp_path, capsys):
 )
 def test_the_compiler_for_arm_replaces_only_programs_by_scripts(arguments, is_program, tmp_path):
     wrapper = runpy.run_path(str(ROOT / "scripts/check_systems.py"))["ARM_CC"]
-    (tmp_path / "cc.sh").write_text(wrapper.replace("aarch64-linux-gnu-gcc", "gcc").format(qemu="env", programs="."))
-    source = "int main(void) { return 7; }\n"
-    (tmp_path / "a.c").write_text(source)
-    subprocess.run(["sh", "cc.sh", *arguments.split()], cwd=tmp_path, check=True)
+    source, built = "int main(void) { return 7; }\n", "#!/bin/sh\nexit 7\n"
+    files = {"cc.sh": wrapper.format(qemu="env", programs="."), "a.c": source, "built": built}
+    for name, text in (files | {"aarch64-linux-gnu-gcc": "#!/bin/sh\ncp built out\n"}).items():
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    path = f"{tmp_path}{os.pathsep}{os.environ['PATH']}"
+    subprocess.run(["./cc.sh", *arguments.split()], cwd=tmp_path, env=os.environ | {"PATH": path}, check=True)
     assert (tmp_path / "a.c").read_text() == source
-    assert (tmp_path / "out").read_bytes().startswith(b"#!/bin/sh") == is_program
+    assert ((tmp_path / "out").read_text() != built) == is_program
     if is_program:
         assert subprocess.run(["./out"], cwd=tmp_path, check=False).returncode == 7
 
