@@ -143,6 +143,20 @@ def test_a_few_similar_lessons_are_learned_and_only_familiar_rows_get_a_value(tm
         assert not is_unknown("p 0 -50") and is_unknown("p 50 0")
 
 
+def test_a_few_noisy_lessons_are_not_learned_by_heart(tmp_path):
+    random = np.random.RandomState(1)
+    x = random.randn(140, 8).clip(-3, 3).round(2)
+    rows = [" ".join(map(str, row)) for row in x]
+    truths = 1000 + 10 * x[:, 0]
+    taught = truths[:40] + 30 * random.randn(40)
+    with running(tmp_path, text=FILE.replace("features = 2", "features = 8")) as boards:
+        boards.do(0, *(f"t {row} {value}" for row, value in zip(rows[:40], taught, strict=True)))
+        boards.wait(60)
+        answers = np.array([value for *_, value in boards.do(0, *(f"p {row}" for row in rows[40:]))])
+    line = np.linalg.lstsq(np.c_[x[:40], np.ones(40)], taught, rcond=None)[0]
+    assert np.linalg.norm(answers - truths[40:]) < np.linalg.norm(x[40:] @ line[:8] + line[8] - truths[40:])
+
+
 def test_a_curve_survives_its_teachers_and_one_sided_lessons_and_an_undo(tmp_path):
     order = np.argsort(Y[:400])
     with running(tmp_path, 4) as boards:

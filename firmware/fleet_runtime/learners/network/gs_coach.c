@@ -11,6 +11,7 @@
 #define COACH_SHRINK 0.8f       /* as a weight decay of about 0.01 would in a burst */
 #define COACH_MARGIN 32.0f      /* by which a class without samples loses */
 #define COACH_GRADIENT_MAX 4.0f /* the length of a squared error's gradient, in the target's spreads */
+#define COACH_NOISE 3000.0f     /* With the fewest samples and a loss of 1, it adds 30 times the plan's decay. */
 
 size_t gs_coach_noted_bytes(const gs_config_t *config)
 {
@@ -197,6 +198,16 @@ static void coach_scale_gradient(gs_node_t *node, float factor)
     }
 }
 
+/* An error that remains on a few samples is mostly noise, which a network would learn by heart. So a further weight decay
+   grows with the loss, and leaves a precise target alone. The plan's decay is squared, so that more samples soon end it. */
+static void coach_decay_with_loss(gs_node_t *node, float planned, float loss)
+{
+    const float decay = COACH_NOISE * planned * planned * (loss < 1.0f ? loss : 1.0f);
+    for (uint32_t i = 0; decay > 0.0f && i < node->config.model.parameters; ++i) {
+        node->gradient[i] = node->gradient[i] + decay * node->w[i];
+    }
+}
+
 /* The node takes the task `regression` for one step. That averages over all outputs, which the factor undoes. */
 static float coach_quantity_gradient(const gs_plan_t *plan, const float *w, const gs_batch_t *drawn, float *gradient)
 {
@@ -216,6 +227,7 @@ static float coach_quantity_gradient(const gs_plan_t *plan, const float *w, cons
     model->task = GS_TASK_CLASSIFICATION;
     model->target_bytes = 1;
     coach_scale_gradient(coach->node, GS_QUANTITY_RANGES);
+    coach_decay_with_loss(coach->node, plan->decay, loss * GS_QUANTITY_RANGES);
     return loss * GS_QUANTITY_RANGES;
 }
 
