@@ -253,6 +253,16 @@ def test_an_experiment_predicts_the_fleet_and_becomes_one_again(project, capfd):
     assert rmse(again, Y[240:]) == pytest.approx(run.final_score.mean(), rel=0.03)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("rows", "is_few"), [(60, True), (240, False)])
+def test_an_experiment_on_few_rows_warns_that_boards_decay_more(rows, is_few, capfd):
+    table = write("rows.csv", ["temp", "pres", "lux"], X[:rows], Y[:rows])
+    assert main(["new", "p", "--from", "arduino", "--blank", str(table)]) == 0
+    Path("e.toml").write_text(EXPERIMENT.format(nodes=4, rest='[data]\nfile = "p/fleet.toml"'))
+    assert main(["run", "e.toml"]) == 0
+    assert mentions(capfd.readouterr().err, "may not predict", "noisy targets") == is_few
+
+
 def run_regression(scaling="standard", label='"progress"', outputs=1):
     data = load_diabetes(scaled=False)
     write("diabetes.csv", [*data.feature_names, "progress"], data.data, data.target)

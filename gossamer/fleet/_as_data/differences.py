@@ -20,6 +20,7 @@ _UNEVEN: Final = 2  # This is the greatest ratio between two teachers' numbers o
 _EARLY_SHARE: Final = 0.03  # So many of the test windows may come before the last burst has ended.
 _BURST_DELAY_MS: Final = 10_000  # From the last lesson to the first round (SPEC.md 16.5).
 _LACK: Final = 0.3  # Rehearsal matters if so much of the teachers' mix of classes differs from the fleet's.
+_DECAY_OF_FEW: Final = 0.005  # From this planned decay on, the one that boards add for a noisy target matters.
 
 
 def differences(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearses: bool) -> Iterator[str]:
@@ -51,6 +52,8 @@ def _of_setup(experiment: Experiment, fleet: Fleet, samples: BoardSamples) -> It
         yield "the two files differ in the errors of [link]"
     if fleet.rules.model.weights is not None and not experiment.data.fleet_weights:
         yield "the fleet starts from its model.weights, which the nodes take only with data.fleet_weights"
+    if fleet.own.target and (experiment.burst.decay or 0) >= _DECAY_OF_FEW:
+        yield "with so few samples, boards add a weight decay against noisy targets, which nodes lack"
     if fleet.own.ask is not None:
         yield "the boards also learn from the answers to their questions"
 
