@@ -69,6 +69,7 @@ def test_peers_have_not_vanished_just_because_the_board_has_slept(room, calls, p
         pytest.param(10 * ROWS, 500, 0, id="table"),
         pytest.param(25 * ROWS[:1], 5000, 0, id="deliberate"),
         pytest.param(19 * ROWS[:1], 4000, 0, id="few"),
+        pytest.param(20 * ROWS[:1], 4000, 1, id="just enough"),
     ],
 )
 def test_an_endless_series_of_one_class_is_reported_every_minute(room, calls, lessons, pause_ms, reports):
