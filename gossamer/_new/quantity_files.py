@@ -60,6 +60,6 @@ def write_linear_layer(fleet_file: Path, features: int) -> None:
 def write_ranges(fleet_file: Path, scaling: F32) -> None:
     """State the scaling of the features, [2, F], in place of the measured one. Raises OSError."""
     pairs = "".join(f"  {as_toml(list(range_of(mean, gain)))},\n" for mean, gain in scaling.T.tolist())
-    line = f"ranges = [ # wider than the measured scaling, so that no value of the tables is clipped\n{pairs}]\n"
+    line = f"ranges = [ # wider than the measured scaling, so that no taught row is clipped\n{pairs}]\n"
     replace_in(fleet_file, r"^(?=scaling = )", line)
     replace_in(fleet_file, r"(?<=^scaling = \"data\" # ).*", "the tables, on which the target's scale is measured")

@@ -72,9 +72,7 @@ def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_bl
 
     if (wide := preview.wider_scaling(scaling(), taught)) is not None:
         write_ranges(fleet_file, wide[:, :TARGET])
-        print(
-            "note: fleet.ranges widens the scaling, because clipping the farthest values gained nothing in validation"
-        )
+        print("note: fleet.ranges widens the scaling, because clipping far values gained little in validation")
     scaled = scaling()
     if preview.is_linear(scaled, taught):
         write_linear_layer(fleet_file, len(tables.samples.features))

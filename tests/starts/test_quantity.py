@@ -131,8 +131,15 @@ def test_a_sweep_is_tested_throughout_unless_it_has_times():
 def test_stray_values_are_named():
     assert not list(stray_warnings(read(Y)))
     typo, code = np.where(np.arange(300) == 9, 51234.5, Y), np.where(np.arange(300) % 10, Y, -200)
-    assert mentions(stray_warnings(read(typo)), "level has 51234.5 in 1 row", "empty their cells")
+    assert mentions(stray_warnings(read(typo)), "level has 51234.5 in 1 row", "delete their rows")
     assert mentions(stray_warnings(read(code)), "level has -200 in 30 rows", f"to {Y[np.arange(300) % 10 > 0].max():g}")
+
+
+def test_every_column_with_stray_values_is_named():
+    x = np.tile(X[:, 1:], 4) + RANDOM.rand(300, 4)
+    x[5] = -200
+    samples = read_tables([write("t.csv", "abcdy", x, Y)], None)
+    assert mentions(stray_warnings(samples), "a has -200", "c has -200", "such values in d;", "--column -NAME")
 
 
 def test_fractions_that_cannot_be_learned_get_their_own_reason():
@@ -232,6 +239,13 @@ def test_a_threshold_for_classes_is_refused_before_the_trial(project, capfd):
     assert main(["fleet", "try", "p/fleet.toml", "-o", "run", "--min-accuracy", "0.5"]) == 2
     assert mentions(capfd.readouterr().err, "--min-accuracy", "answers with a number", "--target")
     assert not Path("run").exists()
+
+
+@pytest.mark.long
+def test_the_advice_for_clipped_rows_says_that_weights_keep_their_scaling(project, capfd):
+    write(project / "data/board_3.csv", ["temp", "pres", "lux"], X[:2] * [5, 1], Y[:2])
+    assert main(["fleet", "try", "p/fleet.toml"]) == 0
+    assert mentions(capfd.readouterr().out, "clipped in 'temp'", "set fleet.ranges and remove model.weights")
 
 
 @pytest.mark.long

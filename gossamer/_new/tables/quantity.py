@@ -47,10 +47,15 @@ def stray_warnings(samples: Samples) -> Iterator[str]:
     """Name the values that lie far from all others of their column, as typos and codes for "missing" do."""
     assert samples.targets is not None
     columns = zip((samples.target, *samples.features), (samples.targets, *samples.x.T), strict=True)
-    if strays := [f"{name} has {found}" for name, values in columns if (found := _stray(values))]:
-        more = f"; so do {len(strays) - _STRAYS_MAX} more columns" if len(strays) > _STRAYS_MAX else ""
-        fix = "if those are typos or mark missing values, empty their cells, since they spoil what boards learn"
-        yield f"warning: {'; '.join(strays[:_STRAYS_MAX])}{more}; {fix}"
+    if strays := [(name, found) for name, values in columns if (found := _stray(values))]:
+        parts = [f"{name} has {found}" for name, found in strays[:_STRAYS_MAX]]
+        if others := [name for name, _ in strays[_STRAYS_MAX:]]:
+            parts.append(f"there are also such values in {', '.join(others)}")
+        fix = (
+            "typos and codes for missing values spoil what boards learn, so check every column for them, and delete "
+            "their rows, or leave out a feature with --column -NAME"
+        )
+        yield f"warning: {'; '.join(parts)}; {fix}"
 
 
 def _stray(values: NDArray[np.float32]) -> str | None:

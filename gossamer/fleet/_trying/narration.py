@@ -61,6 +61,8 @@ class Narrator:
         values = ", ".join(names[:_NAMED_VALUES]) + (" and others" if len(names) > _NAMED_VALUES else "")
         where = f"{'board' if len(boards) == 1 else 'boards'} {ranges(boards)}"
         fix = "use the units and the order of the fleet's tables, or set fleet.ranges"
+        if fleet.rules.model.weights is not None:
+            fix += " and remove model.weights, which bring their own scaling"
         return [f"on {where}, some rows were far outside the scaling, and were clipped in {values}; {fix}"]
 
     def _count_text(self, event: Event) -> int:
