@@ -143,7 +143,7 @@ def test_the_gesture_example_names_gestures_and_teaches_one_per_press(
     wiring, *answers = board.answers
     assert f"SDA belongs on pin {sda}, and its SCL on pin {scl}" in wiring
     assert [line.split(" (")[0] for line in answers] == ["flex", "punch", "taught circle"]
-    assert board.said.count("Gossamer: ") == 1 and "with AD0 low" in example(library).read_text()
+    assert board.said.count("Gossamer: ") == 1 and "with AD0 low" in (library / "README.md").read_text()
 
 
 @pytest.fixture(scope="module")

@@ -92,10 +92,6 @@ void loop() {{
   }}
   wasPressed = isPressed;
 """
-_MPU_MOUNTING: Final = (
-    "Connect an MPU-6050 to 3.3 V, GND and the pins below, with AD0 low. "
-    "Its axes must point as those of the sensor that made the recordings."
-)
 _MPU_START: Final = "Gossamer.begin(readSensor);\n"
 _MPU_WIRING: Final = """\
   Serial.printf("the MPU-6050's SDA belongs on pin %d, and its SCL on pin %d\\n", SENSOR_SDA, SENSOR_SCL);
@@ -250,4 +246,4 @@ def _mpu(channels: int, unit: str) -> str:
         text = text.replace("in g and", f"in {unit} and").replace("/ 2048.0f", f"/ 2048.0f * {_UNITS[unit]:.2f}f")
     if channels == 3:
         text = re.sub(r" and degrees per second| *channels\[3 \+ i\].*\n", "", text)
-    return _comment(_MPU_MOUNTING) + text
+    return text

@@ -89,6 +89,9 @@ The BOOT button is `BOOT_PIN` on every chip, and needs `pinMode(BOOT_PIN, INPUT_
 also the default clock of I2C, so start that bus with `Wire.begin(6, 7)`. On most S3 boards, I2C takes the analog pins
 8 and 9.
 
+If the example reads an MPU-6050, connect that to 3.3 V, GND, and the pins `SENSOR_SDA` and `SENSOR_SCL`, with AD0 low.
+Its axes must point as those of the sensor that made the recordings.
+
 ## Sketches with files
 
 The lessons take the partition for files if nothing else has used it. If your sketch uses SPIFFS, LittleFS or FFat, copy
