@@ -20,8 +20,8 @@ import numpy as np
 from houses import House, open_house, random_house
 from tables import Rows, Script, Table, chosen_tables, table_parser
 
-from gossamer.fleet import Line
-from gossamer.fleet._numbers import derived_ids
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._protocol.numbers import derived_ids
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import read_journal
 from gossamer.spec.constants import BurstEvent, Note

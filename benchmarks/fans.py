@@ -20,9 +20,9 @@ from pathlib import Path
 import numpy as np
 from words import PAIRS, WORDS, Audio, Scene, digit_home, mixed, read
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._trying.events import LIMITS
+from gossamer.fleet._scoring.events import LIMITS
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.replay import replay
 from gossamer.runs.trying import TryRequest, try_boards

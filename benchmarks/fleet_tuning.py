@@ -30,8 +30,8 @@ from gossamer._fitting.settings import tune_settings
 from gossamer._fitting.spreading import label_next, spread_labels
 from gossamer.experiment import FrontSection
 from gossamer.experiment._dump import dump
-from gossamer.fleet._building.front import front_features
-from gossamer.fleet._building.given import read_given
+from gossamer.fleet._image.front import front_features
+from gossamer.fleet._weights.starting import read_given
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
 from gossamer.fleet.otherwise import History

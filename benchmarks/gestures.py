@@ -22,12 +22,14 @@ from scipy.ndimage import uniform_filter1d
 from scipy.signal import resample_poly
 from sklearn.ensemble import RandomForestClassifier
 
-from gossamer._new.signals import Plan, Request, Stretch, make_plan, read_signals, write_trace
-from gossamer._new.signals.windows import between_rests
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli._new_signals import learn_signals
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Line, board_sizes, image_of
+from gossamer.fleet._image.memory import board_sizes
+from gossamer.fleet._new.signals import Plan, Request, Stretch, make_plan, read_signals, write_trace
+from gossamer.fleet._new.signals.windows import between_rests
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.models.files import F64, Recording, by_class

@@ -20,7 +20,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.fleet.score import Score
 from gossamer.runs.trying import TryRequest, try_boards
 

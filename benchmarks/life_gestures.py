@@ -25,7 +25,10 @@ from pathlib import Path
 import numpy as np
 from gestures import Project, Setting, gestures_in, plan_of
 
-from gossamer._new.signals import (
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._image.windows import Windows
+from gossamer.fleet._new.signals import (
     Background,
     Plan,
     Request,
@@ -36,15 +39,15 @@ from gossamer._new.signals import (
     read_signals,
     train_events,
 )
-from gossamer._new.signals.preview import _probabilities
-from gossamer._new.signals.sizing import front_of
-from gossamer._new.signals.splitting import Split
-from gossamer._new.signals.traces import as_trace, held_out_events
-from gossamer._new.signals.windows import between_rests
-from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import Given, Line, Windows, read_given
-from gossamer.fleet._trying.events import count_reports, list_mistakes, quiet_hours
-from gossamer.fleet._trying.guesses import Guesses, Truths
+from gossamer.fleet._new.signals.preview import _probabilities
+from gossamer.fleet._new.signals.sizing import front_of
+from gossamer.fleet._new.signals.splitting import Split
+from gossamer.fleet._new.signals.traces import as_trace, held_out_events
+from gossamer.fleet._new.signals.windows import between_rests
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._scoring.events import count_reports, list_mistakes, quiet_hours
+from gossamer.fleet._scoring.guesses import Guesses, Truths
+from gossamer.fleet._weights.starting import read_given
 from gossamer.fleet.boards import Event
 from gossamer.fleet.journal import read_journal
 from gossamer.fleet.trace import NOBODY, Trace

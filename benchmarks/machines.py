@@ -33,8 +33,8 @@ import numpy as np
 from machine_recordings import Life
 
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import Answers, judge_boards
-from gossamer.fleet._trying.faults import Faults
+from gossamer.fleet._scoring.machines.anomalies import Faults
+from gossamer.fleet._scoring.scoring import Answers, judge_boards
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.trace import NOBODY, Trace

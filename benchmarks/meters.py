@@ -25,10 +25,10 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.recordings import read_recordings
-from gossamer.fleet._trying.notices import Notices, judge_notices, teach_run
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._scoring.machines.notices import Notices, judge_notices, teach_run
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec._holding import hold_states

@@ -23,7 +23,7 @@ import soundfile
 from scipy.signal import butter, iirpeak, lfilter
 from words import LEVEL, PAIRS, Audio, Draw, across_the_room, echo, mixed, read, sensed
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ

@@ -24,7 +24,7 @@ import gossamer as gs
 from gossamer import models
 from gossamer._api._given import as_files, written
 from gossamer.experiment import load_experiment, load_fleet
-from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.image import build_fleet_image
 from gossamer.native._plan import memory_plan
 

@@ -15,7 +15,7 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.fleet import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Event
 from gossamer.native import FIRMWARE
 from gossamer.runs.trying import TryRequest, try_boards

@@ -26,10 +26,12 @@ import numpy as np
 from life_fleet import BURST_S, GONE_S, UNDO, Boards, Project, Rows, running
 from numpy.typing import NDArray
 
-from gossamer._new.tables.writing import write_table
 from gossamer.cli import main as gossamer
 from gossamer.experiment import load_fleet
-from gossamer.fleet import TARGET, Estimates, full_rows, image_of, reference_errors
+from gossamer.fleet._new.tables.writing import write_table
+from gossamer.fleet._scoring.errors import Estimates, reference_errors
+from gossamer.fleet._traces.targets import TARGET, full_rows
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.image import scaling_of
 from gossamer.spec import F32
 

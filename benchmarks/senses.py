@@ -40,7 +40,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossamer.cli import main as run_command
-from gossamer.fleet._trying.events import LIMITS, rate_bound
+from gossamer.fleet._scoring.events import LIMITS, rate_bound
 from gossamer.fleet.boards import Event
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of

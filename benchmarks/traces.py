@@ -16,8 +16,8 @@ from pathlib import Path
 import numpy as np
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.recordings import measure_scaling, read_recordings
-from gossamer.fleet._trying.scoring import Answers, judge_boards
+from gossamer.fleet._image.recordings import measure_scaling, read_recordings
+from gossamer.fleet._scoring.scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 

@@ -35,14 +35,16 @@ import soundfile
 from numpy.typing import NDArray
 from scipy.signal import fftconvolve, lfilter
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import AUDIO, Entry, measure_scaling, read_audio
-from gossamer.fleet._building.front import stream_features
-from gossamer.fleet._building.given_examples import command_rules, given_rows
+from gossamer.fleet._image.front import stream_features
+from gossamer.fleet._image.given_examples import command_rules, given_rows
+from gossamer.fleet._image.recordings import measure_scaling
+from gossamer.fleet._scoring.events import LIMITS, rate_bound
+from gossamer.fleet._traces.audio import AUDIO, read_audio
+from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.fleet._trying.events import LIMITS, rate_bound
 from gossamer.fleet.boards import Event
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE

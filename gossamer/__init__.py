@@ -35,7 +35,6 @@ if TYPE_CHECKING:
         study,
         try_fleet,
     )
-    from gossamer._measuring.view import Evaluation
     from gossamer._results.comparison import Comparison
     from gossamer._results.moments import Moment
     from gossamer._testing import RunningBoard, RunningFleet
@@ -43,6 +42,7 @@ if TYPE_CHECKING:
     from gossamer.experiment import Experiment
     from gossamer.record import Run
     from gossamer.runs import Check, Verdict
+    from gossamer.runs._metrics.view import Evaluation
     from gossamer.timing import Cost
 
 __all__ = [
@@ -83,7 +83,7 @@ _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing,
     "Check": "gossamer.runs",
     "Comparison": "gossamer._results.comparison",
     "Cost": "gossamer.timing",
-    "Evaluation": "gossamer._measuring.view",
+    "Evaluation": "gossamer.runs._metrics.view",
     "Experiment": "gossamer.experiment",
     "ExperimentError": "gossamer.errors",
     "GossamerError": "gossamer.errors",

@@ -18,7 +18,7 @@ MOVED = {
     "gossamer.comparison": "gossamer._results.comparison",
     "gossamer.door": "gossamer._api",
     "gossamer.logs": "gossamer._results.logs",
-    "gossamer.starts": "gossamer._new.starts",
+    "gossamer.starts": "gossamer._starters",
     "gossamer.trials": "gossamer._study",
     "gossamer.words": "gossamer._util.text",
     **{f"gossamer.{name}": f"gossamer._util.{name}" for name in _UTILITIES.split()},

@@ -24,6 +24,26 @@ def _into(package: str, modules: str) -> dict[str, str]:
 
 
 _MOVED: Final = {
+    "gossamer.fleet.at_broker": "gossamer.fleet._broker.at_broker",
+    "gossamer.fleet.boards": "gossamer.fleet._twin.boards",
+    "gossamer.fleet.fetch": "gossamer.fleet._replay.fetch",
+    "gossamer.fleet.folder": "gossamer.fleet._folder.folder",
+    "gossamer.fleet.home": "gossamer.fleet._broker.home_assistant",
+    "gossamer.fleet.image": "gossamer.fleet._image.image",
+    "gossamer.fleet.journal": "gossamer.fleet._protocol.journal",
+    "gossamer.fleet.otherwise": "gossamer.fleet._trial.what_if",
+    "gossamer.fleet.owner": "gossamer.fleet._protocol.owner",
+    "gossamer.fleet.partitions": "gossamer.fleet._firmware.build",
+    "gossamer.fleet.recall": "gossamer.fleet._replay.recall",
+    "gossamer.fleet.replay": "gossamer.fleet._replay.replay",
+    "gossamer.fleet.rows": "gossamer.fleet._replay.run_folder",
+    "gossamer.fleet.score": "gossamer.fleet._scoring.score",
+    "gossamer.fleet.trace": "gossamer.fleet._traces.trace",
+    "gossamer.fleet.twin": "gossamer.fleet._replay.twin",
+    "gossamer.fleet.watch": "gossamer.fleet._broker.watch",
+    "gossamer.runs.trying": "gossamer.fleet._trial.trial",
+    "gossamer.twin_emu.fleet": "gossamer.fleet._trial.on_emulator",
+    "gossamer.twin_emu.sensor": "gossamer.fleet._trial.emulated_sensor",
     "gossamer.link.agenda": "gossamer._network.agenda",
     "gossamer.link.medium": "gossamer._network.medium",
     "gossamer.link.radio": "gossamer._network.radio",
@@ -48,7 +68,7 @@ _MOVED: Final = {
     "gossamer.codegen.requantize": "gossamer.codegen.lower._requantize",
     **_into(
         "gossamer.twin_emu._machines",
-        "boot monitor processes flash flash_place espressif esp_emu sensor virtual _cosim _esp_emu_chip",
+        "boot monitor processes flash flash_place espressif esp_emu virtual _cosim _esp_emu_chip",
     ),
     **_into("gossamer.twin_emu._containers", "containers _container_image _docker"),
     **_into(
@@ -56,7 +76,7 @@ _MOVED: Final = {
         "gateway lone manifest _manifest_docker _manifest_image _manifest_kubernetes _manifest_parts _manifest_yaml",
     ),
     **_into(
-        "gossamer.twin_emu._checks", "inference model_check forest_check board_check selftest fleet counting sizes"
+        "gossamer.twin_emu._checks", "inference model_check forest_check board_check selftest counting sizes"
     ),
 }
 

@@ -244,7 +244,7 @@ def check_macos() -> None:
         "cycles": ("port/cycles/*.c",),
         "board": (*board, "../examples/door/main/*.c"),
     }
-    from gossamer.fleet._building.board_files import pins_folder
+    from gossamer.fleet._esp_idf.board_files import pins_folder
     from gossamer.native import NODE_FOLDERS, core_sources
 
     core = core_sources()

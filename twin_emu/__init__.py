@@ -17,7 +17,6 @@ else:
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_emu._checks.board_check import check_chip
     from gossamer.twin_emu._checks.counting import count_phases, made_with
-    from gossamer.twin_emu._checks.fleet import Costs, EmulatedAir, board_image
     from gossamer.twin_emu._checks.forest_check import check_on_chip as check_forest_on_chip
     from gossamer.twin_emu._checks.forest_check import refuse_expf
     from gossamer.twin_emu._checks.model_check import check_on_chip as check_model_on_chip

@@ -100,7 +100,7 @@ jobs:
           /tmp/uv/bin/uv venv --python 3.12 /tmp/venv
           /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - name: Find ESP-IDF and its emulator, without which the tests would skip
-        run: /tmp/venv/bin/python -c 'from gossamer.fleet import find_chip_tools; find_chip_tools()'
+        run: /tmp/venv/bin/python -c 'from gossamer.fleet._hardware.emulated.project import find_chip_tools; find_chip_tools()'
       - name: Link every starter, a test build, a fleet at a broker and an experiment's node
         run: /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
       - name: Boot a starter in Espressif's QEMU

@@ -1,7 +1,7 @@
 """Write `firmware/node/base/gs_spec.h` from `gossamer/spec/constants.py`, so that both forms share one set of numbers.
 
 `gs_task.c`, the table of the tasks, is written from there, too, and `gs_flash_times.h` from `_util/flash_chip.py`.
-`gs_line_messages.h` comes from `gossamer/fleet/_messages.py`.
+`gs_line_messages.h` comes from `gossamer/fleet/_protocol/messages.py`.
 
 Run: python -m codegen.spec_headers [--check]
 """

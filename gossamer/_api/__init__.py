@@ -7,7 +7,7 @@ from gossamer._api._judge import judge
 from gossamer._api._run import check, load, run
 from gossamer._api._study import StudyResult, study
 from gossamer._api._try import FleetResult, try_fleet, try_request
-from gossamer.runs.trying import SURE
+from gossamer.fleet._trial.trial import SURE
 
 __all__ = [
     "Comparisons",

@@ -13,8 +13,8 @@ from gossamer.record import Run, read_run
 from gossamer.runs import Thresholds, Verdict
 
 if TYPE_CHECKING:
-    from gossamer.experiment import Fleet
-    from gossamer.fleet.score import Score
+    from gossamer.fleet._config.fleet import Fleet
+    from gossamer.fleet._scoring.score import Score
 
 
 class ScoredFleet(Protocol):
@@ -73,7 +73,9 @@ def judge(
         return runs.naming_newer_run(runs.judge_run(_as_run(result), thresholds), Path(result))
     if not hasattr(result, "scores"):
         raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
-    return runs.judge_fleet(result.fleet, result.scores, thresholds, obstacles=getattr(result, "obstacles", None))
+    from gossamer.fleet._trial.judging import judge_fleet
+
+    return judge_fleet(result.fleet, result.scores, thresholds, obstacles=getattr(result, "obstacles", None))
 
 
 def _as_run(run: Run | str | Path) -> Run:

@@ -8,12 +8,12 @@ from typing import Any, Literal
 
 from gossamer._api._given import Given, as_files, from_here, overrides, placed, written
 from gossamer._api._watch import choose
-from gossamer._measuring.built_in import Callback
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.record import Run, read_run
 from gossamer.runs import check_against_simulator
+from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs.bench import BenchRequest
 from gossamer.runs.jobs import prepare
 from gossamer.runs.running import RunRequest, missing_nodes, run_experiment

@@ -7,11 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from gossamer import runs
 from gossamer._api._given_study import study_name, write_study
 from gossamer._api._watch import choose
 from gossamer._study import (
-    FleetEnding,
     Rank,
     chosen_settings,
     grouped,
@@ -27,6 +25,7 @@ from gossamer._study import (
 )
 from gossamer._util.table import Table
 from gossamer.errors import GossamerError
+from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.record import GIVEN
 from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
 
@@ -148,5 +147,7 @@ def study(
         file = write_study(file, (folders[0] or Path("runs") / f"{study_name(file)}-study") / GIVEN)
     request = StudyRequest(Path(file), folders[0], folders[1], jobs, engine, ray_address, track)
     if is_fleet_study(request.study):
-        return StudyResult(runs.run_fleet_study(request, choose(show)))
+        from gossamer.fleet._trial.study import run_fleet_study
+
+        return StudyResult(run_fleet_study(request, choose(show)))
     return StudyResult(run_study(request, choose(show)))

@@ -12,12 +12,13 @@ from gossamer._api._given import overrides
 from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import aligned
 from gossamer.errors import GossamerError
-from gossamer.experiment import Fleet
-from gossamer.fleet import Narrator, score_notes, score_rows
-from gossamer.fleet.boards import Event
-from gossamer.fleet.score import Score
-from gossamer.runs import fleet_figures
-from gossamer.runs.trying import SURE, TryRequest, try_boards, write_trial_report
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._scoring.score import Score
+from gossamer.fleet._scoring.score_table import score_notes, score_rows
+from gossamer.fleet._trial.judging import fleet_figures
+from gossamer.fleet._trial.narration import Narrator
+from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards, write_trial_report
+from gossamer.fleet._twin.boards import Event
 
 FleetPlace = Literal["here", "emu", "chip"]
 

@@ -6,8 +6,6 @@ from gossamer._lazy import share_lazily
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer._exporting._scaling import header_of
-    from gossamer._exporting.arduino.library import write_fleet_library
-    from gossamer._exporting.backbones.layers import Layers
     from gossamer._exporting.common import Listener
 
 share_lazily(globals())

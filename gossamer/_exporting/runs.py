@@ -34,11 +34,13 @@ from gossamer.codegen import (
 from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given, exported, network_with
-from gossamer.fleet.fetch import calibration, fetched_weights, given_of, read_fetched
-from gossamer.fleet.folder import FleetFolder, is_fleet_folder
-from gossamer.fleet.image import scaling_of
-from gossamer.fleet.recall import recall
+from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet._image.frozen import network_with
+from gossamer.fleet._image.image import scaling_of
+from gossamer.fleet._image.regression import exported
+from gossamer.fleet._image.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+from gossamer.fleet._replay.fetch import calibration, fetched_weights, given_of, read_fetched
+from gossamer.fleet._replay.recall import recall
 from gossamer.job import Job
 from gossamer.models import Inference, kept_job, model_inputs
 from gossamer.record import Run, read_run, recorded_reading

@@ -22,7 +22,7 @@ from gossamer.codegen import conversions, find_classes, program_files
 from gossamer.codegen.export import write_all
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump
-from gossamer.fleet import WEIGHTS_FILE
+from gossamer.fleet._image.weights_file import WEIGHTS_FILE
 
 FORMAT: Final = 1
 CACHE: Final = "cache"

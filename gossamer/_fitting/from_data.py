@@ -19,7 +19,8 @@ from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
-from gossamer.fleet import Given, TrainedOn
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._image.weights_file import Given
 from gossamer.models import Dataset, files, interface_of, partition
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape

@@ -14,20 +14,15 @@ from gossamer._fitting.problem import Problem, Unlabelled, input_shape
 from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer.errors import GossamerError
-from gossamer.experiment import Fleet, FleetLoader, FleetSection, Tables
-from gossamer.fleet import (
-    BACKGROUND_TIMES,
-    Given,
-    Labels,
-    Recordings,
-    TraceReader,
-    TrainedOn,
-    Windows,
-    is_held_out,
-    measure_scaling,
-)
-from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.experiment import Tables
+from gossamer.fleet._config.fleet import Fleet, FleetLoader, FleetSection
+from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet._image.recordings import Recordings, TraceReader, measure_scaling
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._image.windows import BACKGROUND_TIMES, Labels, Windows
+from gossamer.fleet._traces.folders import is_held_out
+from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.runs.watching import Watcher
 from gossamer.spec import learner_named
 from gossamer.spec.nn import F32, I64, Shape

@@ -16,8 +16,9 @@ import numpy as np
 from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.problem import Problem
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet import INDEX, PICTURES, Entry, Shape, read_picture
-from gossamer.fleet.folder import is_fleet_folder
+from gossamer.fleet._folder.folder import is_fleet_folder
+from gossamer.fleet._traces.entries import Entry
+from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
 from gossamer.models.files import in_order, layouts
 from gossamer.runs.watching import Watcher
 

@@ -12,7 +12,7 @@ from gossamer._fitting.problem import Problem, Unlabelled
 from gossamer._fitting.samples import Samples, derived_seed, shuffled
 from gossamer._fitting.space import initial_weights
 from gossamer._fitting.spreading import label_next, spread_labels
-from gossamer.fleet.trace import NOBODY
+from gossamer.fleet._traces.trace import NOBODY
 from gossamer.spec.nn import I64
 
 _LABELLED_MAX: Final = 2000  # spreading compares all pairs of windows

@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 from gossamer._fitting.samples import Samples
 from gossamer._fitting.space import Architecture
 from gossamer.errors import GossamerError
-from gossamer.experiment import Fleet
-from gossamer.fleet import Given
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._image.weights_file import Given
 from gossamer.spec.nn import Shape
 
 

@@ -32,7 +32,7 @@ from gossamer._fitting.settings import Tuned, tune_settings
 from gossamer._util.processors import processors
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI
-from gossamer.fleet.folder import is_fleet_folder
+from gossamer.fleet._folder.folder import is_fleet_folder
 from gossamer.runs import check_engine
 from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.watching import Watcher

@@ -13,11 +13,12 @@ from numpy.typing import NDArray
 from gossamer._util.statistics import Interval, one_interval
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Fleet
-from gossamer.fleet import check_fit, given_for
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_node_image
-from gossamer.fleet.otherwise import History
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_node_image
+from gossamer.fleet._image.memory import check_fit
+from gossamer.fleet._trial.what_if import History
+from gossamer.fleet._weights.starting import given_for
 from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
 from gossamer.spec.image import pack_block, parse_image

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from scipy.sparse import csr_matrix
 from scipy.sparse.csgraph import dijkstra
 
-from gossamer.fleet.trace import NOBODY
+from gossamer.fleet._traces.trace import NOBODY
 
 U8 = NDArray[np.uint8]
 _NEIGHBOURS: Final = 5

@@ -1,10 +1,7 @@
 """Ask which of several experiments does best: read a study, keep what its runs find, and sum it up."""
 
-from gossamer._study._best import best_of_experiments, write_winners
 from gossamer._study._costs import Usage
 from gossamer._study._file import Study, StudyFile, Trial, is_fleet_study, load_study
-from gossamer._study._fleet_report import FleetEnding
-from gossamer._study._fleets import FleetOutcome, FleetStudy, FleetTrial, load_fleet_study
 from gossamer._study._latex import latex_table
 from gossamer._study._paper import study_figure, write_study_figures
 from gossamer._study._privacy import has_privacy, weakest_guarantee

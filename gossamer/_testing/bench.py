@@ -18,10 +18,11 @@ from gossamer._testing.clock import Clock
 from gossamer._testing.real_time import ABOVE_DRIVER, RealClock, open_bench
 from gossamer._testing.running import RunningFleet
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet import BenchOptions, describe_driver
+from gossamer.fleet._hardware.usb.installing import BenchOptions
+from gossamer.fleet._trial.judging import SYNTHETIC_VOICES
+from gossamer.fleet._trial.trial import open_try
+from gossamer.fleet._twin.devices.audit import describe_driver
 from gossamer.record import Run
-from gossamer.runs import SYNTHETIC_VOICES
-from gossamer.runs.trying import open_try
 
 _FLEET_PLACES: Final = ("here", "emu", "chip", "hil")
 _RUN_PLACES: Final = ("sim", "host", "emu", "docker", "hil")

@@ -10,9 +10,9 @@ from typing import Final, Protocol
 
 from gossamer._testing.history import History
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment import Fleet
-from gossamer.fleet import Strain
-from gossamer.fleet.boards import Air, Event
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._twin.boards import Air, Event
+from gossamer.fleet._twin.radio.load import Strain
 
 _RUN_OUT_MS: Final = 10_000  # A task that hangs within 5 s of the end is noticed after another 5 s.
 

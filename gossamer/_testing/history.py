@@ -9,9 +9,10 @@ from typing import Final, Generic, TypeVar
 
 from gossamer._api import SURE
 from gossamer._testing.levels import KEPT, Level, Levels, level_name
-from gossamer.experiment import Fleet
-from gossamer.fleet import PIN_CAUSES, Line, follows_reports
-from gossamer.fleet.boards import Event
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._protocol.messages import PIN_CAUSES, Line
+from gossamer.fleet._scoring.scoring import follows_reports
+from gossamer.fleet._twin.boards import Event
 from gossamer.spec import UNKNOWN
 
 LIGHT: Final = -1  # The LED is kept like a pin with this number, which is high while it is lit.

@@ -10,11 +10,13 @@ from typing import Final
 from unittest import SkipTest
 
 from gossamer._testing.clock import Clock
-from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import BenchAir, BenchOptions, Strain, install_for_test
-from gossamer.fleet.boards import Event
-from gossamer.runs import read_scene
-from gossamer.runs.trying import TryRequest
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._hardware.usb.air import BenchAir
+from gossamer.fleet._hardware.usb.installing import BenchOptions, install_for_test
+from gossamer.fleet._trial.trial import TryRequest
+from gossamer.fleet._trial.trial import _read_scene as read_scene
+from gossamer.fleet._twin.boards import Event
+from gossamer.fleet._twin.radio.load import Strain
 
 ABOVE_DRIVER: Final = "on boards, recordings enter above the sensor's driver; run the tests on the PC too, to test it"
 

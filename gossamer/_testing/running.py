@@ -12,7 +12,8 @@ from gossamer._testing.clock import Clock, milliseconds
 from gossamer._testing.history import LIGHT, Unread
 from gossamer._testing.levels import level_name
 from gossamer.errors import GossamerError
-from gossamer.fleet import PINS, read_played, true_spans
+from gossamer.fleet._traces.playing import read_played, true_spans
+from gossamer.fleet._traces.rows import PINS
 
 _RELEASE_MS: Final = 200  # This pause between two presses is short enough for the starters to count them together.
 _LINE_BYTES: Final = 255  # With its end, such a line fills the console's buffer.

@@ -12,35 +12,27 @@ from gossamer._util.quantities import duration, significant
 from gossamer._util.text import counted
 from gossamer.cli._printing import print_table
 from gossamer.cli._trial_progress import TrialProgress
-from gossamer.experiment import Fleet
-from gossamer.fleet import (
-    INBOX,
-    LIMITS,
-    OPEN_FRAMES,
-    RADIO,
-    REASSEMBLY,
-    Draw,
-    Narrator,
-    RadioReport,
-    all_estimates,
-    count_text,
-    has_events,
-    notice_rows,
-    score_notes,
-    score_rows,
-    scored_time,
-    share_text,
-    unit_of,
-    weigh_limits,
-)
-from gossamer.fleet.boards import Event
-from gossamer.fleet.score import Score
-from gossamer.runs import Asked, Thresholds, Verdict, fleet_figures, judge_fleet
-from gossamer.runs.trying import TryRequest, try_boards, write_trial_report
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RADIO
+from gossamer.fleet._scoring.error_table import all_estimates
+from gossamer.fleet._scoring.events import LIMITS
+from gossamer.fleet._scoring.limits import weigh_limits
+from gossamer.fleet._scoring.machines.notices import notice_rows
+from gossamer.fleet._scoring.score import Score
+from gossamer.fleet._scoring.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+from gossamer.fleet._scoring.scoring import has_events
+from gossamer.fleet._trial.asking import Asked
+from gossamer.fleet._trial.judging import fleet_figures, judge_fleet
+from gossamer.fleet._trial.narration import Narrator
+from gossamer.fleet._trial.trial import TryRequest, try_boards, write_trial_report
+from gossamer.fleet._twin.boards import Event
+from gossamer.fleet._twin.energy import Draw
+from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioReport
+from gossamer.runs import Thresholds, Verdict
 
 if TYPE_CHECKING:
-    from gossamer.fleet import Margins
-    from gossamer.twin_emu import Costs
+    from gossamer.fleet._hardware.emulated.board import Margins
+    from gossamer.fleet._trial.on_emulator import Costs
 
 _INSTRUCTIONS_A_MS: Final = 240_000
 _CAUSES: Final = {

@@ -8,7 +8,8 @@ from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import RunError
-from gossamer.fleet import FlashRequest, FlashResult, Placement, flash_fleet
+from gossamer.fleet._hardware.command import FlashRequest, FlashResult, flash_fleet
+from gossamer.fleet._hardware.plan import Placement
 from gossamer.runs import TerminalDialog
 
 

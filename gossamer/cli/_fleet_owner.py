@@ -17,34 +17,29 @@ from gossamer._util.keys import keep_out_of_git
 from gossamer._util.text import counted
 from gossamer.cli._printing import note, typed_lines
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import (
-    HEAD_BYTES,
-    OUT,
-    Answerer,
-    AnsweringBroker,
-    Forgetter,
-    ImportRequest,
-    Interview,
-    Plan,
-    Question,
-    Rollout,
-    Sense,
-    Store,
-    check_build_folder,
-    doubt_about_key,
-    flashed_name,
-    history,
-    import_recordings,
-    requests_of,
-)
-from gossamer.fleet.at_broker import FleetBroker
-from gossamer.fleet.fetch import Learned, write_fetched
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import FEATURE_SCALE
-from gossamer.fleet.partitions import build_folder, places_of, planned_release, restore_release
-from gossamer.fleet.recall import recall
-from gossamer.fleet.watch import watching
+from gossamer.fleet._broker.answering import AnsweringBroker
+from gossamer.fleet._broker.at_broker import FleetBroker
+from gossamer.fleet._broker.forget import Forgetter
+from gossamer.fleet._broker.person import Interview
+from gossamer.fleet._broker.questions import Answerer, Question
+from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._broker.status import requests_of
+from gossamer.fleet._broker.watch import watching
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._esp_idf.cmake import OUT
+from gossamer.fleet._firmware.build import build_folder, places_of, planned_release, restore_release
+from gossamer.fleet._folder.default_folder import check_build_folder
+from gossamer.fleet._folder.fingerprints import doubt_about_key
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._folder.releases.review import history
+from gossamer.fleet._folder.releases.signing import HEAD_BYTES
+from gossamer.fleet._folder.releases.store import Store
+from gossamer.fleet._hardware.broker_name import flashed_name
+from gossamer.fleet._image.image import FEATURE_SCALE
+from gossamer.fleet._replay.fetch import Learned, write_fetched
+from gossamer.fleet._replay.recall import recall
+from gossamer.fleet._traces.importing.command import ImportRequest, import_recordings
+from gossamer.fleet._traces.importing.target import Sense
 from gossamer.record import check_free, is_run
 from gossamer.report import BUTTONS
 from gossamer.spec import NEAREST
@@ -200,7 +195,7 @@ def build_library(
     file: Path, overrides: Sequence[str], out: Path | None, *, replace: bool, rescale: bool, new_key: bool
 ) -> None:
     """Write a fleet as an Arduino library, and say how to upload it."""
-    from gossamer._exporting import write_fleet_library  # The compiler takes a while to import.
+    from gossamer.fleet._firmware.arduino.library import write_fleet_library
 
     for line in write_fleet_library(
         load_fleet(file, overrides), out, replace=replace, rescale=rescale, new_key=new_key
@@ -262,7 +257,7 @@ def update_boards(
 def _write_for_cable(
     built: FleetFolder, plan: Plan, rollout: Rollout, restore: Callable[[], None], ports: Sequence[str]
 ) -> None:
-    from gossamer.fleet import send_by_cable
+    from gossamer.fleet._hardware.cable import send_by_cable
     from gossamer.runs import TerminalDialog
 
     _, size = places_of(built.path / "partitions.csv")["experiment"]
@@ -283,7 +278,7 @@ def answer_boards(
 ) -> None:
     """Answer questions for so long, or until Ctrl-C or SIGTERM. Raises GossamerError."""
     from gossamer.cli._emu import ending_on_signals
-    from gossamer.runs import ModelTeacher, require_asking  # loads the compiler
+    from gossamer.fleet._trial.teacher import ModelTeacher, require_asking
 
     built = FleetFolder.read(folder)
     own, key, asked = built.fleet.own, _checked_key(built), 0

@@ -8,9 +8,9 @@ from pathlib import Path
 from gossamer._util.text import counted
 from gossamer.cli._otherwise import print_otherwise
 from gossamer.errors import RunError
-from gossamer.fleet.folder import FleetFolder, is_fleet_folder
-from gossamer.fleet.otherwise import History, check_overrides
-from gossamer.fleet.replay import Replayed, replay
+from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet._replay.replay import Replayed, replay
+from gossamer.fleet._trial.what_if import History, check_overrides
 
 _GAPS_NAMED = 5
 

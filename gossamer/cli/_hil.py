@@ -23,7 +23,7 @@ from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, SPEC_VERSION_PLAIN, WIRE_VERSION
 
 if TYPE_CHECKING:
-    from gossamer.fleet import Keyboard
+    from gossamer.fleet._hardware.monitor import Keyboard
 
 _READ_BYTES: Final = 1 << 12
 _POLL_S: Final = 0.05
@@ -126,7 +126,7 @@ def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = Non
 
     With a fleet, lines begin with the board's number instead, and typed lines go to a board.
     """
-    from gossamer.fleet import Keyboard
+    from gossamer.fleet._hardware.monitor import Keyboard
 
     keyboard = Keyboard.for_fleet(fleet)
     typed: Callable[[], list[str]] = list

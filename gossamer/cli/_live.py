@@ -11,12 +11,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from gossamer._extras.browser.server import serve_fleet
 from gossamer._study import is_fleet_study, load_study
 from gossamer._system import IS_LINUX, WAIT_S
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
-from gossamer.fleet import serve_fleet
-from gossamer.fleet.folder import is_fleet_folder
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
 from gossamer.record import RunReader, is_run
 from gossamer.runs.studying import kept_in

@@ -7,18 +7,18 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from gossamer._new.boards import board_notes
-from gossamer._new.ci import NO_ADDRESS, REQUIREMENTS
-from gossamer._new.signals import Plan, Request, make_plan, read_signals
-from gossamer._new.starts import STARTS, begin
-from gossamer._new.tables import BoardTables, deal, example_tables, read_tables
-from gossamer._new.with_samples import describe_samples
+from gossamer._starters import STARTS, begin
 from gossamer._util.files import bundled
 from gossamer.cli._new_quantity import learn_quantity
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet import link_project
+from gossamer.fleet._esp_idf.cmake import link_project
+from gossamer.fleet._new.boards import board_notes
+from gossamer.fleet._new.signals import Plan, Request, make_plan, read_signals
+from gossamer.fleet._new.tables import BoardTables, deal, example_tables, read_tables
+from gossamer.fleet._new.with_samples import describe_samples
+from gossamer.runs._workflow import NO_ADDRESS, REQUIREMENTS
 
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
 _SPARE_LESSONS = "boards rehearse your recordings while they learn a spare class"
@@ -56,8 +56,8 @@ def new(
     if request.kind == "rows" and request.rate_hz:
         raise RunError("does not apply to rows", "--rate", "leave it out")
     if files:
-        from gossamer._new.from_run import find_run  # Only files need what these two import.
         from gossamer.cli._new_run import new_from_run
+        from gossamer.fleet._new.from_run import find_run
 
         if (option := f"--as {taken_as}" if is_table else signal_option) and find_run(files):
             raise RunError("does not apply to a run", option, "leave it out")

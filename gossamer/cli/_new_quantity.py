@@ -9,21 +9,17 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._new.quantity_files import reword_readme, write_error_checks, write_linear_layer, write_ranges
-from gossamer._new.tables import BoardTables, listed, stray_warnings, write_reach, write_weights
-from gossamer._new.with_samples import write_samples
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment import WEIGHTS_FILE, load_fleet
-from gossamer.fleet import (
-    TARGET,
-    error_lines,
-    error_warnings,
-    full_rows,
-    reference_errors,
-    row_scaling,
-    write_learned_rows,
-)
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._config.weights import WEIGHTS_FILE
+from gossamer.fleet._image.learned_rows import write_learned_rows
+from gossamer.fleet._image.row_tables import row_scaling
+from gossamer.fleet._new.quantity_files import reword_readme, write_error_checks, write_linear_layer, write_ranges
+from gossamer.fleet._new.tables import BoardTables, listed, stray_warnings, write_reach, write_weights
+from gossamer.fleet._new.with_samples import write_samples
+from gossamer.fleet._scoring.errors import error_lines, error_warnings, reference_errors
+from gossamer.fleet._traces.targets import TARGET, full_rows
 from gossamer.spec import F32
 
 _WIDTH: Final = 100
@@ -64,8 +60,8 @@ def _range_warnings(taught: F32, tested: F32) -> Iterator[str]:
 
 def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_blank: bool, with_samples: bool) -> None:
     """Complete the project, and print its errors. Raises GossamerError."""
-    from gossamer._new import quantity_preview as preview  # It imports all that runs boards.
-    from gossamer._new.chips import fit_chips
+    from gossamer.fleet._new import quantity_preview as preview
+    from gossamer.fleet._new.chips import fit_chips
 
     def scaling() -> F32:
         return np.array(row_scaling(load_fleet(fleet_file), lambda note: None))

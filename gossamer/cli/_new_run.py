@@ -6,11 +6,11 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer._new.from_run import find_run, refuse_model_files, write_run_project
-from gossamer._new.signals import Request
-from gossamer._new.starts import STARTS, begin
+from gossamer._starters import STARTS, begin
 from gossamer._system import quoted
 from gossamer.errors import RunError
+from gossamer.fleet._new.from_run import find_run, refuse_model_files, write_run_project
+from gossamer.fleet._new.signals import Request
 
 
 def new_from_run(

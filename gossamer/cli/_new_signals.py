@@ -6,8 +6,12 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from gossamer._new.chips import fit_chips
-from gossamer._new.signals import (
+from gossamer._starters import STARTS, begin
+from gossamer._util.text import counted
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._config.weights import WEIGHTS_FILE
+from gossamer.fleet._new.chips import fit_chips
+from gossamer.fleet._new.signals import (
     Background,
     Plan,
     Preview,
@@ -24,12 +28,9 @@ from gossamer._new.signals import (
     write_checks,
     write_project,
 )
-from gossamer._new.starts import STARTS, begin
-from gossamer._new.tables import listed, write_weights
-from gossamer._new.with_samples import write_samples
-from gossamer._util.text import counted
-from gossamer.experiment import WEIGHTS_FILE, load_fleet
-from gossamer.fleet import read_given
+from gossamer.fleet._new.tables import listed, write_weights
+from gossamer.fleet._new.with_samples import write_samples
+from gossamer.fleet._weights.starting import read_given
 
 _MARGIN: Final = 0.1  # The project's checks fail this far below the simulated accuracy.
 _BLANK_ACCURACY: Final = 0.5

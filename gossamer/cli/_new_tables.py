@@ -6,13 +6,14 @@ import textwrap
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
-from gossamer._new.with_samples import write_samples
 from gossamer._results.classes import ClassScores
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError
-from gossamer.experiment import WEIGHTS_FILE, load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._config.weights import WEIGHTS_FILE
+from gossamer.fleet._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
+from gossamer.fleet._new.with_samples import write_samples
 
 _SCORES: Final = {
     "alone": "alone: each board learns only its own rows",
@@ -68,9 +69,9 @@ def _learn(
     fleet_file: Path, tables: BoardTables, is_blank: bool, with_samples: bool
 ) -> tuple[dict[str, ClassScores], Any, list[str]]:
     """Complete the project, and return the scores, the forest and the notes on chips. Raises GossamerError."""
-    from gossamer._new.chips import fit_chips
-    from gossamer._new.table_preview import Preview, Rows
-    from gossamer.fleet import write_learned_rows
+    from gossamer.fleet._image.learned_rows import write_learned_rows
+    from gossamer.fleet._new.chips import fit_chips
+    from gossamer.fleet._new.table_preview import Preview, Rows
 
     fleet, samples = load_fleet(fleet_file), tables.samples
     preview = Preview(fleet, *(Rows(samples.x[rows], samples.y[rows]) for rows in (tables.taught, tables.tests)))

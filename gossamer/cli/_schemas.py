@@ -20,21 +20,19 @@ from gossamer._study import StudyFile
 from gossamer._util.docstrings import attribute_docstring, in_one_line
 from gossamer.experiment import (
     FREE_POLICIES,
-    POLICY_DEFAULTS,
     BoardGroup,
-    BoardKind,
     BoardsSection,
     Experiment,
     ExperimentSection,
-    FleetConfig,
-    FleetSection,
-    FrontSection,
     PolicySection,
     RulesPolicy,
     Section,
-    front_options,
-    named_boards,
 )
+from gossamer.fleet._config.board import BoardKind
+from gossamer.fleet._config.config import POLICY_DEFAULTS, FleetConfig
+from gossamer.fleet._config.fleet import FleetSection
+from gossamer.fleet._config.front import FrontSection, front_options
+from gossamer.fleet._config.named_boards import named_boards
 from gossamer.rules.methods import METHODS
 from gossamer.spec import front_class, learner_class, task_of
 from gossamer.spec.constants import Front, Learner, Task

@@ -11,12 +11,10 @@ from typing import Any
 from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
 from gossamer._results.references import as_shown, reference_label
 from gossamer._study import (
-    FleetEnding,
     grouped,
     has_privacy,
     in_line,
     is_fleet_study,
-    load_fleet_study,
     load_study,
     modelled_costs,
     network_note,
@@ -33,6 +31,8 @@ from gossamer._util.quantities import significant
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
+from gossamer.fleet._trial.study_file import load_fleet_study
+from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 
@@ -72,7 +72,7 @@ def _run(request: StudyRequest, thresholds: Thresholds, cases: Sequence[str]) ->
     if is_fleet and request.figures:
         raise ExperimentError([Problem(str(request.study), "--figures", "does not apply to a fleet", "leave it out")])
     if is_fleet:
-        from gossamer.runs import run_fleet_study
+        from gossamer.fleet._trial.study import run_fleet_study
 
         return run_fleet_study(request, Printer())
     return studying.run_study(request, _StudyPrinter())

@@ -9,9 +9,10 @@ from collections import deque
 from typing import Final, Self
 
 from gossamer._util.text import counted
-from gossamer.experiment import Fleet
-from gossamer.fleet import Line, Narrator
-from gossamer.fleet.boards import Event
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._trial.narration import Narrator
+from gossamer.fleet._twin.boards import Event
 
 _REDRAW_S: Final = 0.1
 _LAST_LINES: Final = 10

@@ -18,7 +18,7 @@ from gossamer.report._files import read_stored
 from gossamer.report._markup import card
 from gossamer.report._numbers import percent
 
-GUESSES: Final = "guesses.json"  # in a run folder; gossamer/fleet/_trying/guess_file.py writes it
+GUESSES: Final = "guesses.json"  # in a run folder; gossamer/fleet/_scoring/guess_file.py writes it
 GUESSES_FORMAT: Final = 1
 BLANK, NO_CLASS = -1, 255  # beside the numbers of classes: nothing to draw; "unknown", or no event
 _CLASSES_MAX: Final = 20  # of a matrix; with more, the commonest mistakes are listed

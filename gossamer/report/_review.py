@@ -18,7 +18,7 @@ from gossamer.report._region import RegionView, region_card
 from gossamer.report._scatter import Scatter, scatter_card
 from gossamer.report._spread import Spread, spread_card
 
-REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_trying/review_file.py writes it
+REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_trial/review_file.py writes it
 REVIEW_FORMAT: Final = 1
 _ROWS_LISTED: Final = 50
 _COLUMNS_BESIDE: Final = 6  # a table with more has a row of its own

@@ -3,16 +3,16 @@
 from typing import TYPE_CHECKING
 
 from gossamer._lazy import share_lazily
+from gossamer.older_names import keep_moved
+
+keep_moved(__name__)
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs import _calibrating as calibrating
-    from gossamer.runs._asking import Asked
     from gossamer.runs._calibrating import Means
     from gossamer.runs._dialog import TerminalDialog
     from gossamer.runs._engines import check_engine
-    from gossamer.runs._fleet_study import run_fleet_study
     from gossamer.runs._judging.boards import UnfitError, require_fit, watch_rounds
-    from gossamer.runs._judging.fleets import SYNTHETIC_VOICES, fleet_figures, judge_fleet
     from gossamer.runs._judging.junit import Case, write_junit
     from gossamer.runs._judging.newer import naming_newer_run
     from gossamer.runs._judging.runs import check_against_simulator, judge_run, lost_nodes
@@ -24,7 +24,5 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs._profiles import check_cluster, check_profiles, room_notes, write_module_files
     from gossamer.runs._ray import RayWorkers
     from gossamer.runs._recovering import recover_weights
-    from gossamer.runs._teacher import ModelTeacher, require_asking
-    from gossamer.runs.trying import _read_scene as read_scene
 
 share_lazily(globals())

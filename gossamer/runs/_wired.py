@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 
-from gossamer.fleet import fleet_concerns, plan_nodes, write_nodes
 from gossamer.hil import Contents, Port
+from gossamer.hil._idf.nodes import fleet_concerns, plan_nodes, write_nodes
 from gossamer.hil.flash import Told
 from gossamer.hil.networked import IDF_CLOCK_MHZ
 from gossamer.hil.place import assign

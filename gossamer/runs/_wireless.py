@@ -16,19 +16,18 @@ from gossamer._util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Add
 from gossamer._util.keys import given_key, is_key_given, kept_key, new_key
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, ranges
-from gossamer.fleet import (
+from gossamer.fleet._folder.fingerprints import fingerprint_of
+from gossamer.fleet._hardware.command import Dialog
+from gossamer.hil import absent_nodes
+from gossamer.hil._idf.network import (
     EACH_BOARD,
-    Dialog,
     broker_for_boards,
     changed_network,
-    fingerprint_of,
     is_own_address,
     parse_broker,
     password_of,
-    plan_nodes,
-    write_nodes,
 )
-from gossamer.hil import absent_nodes
+from gossamer.hil._idf.nodes import plan_nodes, write_nodes
 from gossamer.hil.networked import NetworkedPlace, reserved
 from gossamer.hil.usb import UsbBench
 from gossamer.job import Job

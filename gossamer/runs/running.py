@@ -10,12 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from gossamer._measuring.built_in import Callback
-from gossamer._measuring.classes import class_scores
-from gossamer._measuring.last_scores import common_scores, last_weights
-from gossamer._measuring.place import callbacks_of, measured
-from gossamer._measuring.reference_training import choose_training
-from gossamer._measuring.references import missing_references, train_references
 from gossamer._results.classes import stored_class_scores
 from gossamer._results.constant import constant_score
 from gossamer._results.extra_columns import node_means
@@ -31,6 +25,12 @@ from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_
 from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._judging.runs import DIFFERS, check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
+from gossamer.runs._metrics.built_in import Callback
+from gossamer.runs._metrics.classes import class_scores
+from gossamer.runs._metrics.last_scores import common_scores, last_weights
+from gossamer.runs._metrics.place import callbacks_of, measured
+from gossamer.runs._metrics.reference_training import choose_training
+from gossamer.runs._metrics.references import missing_references, train_references
 from gossamer.runs._private import NOT_RESUMABLE, check_resuming, guarantee_of, has_secret_noise, privacy_warnings
 from gossamer.runs._profiles import check_profiles, place_misfits
 from gossamer.runs._recovering import OtherWeightsError, recover_weights

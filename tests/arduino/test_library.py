@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._exporting.arduino.sketchbook import sketchbooks
-from gossamer._exporting.arduino.sources import PORT
 from gossamer.cli import main
+from gossamer.fleet._firmware.arduino.sketchbook import sketchbooks
+from gossamer.fleet._firmware.arduino.sources import PORT
 from gossamer.fleet.partitions import places_of, table_of
 from gossamer.native import FIRMWARE
 from tests.arduino.fleets import PLANTS, write_library

@@ -18,7 +18,7 @@ import pytest
 
 from gossamer.codegen.lower import Call
 from gossamer.codegen.program import Settings, Target
-from gossamer.fleet._trying.notices import Notices
+from gossamer.fleet._scoring.machines.notices import Notices
 from gossamer.fleet.score import Confusion, Score
 from gossamer.native import FIRMWARE, executable
 from tests.compatibility.releases import RELEASED, ROOT, archive_of, files_of, hashes_of

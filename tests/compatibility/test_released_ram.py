@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet import image_of
-from gossamer.fleet._building.fit import board_parts, board_sizes
+from gossamer.fleet._image.memory import board_parts, board_sizes
+from gossamer.fleet._weights.starting import image_of
 from tests.compatibility.releases import RELEASED
 
 pytestmark = pytest.mark.long

@@ -13,9 +13,10 @@ from dataclasses import replace
 
 import pytest
 
-from gossamer.experiment import SPEECH_MODELS, load_fleet
-from gossamer.experiment._fleets.backbone_file import read_backbone
-from gossamer.fleet._building.fit import board_sizes
+from gossamer.experiment import load_fleet
+from gossamer.fleet._config.backbone_file import read_backbone
+from gossamer.fleet._config.front import SPEECH_MODELS
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.models import zoo

@@ -12,7 +12,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.image import build_fleet_image
 from gossamer.native._plan import memory_plan
 from gossamer.spec._roles import roles_of

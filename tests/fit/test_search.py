@@ -21,7 +21,7 @@ from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.weights_file import Given
+from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.otherwise import History
 from gossamer.runs.watching import Terminal

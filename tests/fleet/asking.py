@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._quantization.quantize import quantize_network
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.weights_file import Given, front_of
+from gossamer.fleet._image.weights_file import Given, front_of
 from gossamer.spec.nn import Model, Network
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.sensors import APP

@@ -16,10 +16,10 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer._new.site import starter_fleet
+from gossamer._extras.browser.site import write_site
+from gossamer._extras.browser.starters import starter_fleet
 from gossamer.experiment import Fleet
-from gossamer.fleet._browser.site import write_site
-from gossamer.fleet._building.voices import _spoken
+from gossamer.fleet._traces.synthetic.voices import _spoken
 
 needs_zig = pytest.mark.skipif(not importlib.util.find_spec("ziglang"), reason="pip install 'gossamer-twin[cc]'")
 needs_node = pytest.mark.skipif(not shutil.which("node"), reason="Node.js is not installed")

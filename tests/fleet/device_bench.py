@@ -17,11 +17,12 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.experiment import DEFAULT_BOARD, DeviceSection, named_boards
-from gossamer.fleet._building.board_files import pins_folder
-from gossamer.fleet._devices.setup import pack_setup
+from gossamer.fleet._config.device import DeviceSection
+from gossamer.fleet._config.named_boards import DEFAULT_BOARD, named_boards
+from gossamer.fleet._esp_idf.board_files import pins_folder
 from gossamer.fleet._traces.board import trace_of
 from gossamer.fleet._traces.rows import blank_rows
+from gossamer.fleet._twin.devices.setup import pack_setup
 from gossamer.native import FIRMWARE, NODE_FOLDERS, executable, generated_file
 
 COMPONENTS = FIRMWARE / "port/esp_idf/board"

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-from gossamer.fleet import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Event
 
 REPEATS_MAX: Final = 3  # Of one warning, between two starts of a board.

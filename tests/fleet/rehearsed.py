@@ -9,7 +9,9 @@ from pathlib import Path
 import numpy as np
 
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import Given, TrainedOn, dump_samples
+from gossamer.fleet._image.samples_file import dump_samples
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._image.weights_file import Given
 
 NO_SAMPLES = 'model.samples=""'
 SAMPLES = {"a": np.uint8([[1, 2, 3, 4], [11, 12, 13, 14]]), "b": np.uint8([[21, 22, 23, 24]])}

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.recordings import read_recordings
-from gossamer.fleet._releases.courier import Courier
-from gossamer.fleet._releases.rollout import Plan, Rollout
+from gossamer.fleet._broker.courier import Courier
+from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.partitions import build_folder

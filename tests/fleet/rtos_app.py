@@ -4,7 +4,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._messages import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Air
 from gossamer.fleet.trace import Trace
 

@@ -11,8 +11,9 @@ from sklearn.ensemble import RandomForestClassifier
 from sklearn.neural_network import MLPClassifier
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, image_of
-from gossamer.fleet._numbers import _number_of
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._protocol.numbers import _number_of
+from gossamer.fleet._weights.starting import image_of
 from gossamer.spec.constants import Trouble
 from tests.fleet.sharing import House
 

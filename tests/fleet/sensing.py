@@ -16,7 +16,7 @@ from gossamer.codegen._inspection import oracle
 from gossamer.codegen._passes.streaming import stream
 from gossamer.codegen.ir import ConvOptions, DenseOptions, Graph
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.front import front_sources
+from gossamer.fleet._image.front import front_sources
 from gossamer.fleet.image import build_fleet_image
 from gossamer.native import FAST, FIRMWARE, core_sources, fleet_sources, shared_library
 from gossamer.spec._fronts import F32, I8, FrontEnd

@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image

@@ -12,13 +12,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.experiment._fleets.actions import ActionSection, check_actions
-from gossamer.fleet import Line, front_sources, image_of, read_recordings
-from gossamer.fleet._building.actions import action_warnings, actions_block
+from gossamer.fleet._config.actions import ActionSection, check_actions
+from gossamer.fleet._image.actions import action_warnings, actions_block
+from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import fleet_words
 from gossamer.fleet.partitions import table_of

@@ -11,9 +11,9 @@ import pytest
 import gossamer as gs
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.given import image_of
-from gossamer.fleet._building.voters import check_meaning
-from gossamer.fleet._building.weights_file import Given
+from gossamer.fleet._image.voters import check_meaning
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.image import scaling_of
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Model, Network, forward

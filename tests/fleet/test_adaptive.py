@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Line
-from gossamer.fleet._building.bursts import burst_cautions
+from gossamer.fleet._image.bursts import burst_cautions
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words

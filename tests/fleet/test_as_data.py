@@ -12,11 +12,12 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._study import FleetEnding, FleetOutcome, load_fleet_study
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, dump, load_experiment, load_fleet
-from gossamer.fleet._building.recorded_lessons import IDLE_APP
+from gossamer.fleet._trial.study_file import FleetOutcome, load_fleet_study
+from gossamer.fleet._trial.study_report import FleetEnding
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.record import read_run
 from tests.archives import unpack
 from tests.compatibility.releases import run_released

@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import data_key

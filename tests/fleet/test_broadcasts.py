@@ -12,10 +12,10 @@ import pytest
 from gossamer._network.shaping import LinkModel
 from gossamer.cli._fleet import _report_radio
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
-from gossamer.fleet._messages import Line
-from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, Work
-from gossamer.fleet._trying.playing import idle_trace
+from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._traces.playing import idle_trace
+from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioModel, Work
 from gossamer.fleet.boards import Air, Board, Message
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from gossamer._extras.browser import module, server
 from gossamer.cli import _live, main
-from gossamer.fleet._browser import module, server
 from gossamer.live import FileServer
 from tests.fleet.browser import needs_zig
 from tests.messages import mentions

@@ -13,9 +13,9 @@ import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from PIL import Image
 
+from gossamer._extras.browser.module import PORT, compile_module
 from gossamer.experiment import Fleet
-from gossamer.fleet import front_sources
-from gossamer.fleet._browser.module import PORT, compile_module
+from gossamer.fleet._image.front import front_sources
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import data_key
 from gossamer.fleet.trace import read_fleet_trace

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer._system import system
 from gossamer.cli import main
-from gossamer.fleet._building import fit as _fit
+from gossamer.fleet._image import memory as _fit
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import without_class_names
 from gossamer.native import BuildError

@@ -16,11 +16,11 @@ import pytest
 import soundfile
 from numpy.typing import NDArray
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.cautions import cautions
+from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet.folder import FleetFolder
 from tests.fleet.sensing import RATE_HZ, STEP
 from tests.fleet.test_front_models import image_of

@@ -11,8 +11,8 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import load_experiment, load_fleet
-from gossamer.fleet._building.burst_plan import burst_length, effort
-from gossamer.fleet._building.bursts import burst_cautions
+from gossamer.fleet._image.burst_plan import burst_length, effort
+from gossamer.fleet._image.bursts import burst_cautions
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.journal import read_journal
 from gossamer.fleet.replay import replay

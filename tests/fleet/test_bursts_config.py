@@ -7,8 +7,8 @@ import pytest
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, load_fleet
-from gossamer.fleet._building.bursts import burst_cautions
-from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._image.bursts import burst_cautions
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.image import build_fleet_image, fleet_words
 from gossamer.spec.image import parse_image
 from tests.fleet.sharing import LEARNERS

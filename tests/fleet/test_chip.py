@@ -14,10 +14,10 @@ import gossamer as gs
 from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet import IDLE_APP
-from gossamer.fleet._chip import console, emulator
-from gossamer.fleet._flashing import idf
+from gossamer.fleet._hardware.emulated import console, emulator
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.fleet.boards import build_board
+from gossamer.hil._idf import idf
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions

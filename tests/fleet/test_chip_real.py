@@ -10,7 +10,7 @@ import pytest
 from gossamer._api import try_request
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet import find_chip_tools
+from gossamer.fleet._hardware.emulated.project import find_chip_tools
 from gossamer.runs.trying import open_try
 from tests.fleet import rtos_app
 from tests.messages import mentions

@@ -10,11 +10,11 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
+from gossamer.fleet._trial.on_emulator import EmulatedAir
 from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from gossamer.toolchain import find as find_compiler
 from gossamer.toolchain import find_emulator
-from gossamer.twin_emu._checks.fleet import EmulatedAir
 from tests.fleet.sensors import notes_of, parts_of, write_fleet
 from tests.messages import mentions
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer.fleet._trial.on_emulator import EmulatedAir
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
-from gossamer.twin_emu._checks.fleet import EmulatedAir
 from tests.fleet.sensors import notes_of, parts_of
 from tests.fleet.test_commands import has_emulator
 

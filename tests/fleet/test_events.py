@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from scipy.special import gammaincinv
 
-from gossamer.fleet._trying.events import (
+from gossamer.fleet._scoring.events import (
     LIMITS,
     Outcome,
     count_named,
@@ -18,8 +18,8 @@ from gossamer.fleet._trying.events import (
     rate_bound,
     suggest_limit,
 )
-from gossamer.fleet._trying.faults import Faults, Watched, judge_faults, list_wrong_alarms
-from gossamer.fleet._trying.guesses import Guesses, Truths
+from gossamer.fleet._scoring.guesses import Guesses, Truths
+from gossamer.fleet._scoring.machines.anomalies import Faults, Watched, judge_faults, list_wrong_alarms
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.spec._spotting import UNKNOWN, spot_events
 

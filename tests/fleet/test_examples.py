@@ -10,7 +10,7 @@ from sklearn.datasets import load_digits
 
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.changes import compare
+from gossamer.fleet._folder.changes import compare
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image
 from gossamer.spec._learners.examples import Examples, distance

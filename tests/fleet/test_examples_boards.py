@@ -10,8 +10,9 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._building.sdkconfig import read_radio_options
-from gossamer.fleet._trying.espnow import RadioModel
+from gossamer.fleet._esp_idf.sdkconfig import read_radio_options
+from gossamer.fleet._trial.on_emulator import EmulatedAir
+from gossamer.fleet._twin.radio.espnow import RadioModel
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import data_key
@@ -23,7 +24,6 @@ from gossamer.link.broker import LocalBroker
 from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
-from gossamer.twin_emu._checks.fleet import EmulatedAir
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of, write_fleet
 from tests.fleet.sharing import LEARNERS
 from tests.fleet.test_commands import has_emulator

@@ -15,10 +15,11 @@ import pytest
 
 from gossamer._util.broker import CA_FILE_VARIABLE
 from gossamer.cli import main
-from gossamer.fleet._flashing import console, idf
-from gossamer.fleet._flashing.contents import parse_table
-from gossamer.fleet._releases.signing import OwnerKey, Parcel
+from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
+from gossamer.fleet._hardware import console
 from gossamer.hil import usb
+from gossamer.hil._idf import idf
+from gossamer.hil._idf.contents import parse_table
 from tests.fleet.flashing import (
     APP,
     CHECKPOINTS,

@@ -8,16 +8,17 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet, named_boards
-from gossamer.fleet._building.register import Flashed, Register
-from gossamer.fleet._flashing.contents import Board
-from gossamer.fleet._flashing.idf import find_idf
-from gossamer.fleet._flashing.kinds import Kinds
-from gossamer.fleet._flashing.program import Variant
-from gossamer.fleet._releases.rollout import Plan, Rollout
-from gossamer.fleet._releases.wiring import check_wiring
+from gossamer.experiment import load_fleet
+from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._config.named_boards import named_boards
+from gossamer.fleet._folder.register import Flashed, Register
+from gossamer.fleet._folder.releases.wiring import check_wiring
+from gossamer.fleet._hardware.kinds import Kinds
+from gossamer.fleet._hardware.program import Variant
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.partitions import build_folder, planned_release
+from gossamer.hil._idf.contents import Board
+from gossamer.hil._idf.idf import find_idf
 from tests.fleet.flashing import APP, PSRAM_CAP, Chip, plugged
 from tests.fleet.test_flash import OUT, Capture, _project, chip, flash  # noqa: F401
 from tests.messages import mentions

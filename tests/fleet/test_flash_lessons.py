@@ -20,9 +20,10 @@ import pytest
 
 from gossamer.cli import _fleet_owner, main
 from gossamer.errors import RunError
-from gossamer.fleet._flashing import command, contents
-from gossamer.fleet._flashing.sectors import Sectors
+from gossamer.fleet._hardware import command
 from gossamer.hil import Port
+from gossamer.hil._idf import contents
+from gossamer.hil._idf.sectors import Sectors
 from gossamer.toolchain import pack_identity
 from tests.fleet.flashing import CHECKPOINTS, IDENTITY, IMAGE, NVS, SAMPLES, install_idf, table_bytes
 from tests.fleet.sensors import write_fleet

@@ -21,18 +21,19 @@ import pytest
 
 from gossamer.errors import RunError
 from gossamer.experiment import Profile, load_fleet
-from gossamer.fleet._building.fingerprints import fingerprint_of
-from gossamer.fleet._building.register import Register
-from gossamer.fleet._building.tables import TABLES
-from gossamer.fleet._flashing import console, idf, report
-from gossamer.fleet._flashing.contents import Board
-from gossamer.fleet._flashing.monitor import Keyboard
-from gossamer.fleet._flashing.network import Network, changed_network
-from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
-from gossamer.fleet._flashing.program import Variant
-from gossamer.fleet._flashing.sectors import Sectors
-from gossamer.fleet._flashing.writing import check_layout
+from gossamer.fleet._folder.fingerprints import fingerprint_of
+from gossamer.fleet._folder.register import Register
+from gossamer.fleet._hardware import console, report
+from gossamer.fleet._hardware.monitor import Keyboard
+from gossamer.fleet._hardware.plan import Marks, Placement, place_boards
+from gossamer.fleet._hardware.program import Variant
+from gossamer.fleet._hardware.writing import check_layout
 from gossamer.hil import Port
+from gossamer.hil._idf import idf
+from gossamer.hil._idf.contents import Board
+from gossamer.hil._idf.network import Network, changed_network
+from gossamer.hil._idf.partition_tables import TABLES
+from gossamer.hil._idf.sectors import Sectors
 from gossamer.hil.usb import UsbBench
 from gossamer.link.lines import Stream
 from gossamer.runs import TerminalDialog

@@ -17,11 +17,11 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
+from gossamer._extras.browser.description import check_runnable
 from gossamer.cli import _hil, _live, main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._browser.description import check_runnable
-from gossamer.fleet._building.board_files import pins_folder
-from gossamer.fleet._flashing import console
+from gossamer.fleet._esp_idf.board_files import pins_folder
+from gossamer.fleet._hardware import console
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
 from gossamer.native import FIRMWARE

@@ -14,8 +14,12 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import dump, fleet_tables, load_experiment, load_fleet
-from gossamer.fleet import Given, TrainedOn, dump_samples, row_checksum, write_learned_rows
+from gossamer.experiment import dump, load_experiment, load_fleet
+from gossamer.fleet._as_data.tables import fleet_tables
+from gossamer.fleet._image.learned_rows import row_checksum, write_learned_rows
+from gossamer.fleet._image.samples_file import dump_samples
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._image.weights_file import Given
 from gossamer.job import Job
 from gossamer.record import read_run
 from gossamer.report import read_bursts

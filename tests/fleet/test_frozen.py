@@ -15,9 +15,15 @@ from gossamer._fitting.from_fleet import _Loader as SearchLoader
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import ChipMemory, Given, Strain, board_sizes, cautions, check_fit, freezing_hint, image_of
-from gossamer.fleet._building.burst_plan import _products_of_step, burst_length
-from gossamer.fleet._building.bursts import air_ms
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._firmware.chip_memory import ChipMemory
+from gossamer.fleet._image.burst_plan import _products_of_step, burst_length
+from gossamer.fleet._image.bursts import air_ms
+from gossamer.fleet._image.frozen import freezing_hint
+from gossamer.fleet._image.memory import board_sizes, check_fit
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._twin.radio.load import Strain
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.fetch import Fetcher, write_fetched
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
 from gossamer.fleet.image import data_key

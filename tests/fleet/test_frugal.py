@@ -12,7 +12,7 @@ import pytest
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet import boards
-from gossamer.fleet._building.fit import check_fit
+from gossamer.fleet._image.memory import check_fit
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.otherwise import History

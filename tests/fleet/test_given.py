@@ -15,8 +15,8 @@ import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.given import image_of
-from gossamer.fleet._building.weights_file import Given
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.fetch import Learned, write_fetched
 from gossamer.fleet.folder import FleetFolder

@@ -14,10 +14,10 @@ from gossamer._fitting.from_fleet import fleet_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.given import image_of, read_given
-from gossamer.fleet._building.outlines import outlines_in
-from gossamer.fleet._building.weights_file import Given, front_of
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.outlines import outlines_in
+from gossamer.fleet._image.weights_file import Given, front_of
+from gossamer.fleet._weights.starting import image_of, read_given
 from gossamer.fleet.fetch import Learned, write_fetched
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, scaling_of
@@ -163,7 +163,7 @@ def test_outlines_follow_the_inputs_into_the_order_of_boards() -> None:
 def test_outlines_are_left_out_of_an_image_that_has_no_room_for_them(monkeypatch: pytest.MonkeyPatch) -> None:
     train()
     room = len(image()) - 1
-    monkeypatch.setattr("gossamer.fleet._building.given.image_room_bytes", lambda: room)
+    monkeypatch.setattr("gossamer.fleet._weights.starting.image_room_bytes", lambda: room)
     assert len(image()) < room and warns_of_outlines()
 
 

@@ -13,8 +13,8 @@ import pytest
 
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._trying.guess_file import write_guesses
-from gossamer.fleet._trying.scoring import Answers, judge_boards
+from gossamer.fleet._scoring.guess_file import write_guesses
+from gossamer.fleet._scoring.scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report._guesses import BLANK, FleetGuesses, confusion_card, read_guesses, timeline_card

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Event
 from gossamer.record import read_run
 from tests.fleet.health import assert_only_warns_of, warnings_of

@@ -18,7 +18,7 @@ import pytest
 from gossamer._util.broker import Address
 from gossamer.cli import _fleet_owner, main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._esp_idf.board_files import pins_folder
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import data_key
 from gossamer.fleet.journal import read_journal

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._new.starts import STARTS
+from gossamer._starters import STARTS
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._flashing.contents import Board
-from gossamer.fleet._flashing.hooked import build_hooked, hooked_variants
-from gossamer.fleet._flashing.idf import OLDEST, Idf, installed
-from gossamer.fleet._flashing.node_program import Connection, variant_for
-from gossamer.fleet._flashing.program import Variant
+from gossamer.fleet._hardware.hooked import build_hooked, hooked_variants
+from gossamer.fleet._hardware.program import Variant
 from gossamer.hil import Port
+from gossamer.hil._idf.contents import Board
+from gossamer.hil._idf.idf import OLDEST, Idf, installed
+from gossamer.hil._idf.node_program import Connection, variant_for
 from tests.fleet.device_bench import check_codec
 from tests.link_fakes import small_job
 

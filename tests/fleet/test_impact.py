@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.spec.constants import Front

@@ -18,7 +18,7 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._traces.pictures import read_picture_trace
 from gossamer.fleet.trace import NOBODY, Trace
 from tests.fleet.sensors import DOOR

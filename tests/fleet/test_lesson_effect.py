@@ -14,12 +14,9 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.recorded_lessons import IDLE_APP
-from gossamer.fleet._building.weights_file import Given, front_of
-from gossamer.fleet._messages import Line
-from gossamer.fleet._traces.board import trace_of
-from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._trying.lesson_effect import (
+from gossamer.fleet._image.weights_file import Given, front_of
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._scoring.lesson_effect import (
     AlarmChange,
     Alarms,
     Judged,
@@ -29,8 +26,11 @@ from gossamer.fleet._trying.lesson_effect import (
     chance_of_split,
     compare_answers,
 )
-from gossamer.fleet._trying.lesson_summary import summarize_lessons
-from gossamer.fleet._trying.scoring import Answers, judge_board
+from gossamer.fleet._scoring.lesson_summary import summarize_lessons
+from gossamer.fleet._scoring.scoring import Answers, judge_board
+from gossamer.fleet._traces.board import trace_of
+from gossamer.fleet._traces.rows import blank_rows
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.fleet.boards import Event
 from gossamer.report._review import answers_section, read_review
 from gossamer.runs.trying import SURE, TryRequest, try_boards
@@ -214,7 +214,7 @@ def test_wrong_lessons_bring_a_warning_and_right_ones_do_not(capsys) -> None:
 
 @pytest.mark.long
 def test_nothing_is_compared_unasked_with_an_application_or_without_lessons(capsys, monkeypatch) -> None:
-    monkeypatch.setattr("gossamer.fleet._trying.before_lessons._play_alone", lambda *_: pytest.fail("a further run"))
+    monkeypatch.setattr("gossamer.fleet._trial.before_lessons._play_alone", lambda *_: pytest.fail("a further run"))
     write_table_project(low=(-51, -41), high=(41, 51))
     request = TryRequest(Path("f.toml"), [], None, None, None, None, Path("run"), SURE)
     assert try_boards(request, lambda line: None, lambda event, fleet: None).lessons is None
@@ -245,8 +245,8 @@ def write_signal(name: str, *stretches: tuple[int, int, str, str]) -> None:
 
 
 def test_the_held_out_recordings_of_a_project_wait_for_added_lessons(capsys, monkeypatch) -> None:
-    for module in "results_wait", "before_lessons":
-        monkeypatch.setattr(f"gossamer.fleet._trying.{module}.SETTLE_MS", 3000)  # The burst takes longer.
+    for module in "_scoring.results_wait", "_trial.before_lessons":
+        monkeypatch.setattr(f"gossamer.fleet.{module}.SETTLE_MS", 3000)  # The burst takes longer.
     fleet_with(EVENTS)
     rest, swaying = (4, -60, "", ""), (1, -10, "", "")
     write_signal("untaught", *[rest, (1, 60, "high", ""), rest, swaying] * 6, rest)

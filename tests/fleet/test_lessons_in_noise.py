@@ -10,8 +10,8 @@ from numpy.typing import NDArray
 from scipy.signal import lfilter
 
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import measure_scaling
-from gossamer.fleet._building.given_examples import given_rows
+from gossamer.fleet._image.given_examples import given_rows
+from gossamer.fleet._image.recordings import measure_scaling
 from gossamer.spec._lessons import lesson_window
 from gossamer.spec.constants import Lesson
 from tests.fleet.sensing import RATE_HZ, STEP, Probe, beep, fleet_of

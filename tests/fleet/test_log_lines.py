@@ -4,9 +4,9 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._flashing.console import for_owner
-from gossamer.fleet._trying.log_lines import in_plain_words
-from gossamer.fleet._trying.narration import Narrator
+from gossamer.fleet._hardware.console import for_owner
+from gossamer.fleet._trial.narration import Narrator
+from gossamer.fleet._twin.log_lines import in_plain_words
 from gossamer.fleet.boards import Event
 from tests.fleet.sensors import write_fleet
 from tests.fleet.test_rows import LIMITED, rows_at

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.cautions import cautions
+from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet.fetch import Fetcher
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of

@@ -11,12 +11,12 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
+from gossamer._extras.browser.description import check_runnable
 from gossamer._fitting.from_fleet import fleet_problem
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._browser.description import check_runnable
 from gossamer.fleet.fetch import Fetcher
 from gossamer.fleet.home import discovery
 from gossamer.fleet.image import build_fleet_image

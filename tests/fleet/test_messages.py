@@ -2,7 +2,7 @@
 
 import pytest
 
-from gossamer.fleet import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import event_of
 
 AT_258_MS = "02010000"

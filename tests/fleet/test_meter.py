@@ -12,14 +12,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._scoring.machines.notices import judge_notices, teach_run
 from gossamer.fleet._traces.reading import Wanted, read_recording
-from gossamer.fleet._trying.notices import judge_notices, teach_run
 from gossamer.fleet.boards import Event
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.trace import NOBODY, Trace

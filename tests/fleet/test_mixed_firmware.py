@@ -13,9 +13,9 @@ import numpy as np
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.recorded_lessons import IDLE_APP
-from gossamer.fleet._building.recordings import read_recordings
-from gossamer.fleet._messages import Line
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, scaling_of

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet import derived_ids
+from gossamer.fleet._protocol.numbers import derived_ids
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.journal import CHAPTER
 from gossamer.fleet.otherwise import History

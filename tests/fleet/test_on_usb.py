@@ -15,8 +15,8 @@ from gossamer._testing import clock
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.voices import synthetic_traces
-from gossamer.fleet._hil import air, link
+from gossamer.fleet._hardware.usb import air, link
+from gossamer.fleet._traces.synthetic.voices import synthetic_traces
 from gossamer.toolchain import pack_identity
 from tests.fleet.flashing import IDENTITY, SAMPLES
 from tests.fleet.releasing import needs_mbedtls

@@ -14,8 +14,8 @@ import pytest
 import yaml
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._hil.packets import Splitter, pack
-from gossamer.fleet._hil.steps import steps_of
+from gossamer.fleet._hardware.usb.packets import Splitter, pack
+from gossamer.fleet._hardware.usb.steps import steps_of
 from gossamer.fleet._traces.board import trace_of
 from gossamer.fleet._traces.rows import blank_rows
 from gossamer.fleet.partitions import table_of

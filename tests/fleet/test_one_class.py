@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet

@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.link.broker import LocalBroker
 from tests.fleet.sensing import RATE_HZ

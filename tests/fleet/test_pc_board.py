@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from gossamer.fleet._messages import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Air, build_board
 from gossamer.native import FIRMWARE, NODE_FOLDERS, shared_library
 from tests.fleet.rtos_app import PULSE

@@ -7,10 +7,11 @@ import numpy as np
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Line, TrainedOn
-from gossamer.fleet._building.burst_plan import burst_length
-from gossamer.fleet._building.bursts import air_ms
-from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._image.burst_plan import burst_length
+from gossamer.fleet._image.bursts import air_ms
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image

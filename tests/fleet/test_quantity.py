@@ -7,23 +7,17 @@ import pytest
 
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import (
-    Estimates,
-    check_lessons,
-    covering,
-    error_warnings,
-    full_rows,
-    read_recordings,
-    reference_errors,
-    row_scaling,
-)
-from gossamer.fleet._building.weights_file import Given
-from gossamer.fleet._quantity.rows import for_outlines, target_moments
-from gossamer.fleet._quantity.trial import is_clearly_worse
-from gossamer.fleet._quantity.weights import answers_to, fitted_to
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._image.regression import answers_to, fitted_to
+from gossamer.fleet._image.row_tables import row_scaling
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._scoring.error_table import is_clearly_worse
+from gossamer.fleet._scoring.errors import Estimates, error_warnings, reference_errors
+from gossamer.fleet._traces.targets import check_lessons, covering, for_outlines, full_rows, target_moments
+from gossamer.fleet._trial.judging import fleet_figures, judge_fleet
 from gossamer.fleet.image import build_fleet_image, fleet_words
 from gossamer.fleet.score import Score
-from gossamer.runs import Thresholds, fleet_figures, judge_fleet
+from gossamer.runs import Thresholds
 from tests.messages import mentions
 
 HEAD = 'name = "n"\n[fleet]\n'

@@ -9,10 +9,11 @@ import numpy as np
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Line, idle_trace
-from gossamer.fleet._building.outlines import outline_of
-from gossamer.fleet._building.recorded_lessons import stored_samples
-from gossamer.fleet._quantity.rows import for_outlines, full_rows, ranges_of, stored_rows
+from gossamer.fleet._image.outlines import outline_of
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._traces.playing import idle_trace
+from gossamer.fleet._traces.targets import for_outlines, full_rows, ranges_of, stored_rows
+from gossamer.fleet._weights.recorded_lessons import stored_samples
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.image import build_fleet_image, scaling_of

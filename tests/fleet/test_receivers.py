@@ -9,9 +9,9 @@ import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.receivers import check_receivers
-from gossamer.fleet._building.wear import round_messages
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._firmware.receivers import check_receivers
+from gossamer.fleet._image.wear import round_messages
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.replay import replay

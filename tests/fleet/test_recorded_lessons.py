@@ -12,11 +12,11 @@ from typing import Any
 
 import pytest
 
+from gossamer._extras.browser.site import write_site
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import image_of
-from gossamer.fleet._browser.site import write_site
+from gossamer.fleet._weights.starting import image_of
 from gossamer.spec import GivenRows
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from gossamer.fleet._broker.status import Status
-from gossamer.fleet._messages import Line
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Air, Board
 
 

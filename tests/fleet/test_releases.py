@@ -18,12 +18,12 @@ from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._building.changes import Cost
-from gossamer.fleet._building.profiles import Finding
-from gossamer.fleet._releases.courier import Courier, Status
-from gossamer.fleet._releases.review import loses, lost_learning, review
-from gossamer.fleet._releases.rollout import Plan, Rollout
-from gossamer.fleet._releases.store import Store
+from gossamer.fleet._broker.courier import Courier, Status
+from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._folder.changes import Cost
+from gossamer.fleet._folder.releases.review import loses, lost_learning, review
+from gossamer.fleet._folder.releases.store import Store
+from gossamer.fleet._image.profiles import Finding
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import image_crc
 from gossamer.spec.constants import Verdict
@@ -180,7 +180,7 @@ def test_a_review_does_not_depend_on_the_wording_of_costs(
 ) -> None:
     rebuild(out, override)
     monkeypatch.setattr(
-        "gossamer.fleet._building.changes.Cost", lambda harm, sentence, lost=None: Cost(harm, "reworded", lost)
+        "gossamer.fleet._folder.changes.Cost", lambda harm, sentence, lost=None: Cost(harm, "reworded", lost)
     )
     store = Store(out)
     releases = store.releases[2], store.releases[3]

@@ -17,10 +17,10 @@ from PIL import Image
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building import backbone as _backbone
-from gossamer.fleet._building.backbone import export_backbone
-from gossamer.fleet._releases.courier import Courier
-from gossamer.fleet._releases.signing import OwnerKey, Parcel
+from gossamer.fleet._broker.courier import Courier
+from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
+from gossamer.fleet._image import backbone as _backbone
+from gossamer.fleet._image.backbone import export_backbone
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import scaling_of
 from gossamer.fleet.journal import read_journal

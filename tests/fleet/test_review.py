@@ -24,12 +24,12 @@ from gossamer.cli._fleet import print_scores
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._broker.status import Status, Statuses
-from gossamer.fleet._trying import clip_choice as _clip_choice
-from gossamer.fleet._trying.cutting import _picture, cut_clip
-from gossamer.fleet._trying.faults import Faults
-from gossamer.fleet._trying.notices import Notices, Run
-from gossamer.fleet._trying.review_file import write_review
-from gossamer.fleet._trying.scoring import Answers, judge_boards
+from gossamer.fleet._scoring.machines.anomalies import Faults
+from gossamer.fleet._scoring.machines.notices import Notices, Run
+from gossamer.fleet._scoring.scoring import Answers, judge_boards
+from gossamer.fleet._trial import clip_choice as _clip_choice
+from gossamer.fleet._trial.cutting import _picture, cut_clip
+from gossamer.fleet._trial.review_file import write_review
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace

@@ -9,10 +9,10 @@ import pytest
 
 from gossamer.experiment import NodeLink
 from gossamer.experiment._room import BLOCK_BYTES_WITH_WIFI
-from gossamer.fleet._building.fit import board_sizes
-from gossamer.fleet._flashing.program import Program
-from gossamer.fleet._releases.review import review
-from gossamer.fleet._releases.store import Store
+from gossamer.fleet._folder.releases.review import review
+from gossamer.fleet._folder.releases.store import Store
+from gossamer.fleet._hardware.program import Program
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.native import FIRMWARE
 from gossamer.runs._profiles import write_module_files
 from tests.fleet.releasing import build

@@ -13,12 +13,12 @@ import gossamer
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.given import image_of
-from gossamer.fleet._building.recorded_lessons import IDLE_APP, stored_samples
-from gossamer.fleet._building.recordings import read_recordings
-from gossamer.fleet._messages import Line
-from gossamer.fleet._trying.playing import idle_trace
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._traces.playing import idle_trace
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP, stored_samples
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.image import build_fleet_image, scaling_of

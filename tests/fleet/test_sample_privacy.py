@@ -10,7 +10,12 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, Plan, Rollout, Store, TrainedOn, dump_samples, image_of
+from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._folder.releases.store import Store
+from gossamer.fleet._image.samples_file import dump_samples
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.folder import FleetFolder
 from tests.fleet.rehearsed import NO_SAMPLES, write_project
 from tests.fleet.school import GIVEN, GivenSchool, table_of
@@ -108,6 +113,6 @@ def test_a_library_warns_of_the_size_of_many_samples(tmp_path, monkeypatch, caps
     assert "Huge APP" not in build(capsys, *options, f"--set={NO_SAMPLES}") and not ignored_in("library")
     said = build(capsys, *options)
     assert mentions(said, "gs_sketch_fleet.c now holds") and "Huge APP" not in said
-    monkeypatch.setattr("gossamer._exporting.arduino.library._SPARE_SAMPLES_BYTES", 7503)
+    monkeypatch.setattr("gossamer.fleet._firmware.arduino.library._SPARE_SAMPLES_BYTES", 7503)
     said = build(capsys, *options)
     assert mentions(said, "7,504 are samples", "Huge APP", "model.samples") and "git rm" not in said

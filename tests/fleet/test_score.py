@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._trying.scoring import Answers, judge_boards
+from gossamer.fleet._scoring.scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import judge
 from gossamer.fleet.trace import NOBODY, Trace

@@ -3,7 +3,7 @@
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._trying.score_table import score_notes
+from gossamer.fleet._scoring.score_table import score_notes
 from gossamer.fleet.score import Score
 from tests.messages import mentions
 

@@ -9,7 +9,7 @@ import pytest
 from numpy.lib.stride_tricks import sliding_window_view
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._building.front import front_features, stream_features
+from gossamer.fleet._image.front import front_features, stream_features
 from gossamer.spec._fronts._sound import Sound, log_mel
 from gossamer.spec._fronts.model import Model
 from gossamer.spec.constants import Trouble

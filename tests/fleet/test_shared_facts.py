@@ -9,9 +9,9 @@ import pytest
 from gossamer._network import Channel
 from gossamer._util import flash_chip as chip
 from gossamer.experiment import RadioSection
-from gossamer.fleet._building import journal_sizes
-from gossamer.fleet._building.tables import TABLES, places_of
-from gossamer.fleet._trying.espnow import Work
+from gossamer.fleet._protocol import journal_sizes
+from gossamer.fleet._twin.radio.espnow import Work
+from gossamer.hil._idf.partition_tables import TABLES, places_of
 from gossamer.native import FIRMWARE, NODE_FOLDERS
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
 from gossamer.spec.wire import Frame, pack_frame

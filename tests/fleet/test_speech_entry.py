@@ -13,9 +13,9 @@ import tflite
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import with_speech_entry
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.fit import board_sizes
-from gossamer.fleet._building.front import front_sources
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.boards import Air, Board, build_board
 from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.fleet.trace import read_fleet_trace

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._extras.browser.description import _storage_key
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._browser.description import _storage_key
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.changes import Harm, compare
-from gossamer.fleet._building.front import front_sources
-from gossamer.fleet._building.recordings import TraceReader
-from gossamer.fleet._messages import Line
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._folder.changes import Harm, compare
+from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.recordings import TraceReader
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from gossamer.fleet._stacks import fit
-from gossamer.fleet._stacks.compiled import read_compiled
-from gossamer.fleet._stacks.sketches import read_sketch, sketches_in
+from gossamer.fleet._firmware.stacks import fit
+from gossamer.fleet._firmware.stacks.compiled import read_compiled
+from gossamer.fleet._firmware.stacks.sketches import read_sketch, sketches_in
 from gossamer.fleet.boards import app_flags, app_sources
 from gossamer.native import FIRMWARE
 from tests.messages import mentions
@@ -82,7 +82,7 @@ void loop() { Serial.report(); unsigned long times[1000]; { report(); } }
 
 @pytest.fixture(autouse=True)
 def own_cache(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossamer.fleet._stacks.compiled.make_cache_folder", lambda error: tmp_path)
+    monkeypatch.setattr("gossamer.fleet._firmware.stacks.compiled.make_cache_folder", lambda error: tmp_path)
 
 
 def compiled(folder, **files):

@@ -16,8 +16,8 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._trying.faults import Faults
-from gossamer.fleet._trying.notices import Notices, Run
+from gossamer.fleet._scoring.machines.anomalies import Faults
+from gossamer.fleet._scoring.machines.notices import Notices, Run
 from gossamer.fleet.score import Confusion, Score
 from tests.messages import mentions
 

@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from gossamer import RunningFleet
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.sdkconfig import INBOX, RadioOptions
-from gossamer.fleet._trying.espnow import RadioModel, Work
+from gossamer.fleet._esp_idf.sdkconfig import INBOX, RadioOptions
+from gossamer.fleet._twin.radio.espnow import RadioModel, Work
 from gossamer.spec.constants import Note
 from gossamer.spec.wire import Header
 from tests.fleet.sensors import notes_of, write_fleet

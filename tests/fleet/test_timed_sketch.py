@@ -12,8 +12,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._building.sdkconfig import INBOX, sketch_radio_options
-from gossamer.fleet._trying.espnow import RadioModel, Work
+from gossamer.fleet._esp_idf.sdkconfig import INBOX, sketch_radio_options
+from gossamer.fleet._twin.radio.espnow import RadioModel, Work
 from gossamer.fleet.boards import Air
 from gossamer.fleet.folder import JOURNAL, FleetFolder
 from gossamer.fleet.journal import read_journal

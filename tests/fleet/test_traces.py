@@ -13,7 +13,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.recordings import measure_scaling
+from gossamer.fleet._image.recordings import measure_scaling
 from gossamer.fleet._traces import rows as storage
 from gossamer.fleet.trace import NOBODY, read_fleet_trace, read_trace
 from gossamer.spec.constants import Front

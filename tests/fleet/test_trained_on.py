@@ -12,13 +12,15 @@ import pytest
 
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import load_fleet
-from gossamer.experiment._fleets.inputs import input_files
-from gossamer.fleet import ChipMemory, Given, TrainedOn, cautions, choose_samples, dump_samples, image_of, read_given
-from gossamer.fleet._building.changes import compare
-from gossamer.fleet._building.given import given_in
-from gossamer.fleet._building.protection import only_gains_protection
-from gossamer.fleet._building.samples_file import read_samples
-from gossamer.fleet._building.trained_on import fair_shares, samples_that_fit, trained_blocks
+from gossamer.fleet._config.inputs import input_files
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._firmware.chip_memory import ChipMemory
+from gossamer.fleet._folder.changes import compare
+from gossamer.fleet._image.samples_file import dump_samples, read_samples
+from gossamer.fleet._image.trained_on import TrainedOn, choose_samples, fair_shares, samples_that_fit, trained_blocks
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._weights.protection import only_gains_protection
+from gossamer.fleet._weights.starting import given_in, image_of, read_given
 from gossamer.fleet.fetch import Learned, given_of, write_fetched
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words
@@ -172,7 +174,7 @@ def test_a_full_partition_gets_fewer_samples_with_a_warning(
 ) -> None:
     """With its head, the block has 28 bytes."""
     room = len(folder_of().image) - lacking_bytes
-    monkeypatch.setattr("gossamer.fleet._building.given.image_room_bytes", lambda: room)
+    monkeypatch.setattr("gossamer.fleet._weights.starting.image_room_bytes", lambda: room)
     said: list[str] = []
     image = image_of(load_fleet("fleet.toml"), {}, say=said.append)
     assert len(image) <= room and TrainedOn.in_image(image, ("a", "b")).sample_count == kept

@@ -6,9 +6,9 @@ from collections import Counter
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.burst_plan import broadcasts, burst_length, speakers
-from gossamer.fleet._building.bursts import air_ms, burst_cautions
-from gossamer.fleet._building.rules import rules_sources
+from gossamer.fleet._image.burst_plan import broadcasts, burst_length, speakers
+from gossamer.fleet._image.bursts import air_ms, burst_cautions
+from gossamer.fleet._image.rules import rules_sources
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.replay import replay

@@ -8,16 +8,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.starts import begin
-from gossamer._typed.encoding import HEADER
-from gossamer._typed.pronouncing import PHONEMES
+from gossamer._extras.typed.encoding import HEADER
+from gossamer._extras.typed.pronouncing import PHONEMES
+from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet, with_speech_entry
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.fit import board_sizes
-from gossamer.fleet._building.front import front_sources
-from gossamer.fleet._building.given_examples import describe_commands
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.given_examples import describe_commands
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, given_rows_of
 from tests.fleet.releasing import Site, build, needs_mbedtls

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import soundfile
 
-from gossamer._new.starts import begin
+from gossamer._starters import begin
 from gossamer.cli import main
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.test_built_in_speech import COMMANDS, commands, write_trace

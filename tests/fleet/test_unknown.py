@@ -16,8 +16,8 @@ from gossamer.cli import main
 from gossamer.cli._fleet import print_limits, print_scores
 from gossamer.experiment import load_fleet
 from gossamer.fleet._broker.status import requests_of
-from gossamer.fleet._trying.events import Outcome
-from gossamer.fleet._trying.limits import weigh_limits
+from gossamer.fleet._scoring.events import Outcome
+from gossamer.fleet._scoring.limits import weigh_limits
 from gossamer.fleet.home import discovery
 from gossamer.fleet.score import Score
 from gossamer.fleet.watch import watching

@@ -17,8 +17,8 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._trying.clipping import clipping_notes
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._scoring.machines.clipping import clipping_notes
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.home import discovery

@@ -15,10 +15,11 @@ from PIL import Image
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import board_sizes, cautions
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.pictures import read_picture, read_picture_trace
-from gossamer.fleet._trying.playing import read_played
+from gossamer.fleet._traces.playing import read_played
 from gossamer.fleet.image import build_fleet_image
 from gossamer.spec._fronts._signature import judge, signatures
 from gossamer.spec.constants import IMAGE_HEADER_BYTES, Trouble

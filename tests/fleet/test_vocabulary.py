@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._typed import built_in
-from gossamer._typed.commands import Commands
-from gossamer._typed.vocabulary import MARGINS, vocabulary_of
+from gossamer._extras.typed import built_in
+from gossamer._extras.typed.commands import Commands
+from gossamer._extras.typed.vocabulary import MARGINS, vocabulary_of
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.fleet.image import fleet_words

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._messages import Line
-from gossamer.fleet._trying.espnow import loses_packet
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._twin.radio.espnow import loses_packet
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import build_fleet_image
 from tests.arduino.fleets import WIDE

@@ -9,7 +9,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._building.wear import journal_years
+from gossamer.fleet._image.wear import journal_years
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.journal import file_pieces
 from tests.fleet.sensors import open_air, write_fleet

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet import front_sources
-from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._esp_idf.board_files import pins_folder
+from gossamer.fleet._image.front import front_sources
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import Port, flash
 from gossamer.native import FIRMWARE

@@ -16,7 +16,7 @@ from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, RulesPolicy, load_experiment, load_fleet, shared_idle_options
 from gossamer.experiment._policies import BuiltInPolicy
 from gossamer.experiment._sections import ScheduleSection
-from gossamer.fleet import cautions
+from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet.image import build_fleet_image
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of

@@ -67,9 +67,11 @@ def full_names(tree: ast.AST, path: Path) -> Iterator[tuple[int, str]]:
             yield from ((node.lineno, alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
             module = node.module
-            if path.parent == ROOT / "gossamer/_typed":  # ESPHome loads this package by its path, under another name.
+            if (
+                path.parent == ROOT / "gossamer/_extras/typed"
+            ):  # ESPHome loads this package by its path, under another name.
                 assert not inside(module, OURS), f"{path}:{node.lineno}: write this import as a relative one"
-                module = f"gossamer._typed.{module}" if node.level == 1 else module
+                module = f"gossamer._extras.typed.{module}" if node.level == 1 else module
             else:
                 assert node.level == 0, f"{path}:{node.lineno}: write imports in full"
             yield from ((node.lineno, f"{module}.{alias.name}") for alias in node.names)

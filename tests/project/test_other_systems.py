@@ -13,7 +13,7 @@ import pytest
 
 from gossamer._system import system
 from gossamer.errors import describe_ending
-from gossamer.fleet._flashing.idf import installed
+from gossamer.hil._idf.idf import installed
 from gossamer.toolchain._find import _in_idf_tools
 from tests.fleet.flashing import install_idf
 from tests.project.sources import ROOT

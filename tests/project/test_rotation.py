@@ -136,7 +136,7 @@ OURS = ROTATION.Rules.read()
 EXPORTER = {"exporter", "exporter_on_chip"}
 NODE = {"layers", "node_on_chip", "training_on_chip"}
 # Most releases change these, and no rotating test may depend on them.
-CHANGING = ("gossamer.fleet", "gossamer._new", "gossamer._exporting.arduino", "models.files", "tests.fleet")
+CHANGING = ("gossamer.fleet", "gossamer.fleet._new", "gossamer.fleet._firmware.arduino", "models.files", "tests.fleet")
 
 
 @pytest.fixture(scope="module")
@@ -158,7 +158,7 @@ def files() -> set[str]:
         ("firmware/node/nn/gs_conv.c", NODE),
         ("gossamer/toolchain/_build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip"}),
         ("models/files/new.py", {"tensorflow"}),
-        ("gossamer/_exporting/arduino/texts.py", set()),
+        ("gossamer/fleet/_firmware/arduino/texts.py", set()),
         ("firmware/fleet_runtime/gs_fleet.c", set()),
         ("gossamer/experiment/_data.py", set()),
     ],

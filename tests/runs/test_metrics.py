@@ -15,10 +15,10 @@ from sklearn.metrics import f1_score, log_loss
 
 import gossamer as gs
 from gossamer import models
-from gossamer._measuring.place import callbacks_of, measured
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.runs import driving
+from gossamer.runs._metrics.place import callbacks_of, measured
 from gossamer.twin_sim import open_place
 from tests.messages import mentions
 

@@ -13,14 +13,14 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._measuring import reference_training
-from gossamer._measuring import references as training
-from gossamer._measuring.reference_training import choose_training
-from gossamer._measuring.simulating import final_weights
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.job import Job
 from gossamer.runs import _study_references, studying
+from gossamer.runs._metrics import reference_training
+from gossamer.runs._metrics import references as training
+from gossamer.runs._metrics.reference_training import choose_training
+from gossamer.runs._metrics.simulating import final_weights
 from tests.messages import mentions
 from tests.trials.small_study import Here
 

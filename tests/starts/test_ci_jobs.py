@@ -13,10 +13,10 @@ import pydantic_core
 import pytest
 import yaml
 
-from gossamer._new import ci
-from gossamer._new.starts import STARTS
+from gossamer._starters import STARTS
 from gossamer.cli import main
-from gossamer.fleet._flashing import idf
+from gossamer.hil._idf import idf
+from gossamer.runs import _workflow as ci
 from tests.messages import mentions
 from tests.starts.workflows import change, commands
 from tests.testing.projects import run_pytest

@@ -8,23 +8,36 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import Plan, Preview, Request, Stretch, Trial, make_plan, validation, windows, write_trace
-from gossamer._new.signals.logs import held_out_passages, training_passages
-from gossamer._new.signals.movement import _periodic, _turned, movements
-from gossamer._new.signals.recordings import Signals
-from gossamer._new.signals.sensor import Sensor
-from gossamer._new.signals.spacing import movement_in, quickest_repeat, spacing_of
-from gossamer._new.signals.splitting import hold_out_events
-from gossamer._new.signals.traces import as_trace, held_out_events
-from gossamer._new.signals.writing import write_fleet_file
-from gossamer._new.tables import write_weights
 from gossamer._results.classes import ClassScores
 from gossamer.cli import main
 from gossamer.cli._new_signals import _choose_network, _false_alarms, _repeats
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, Line, board_sizes, image_of
-from gossamer.fleet._trying.guesses import Mistake
+from gossamer.fleet._image.memory import board_sizes
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._new.signals import (
+    Plan,
+    Preview,
+    Request,
+    Stretch,
+    Trial,
+    make_plan,
+    validation,
+    windows,
+    write_trace,
+)
+from gossamer.fleet._new.signals.logs import held_out_passages, training_passages
+from gossamer.fleet._new.signals.movement import _periodic, _turned, movements
+from gossamer.fleet._new.signals.recordings import Signals
+from gossamer.fleet._new.signals.sensor import Sensor
+from gossamer.fleet._new.signals.spacing import movement_in, quickest_repeat, spacing_of
+from gossamer.fleet._new.signals.splitting import hold_out_events
+from gossamer.fleet._new.signals.traces import as_trace, held_out_events
+from gossamer.fleet._new.signals.writing import write_fleet_file
+from gossamer.fleet._new.tables import write_weights
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._scoring.guesses import Mistake
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.boards import Event
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.score import Score

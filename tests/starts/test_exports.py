@@ -9,14 +9,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import Request, read_signals, reading
-from gossamer._new.tables import read_tables
 from gossamer._util import memory, progress
 from gossamer._util.progress import showing_progress
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import read_recordings
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._new.signals import Request, read_signals, reading
+from gossamer.fleet._new.tables import read_tables
 from gossamer.fleet._traces.folders import list_recordings
 from gossamer.models.files import Findings, _csv, start_of
 from tests.messages import mentions

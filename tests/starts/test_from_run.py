@@ -14,7 +14,8 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, read_given
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._weights.starting import read_given
 from tests.messages import mentions
 from tests.starts.signals import CONVOLUTION, shakes
 

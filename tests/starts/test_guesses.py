@@ -8,10 +8,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.tables import deal, read_tables
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._trying.score_table import score_notes
+from gossamer.fleet._new.tables import deal, read_tables
+from gossamer.fleet._scoring.score_table import score_notes
 from gossamer.fleet.score import Confusion, Score
 from tests.messages import mentions
 

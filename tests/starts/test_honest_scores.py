@@ -13,13 +13,14 @@ from sklearn.metrics import balanced_accuracy_score, confusion_matrix
 
 import gossamer as gs
 from gossamer import models
-from gossamer._new.tables import deal, read_tables, thinned
 from gossamer._results.classes import ClassScores, stored_class_scores
 from gossamer.cli import main
 from gossamer.cli._new_tables import _offer_forest
 from gossamer.experiment import load_experiment, load_fleet
-from gossamer.fleet import NOBODY, read_recordings
-from gossamer.fleet._trying.score_table import score_notes
+from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._new.tables import deal, read_tables, thinned
+from gossamer.fleet._scoring.score_table import score_notes
+from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet.score import Confusion, Score
 from gossamer.models.files import Order, choose_tests
 from tests.messages import mentions

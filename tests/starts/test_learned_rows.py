@@ -13,13 +13,14 @@ import numpy as np
 import pytest
 
 from gossamer import try_fleet
-from gossamer._new.tables import read_tables
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, image_of
-from gossamer.fleet._building.cautions import cautions
-from gossamer.fleet._building.row_tables import row_traces
+from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.row_tables import row_traces
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._new.tables import read_tables
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.trace import NOBODY
 from tests.messages import mentions
 

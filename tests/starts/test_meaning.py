@@ -9,11 +9,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import Request, make_plan, read_signals
-from gossamer._new.tables import read_tables
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import READING, DataSection, TracesSection, complete_data, load_fleet
+from gossamer.fleet._new.signals import Request, make_plan, read_signals
+from gossamer.fleet._new.tables import read_tables
 from gossamer.fleet._traces.reading import Wanted, read_recording
 from gossamer.models.files import evidence, headers, read
 from tests.messages import mentions

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._new import starts
-from gossamer._new.starts import STARTS
+from gossamer import _starters as starts
+from gossamer._starters import STARTS
 from gossamer.cli import main
 from gossamer.record import read_run
 

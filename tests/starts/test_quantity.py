@@ -14,12 +14,14 @@ from sklearn.datasets import load_diabetes
 from sklearn.linear_model import LinearRegression
 
 import gossamer
-from gossamer._new.quantity_preview import is_linear, wider_scaling
-from gossamer._new.tables import deal, read_tables, stray_warnings
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import answers_to, full_rows, read_given
+from gossamer.fleet._image.regression import answers_to
+from gossamer.fleet._new.quantity_preview import is_linear, wider_scaling
+from gossamer.fleet._new.tables import deal, read_tables, stray_warnings
+from gossamer.fleet._traces.targets import full_rows
+from gossamer.fleet._weights.starting import read_given
 from gossamer.native import FIRMWARE
 from tests.messages import mentions
 

@@ -13,12 +13,12 @@ import numpy as np
 import pytest
 
 import gossamer
-from gossamer._new.signals import Plan, Request, make_plan, read_signals
-from gossamer._new.signals.traces import write_traces
-from gossamer._new.signals.writing import _model_lines
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet import Line
+from gossamer.fleet._new.signals import Plan, Request, make_plan, read_signals
+from gossamer.fleet._new.signals.traces import write_traces
+from gossamer.fleet._new.signals.writing import _model_lines
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet.boards import Event
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import UNKNOWN

@@ -8,10 +8,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import Request, make_plan, read_signals
-from gossamer._new.signals.pauses import find_movements
 from gossamer.cli import main
 from gossamer.errors import RunError
+from gossamer.fleet._new.signals import Request, make_plan, read_signals
+from gossamer.fleet._new.signals.pauses import find_movements
 from tests.messages import mentions
 from tests.starts.signals import HEADER, gesture, lines, write, write_blocks
 

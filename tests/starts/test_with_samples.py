@@ -10,11 +10,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._new.signals import rehearsed_windows
-from gossamer._new.signals.training import Samples
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet import Given, TrainedOn, image_of
+from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._new.signals import rehearsed_windows
+from gossamer.fleet._new.signals.training import Samples
+from gossamer.fleet._weights.starting import image_of
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import scaling_of
 from tests.messages import mentions

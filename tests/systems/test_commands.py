@@ -84,7 +84,7 @@ def use_runs():
 
 
 def make_models():
-    from gossamer._exporting import Layers
+    from gossamer._extras.backbones.layers import Layers
     from gossamer.codegen import shapes, write_tflite
     from gossamer.codegen.ir import Activation, ConvOptions, DType, Tensor
 

@@ -169,7 +169,7 @@ if IS_WINDOWS:
         assert main(["study", "s.toml", "-o", "out"]) == 0 and "1 of them cached" in capsys.readouterr().err
 
     def test_imported_traces_stay_whole_while_one_is_open(tmp_path):
-        from gossamer.fleet._importing.output import replacing
+        from gossamer.fleet._traces.importing.output import replacing
 
         with replacing(tmp_path / "traces") as new:
             write_together(new, {"0.csv": b"old", "1.csv": b"old"})

@@ -11,8 +11,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._exporting.backbones import sources, timm
-from gossamer._exporting.backbones.layers import Layers
+from gossamer._extras.backbones import sources, timm
+from gossamer._extras.backbones.layers import Layers
 from gossamer.cli import main
 from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._formats.write import write

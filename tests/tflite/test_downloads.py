@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._exporting.esphome import export_bundle
 from gossamer._exporting.options import Kind, kind_of
+from gossamer._extras.esphome import export_bundle
 from gossamer.codegen import read_model
 from gossamer.codegen._formats import _listing
 from tests.messages import mentions

@@ -5,8 +5,8 @@ import string
 
 import pytest
 
-from gossamer._typed import WordingError, pronounce
-from gossamer._typed.letters import english
+from gossamer._extras.typed import WordingError, pronounce
+from gossamer._extras.typed.letters import english
 from tests.messages import mentions
 
 READINGS = {

@@ -15,9 +15,9 @@ import pytest
 from PIL import Image
 from scipy.signal import firwin, resample_poly
 
-from gossamer._new.starts import begin
+from gossamer._extras.browser.site import write_site
+from gossamer._starters import begin
 from gossamer.experiment import load_fleet
-from gossamer.fleet._browser.site import write_site
 from gossamer.fleet.trace import read_fleet_trace
 from gossamer.live import FileServer
 from tests.fleet.browser import needs_zig, starter_site

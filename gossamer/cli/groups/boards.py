@@ -125,7 +125,7 @@ def report(
 
     The board restarts, and keeps what it has learned.
     """
-    from gossamer.fleet import report_board
+    from gossamer.fleet._hardware.report import report_board
 
     for line in report_board(port or [], seconds):
         print(line, flush=True)

@@ -177,8 +177,8 @@ def try_fleet(
     from gossamer._util.obstacle import OF_FLEETS
     from gossamer.cli._fleet import print_tried
     from gossamer.cli._verdicts import judging
+    from gossamer.fleet._trial.trial import TryRequest
     from gossamer.runs import Thresholds, of_boards
-    from gossamer.runs.trying import TryRequest
 
     thresholds = Thresholds(
         min_accuracy=min_accuracy,
@@ -260,7 +260,7 @@ def import_traces(
     `fleet try` and `fleet build` read these traces.
     """
     from gossamer.cli._fleet_owner import print_imported
-    from gossamer.fleet import ImportRequest
+    from gossamer.fleet._traces.importing.command import ImportRequest
 
     print_imported(ImportRequest(recordings, out, fleet, set_ or [], boards, untaught, labels, judged, class_ or []))
 
@@ -359,8 +359,10 @@ def flash_fleet(
     settings are remembered. If the command is interrupted, repeat it.
     """
     from gossamer.cli._fleet_flash import flash
-    from gossamer.experiment import load_fleet
-    from gossamer.fleet import OUT, FlashRequest, check_flash_folder
+    from gossamer.fleet._config.fleet import load_fleet
+    from gossamer.fleet._esp_idf.cmake import OUT
+    from gossamer.fleet._folder.default_folder import check_flash_folder
+    from gossamer.fleet._hardware.command import FlashRequest
 
     loaded = load_fleet(fleet, set_ or [])
     if out is None:
@@ -406,7 +408,7 @@ def update_fleet(
     One board tries it first, and rolls back if it gets less accurate. Then the others get it.
     """
     from gossamer.cli._fleet_owner import list_releases, update_boards
-    from gossamer.fleet import Plan
+    from gossamer.fleet._broker.rollout import Plan
 
     if (broker is not None) + cable + list_ != 1:
         raise typer.BadParameter("give one of --broker, --cable and --list")
@@ -608,7 +610,7 @@ def backbone(
     A fleet uses the result as its front end. The command verifies the SHA-256 of the source file and prints its
     licence.
     """
-    from gossamer._exporting.backbones.build import build_backbone
+    from gossamer._extras.backbones.build import build_backbone
     from gossamer.cli._codegen import CONSOLE
 
     build_backbone(kind.value, source, out, calibrate, CONSOLE)

@@ -75,7 +75,7 @@ def esphome(
     ESPHome can run the model by itself, or use it as a fleet's backbone if both ends are int8.
     """
     from gossamer._exporting.common import number_of_bytes
-    from gossamer._exporting.esphome import export_bundle
+    from gossamer._extras.esphome import export_bundle
 
     print(export_bundle(model, out, number_of_bytes(ram_limit, "--ram-limit")))
 
@@ -115,7 +115,7 @@ def speech(
 
     English commands need no training, because a model is built in. Repeat an interrupted command to continue.
     """
-    from gossamer._speech import SpeechRequest
+    from gossamer._extras.speech import SpeechRequest
     from gossamer.cli._speech import train_speech_model
 
     train_speech_model(SpeechRequest(corpora, out, steps, seed, dictionary, noise or (), without, commands, talk or ()))

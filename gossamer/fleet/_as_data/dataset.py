@@ -14,13 +14,15 @@ from pathlib import Path
 import numpy as np
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import Experiment, Fleet, load_sampled_fleet, read_fleet, sampled_digest
+from gossamer.experiment import Experiment
 from gossamer.fleet._as_data.differences import differences
 from gossamer.fleet._as_data.rehearsal import OUTLINED_SAMPLES, draw_stand_ins, rehearsed_outlines
 from gossamer.fleet._as_data.samples import BoardSamples, board_samples
-from gossamer.fleet._building.given import read_given
-from gossamer.fleet._quantity.rows import TARGET, read_rows, stored_inputs, stored_targets
-from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet._as_data.tables import load_sampled_fleet, read_fleet, sampled_digest
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet._traces.targets import TARGET, read_rows, stored_inputs, stored_targets
+from gossamer.fleet._weights.starting import read_given
 from gossamer.models import Dataset, Scaling, StandIns
 from gossamer.spec.constants import Task
 from gossamer.spec.front import BYTES_PER_UNIT

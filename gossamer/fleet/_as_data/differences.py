@@ -11,9 +11,10 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.experiment import Experiment, Fleet, inherited_warnings, ranges
+from gossamer.experiment import Experiment, inherited_warnings, ranges
 from gossamer.fleet._as_data.samples import BoardSamples
-from gossamer.fleet._trying.scoring import has_events
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._scoring.scoring import has_events
 
 _TESTS_MIN: Final = 100  # With fewer, three windows make over three points.
 _UNEVEN: Final = 2  # This is the greatest ratio between two teachers' numbers of samples.

@@ -12,12 +12,14 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.experiment import DataSection, Fleet, load_sampled_fleet, sampled_digest
+from gossamer.experiment import DataSection
 from gossamer.fleet._as_data.samples import board_samples
 from gossamer.fleet._as_data.start import eased_effort
-from gossamer.fleet._building.burst_plan import ADAPTIVE_MILESTONES, broadcasts, burst_length, effort, peers, speakers
-from gossamer.fleet._building.bursts import air_ms
-from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet._as_data.tables import load_sampled_fleet, sampled_digest
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._image.burst_plan import ADAPTIVE_MILESTONES, broadcasts, burst_length, effort, peers, speakers
+from gossamer.fleet._image.bursts import air_ms
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import F32
 

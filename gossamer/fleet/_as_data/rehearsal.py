@@ -7,11 +7,11 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import Fleet
-from gossamer.fleet._building.weights_file import Given
-from gossamer.fleet._quantity.rows import stored_inputs
-from gossamer.fleet._quantity.weights import answers_to
-from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet._image.regression import answers_to
+from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._traces.targets import stored_inputs
 from gossamer.spec import fmath
 from gossamer.spec.nn import F32, Network, forward, ordered_sum
 

@@ -22,21 +22,23 @@ from gossamer._system import system
 from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.experiment import BURSTS_PLANNED, CLASSES_TESTED, READING, Fleet, read_fleet, with_weights_named
-from gossamer.fleet._building.front import front_sources
-from gossamer.fleet._building.given import image_of
-from gossamer.fleet._building.recorded_lessons import IDLE_APP, SLOW_STEP_MS, stored_samples
-from gossamer.fleet._building.recordings import Recordings, read_recordings
-from gossamer.fleet._building.windows import BACKGROUND_TIMES, Windows
-from gossamer.fleet._devices.setup import pack_device
-from gossamer.fleet._messages import Line
-from gossamer.fleet._quantity.rows import check_lessons
-from gossamer.fleet._trying.notices import teach_run
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.image import build_fleet_image, scaling_of
-from gossamer.fleet.score import has_truth
-from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.experiment import BURSTS_PLANNED, CLASSES_TESTED, READING
+from gossamer.fleet._as_data.tables import read_fleet, with_weights_named
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._folder.folder import JOURNAL
+from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.image import build_fleet_image, scaling_of
+from gossamer.fleet._image.recordings import Recordings, read_recordings
+from gossamer.fleet._image.windows import BACKGROUND_TIMES, Windows
+from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._scoring.machines.notices import teach_run
+from gossamer.fleet._scoring.score import has_truth
+from gossamer.fleet._traces.targets import check_lessons
+from gossamer.fleet._traces.trace import NOBODY, Trace
+from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet._twin.devices.setup import pack_device
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP, SLOW_STEP_MS, stored_samples
+from gossamer.fleet._weights.starting import image_of
 from gossamer.link.processes import files_for
 from gossamer.spec import Row
 from gossamer.spec.constants import KEY_BYTES

@@ -10,16 +10,16 @@ import numpy as np
 from gossamer._util.cache import make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.fleet._building.given import read_given
-from gossamer.fleet._building.trained_on import COUNT_MAX
-from gossamer.fleet._quantity.weights import plain_weights
+from gossamer.fleet._image.regression import plain_weights
+from gossamer.fleet._image.trained_on import COUNT_MAX
+from gossamer.fleet._weights.starting import read_given
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from gossamer.experiment import Fleet
-    from gossamer.fleet._building.burst_plan import Effort
+    from gossamer.fleet._config.fleet import Fleet
+    from gossamer.fleet._image.burst_plan import Effort
 
 _HASH_DIGITS: Final = 24
 # These are the constants of gs_bursts_effort.c (SPEC.md 16.14).

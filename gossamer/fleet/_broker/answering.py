@@ -6,9 +6,9 @@ import math
 import time
 from collections.abc import Callable
 
+from gossamer.fleet._broker.at_broker import _POLL_S, _STRANGER, FleetBroker
 from gossamer.fleet._broker.person import QUESTION_TOPIC, REPEAT_S, REPLY_TOPIC, Interview
 from gossamer.fleet._broker.questions import Answerer
-from gossamer.fleet.at_broker import _POLL_S, _STRANGER, FleetBroker
 
 
 class AnsweringBroker(FleetBroker):

@@ -6,7 +6,7 @@ import json
 from collections.abc import Collection, Sequence
 from typing import Any, Final
 
-from gossamer.experiment import class_crc
+from gossamer.fleet._config.config import class_crc
 
 STATE_CHARACTERS_MAX: Final = 255  # of a sensor in Home Assistant
 # Home Assistant shows these as a sensor without a value; its MQTT sensor turns "None" into the first.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from gossamer.fleet.owner import Here, Owner
+from gossamer.fleet._protocol.owner import Here, Owner
 from gossamer.spec.constants import Ask, Note
 
 _FORGOTTEN: Final = struct.Struct("<II")  # the board, and the samples that were withdrawn

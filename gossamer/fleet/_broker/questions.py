@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.text import counted
-from gossamer.fleet._broker.sealing import seal, unseal
+from gossamer.fleet._protocol.sealing import seal, unseal
 from gossamer.spec.constants import COORDINATOR, NONCE_BYTES, Answer, MessageType
 from gossamer.spec.errors import FrameError
 from gossamer.spec.image import parse_image

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Any, Final, Self
 
 from gossamer._util.files import write_whole
-from gossamer.experiment import Fleet
-from gossamer.fleet._trying.limits import limit_in_use
-from gossamer.fleet.owner import TROUBLES, Here
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._protocol.owner import TROUBLES, Here
+from gossamer.fleet._scoring.limits import limit_in_use
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
 from gossamer.spec import ANOMALY, CHANGED, NORMAL, UNKNOWN
 from gossamer.spec.constants import Lesson

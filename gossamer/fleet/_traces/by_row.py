@@ -13,7 +13,9 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.experiment import CLASSES_TESTED, Fleet, FrontSection
+from gossamer.experiment import CLASSES_TESTED
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._config.front import FrontSection
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, SPAN_ROWS, Rows, Spool, blank_rows
 from gossamer.models.files import Order, choose_tests, places_of

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.experiment import TracesSection
+from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._traces.rows import PINS
 from gossamer.models.files import (
     NAMELESS,

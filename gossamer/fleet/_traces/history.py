@@ -23,7 +23,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.experiment import TracesSection
+from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._traces.cells import NO_STATE
 from gossamer.fleet._traces.columns import alike, column_of
 from gossamer.fleet._traces.rates import F64

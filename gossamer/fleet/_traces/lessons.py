@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, Spool, blank_rows, is_gap, spans
 

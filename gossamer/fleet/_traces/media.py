@@ -8,7 +8,7 @@ from typing import Final
 
 from gossamer._util.files import split_name
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._traces.audio import AUDIO
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.folders import Listing

@@ -16,7 +16,9 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, FrontSection, TracesSection
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._config.front import FrontSection
+from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._traces.by_row import is_by_row, takes_rows
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import HEADER_WORDS, ColumnsError, Layout, Reference, find_layout

@@ -14,13 +14,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import Problem, RunError
-from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line, complete_data, is_table_name, matching
-from gossamer.fleet._quantity.rows import full_rows
+from gossamer.experiment import DataSection, as_toml_line, complete_data, is_table_name, matching
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._traces.by_row import SampleTable
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.columns import ColumnsError, Reference
 from gossamer.fleet._traces.folders import data_files
 from gossamer.fleet._traces.rows import Rows, blank_rows
+from gossamer.fleet._traces.targets import full_rows
 from gossamer.models import Dataset
 from gossamer.models.files import ONE_NUMBER, Findings, Remedies, bare, files_below, read_noting
 from gossamer.spec import row_readings

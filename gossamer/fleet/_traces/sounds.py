@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.files import split_name
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._traces.audio import frame_powers, read_audio
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.cells import need_class

@@ -7,9 +7,11 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from statistics import fmean
 
-from gossamer._study import FleetEnding, FleetStudy, Study, grouped, in_line
+from gossamer._study import Study, grouped, in_line
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError
+from gossamer.fleet._trial.study_file import FleetStudy
+from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.runs._findings import Found, StudyEnding
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds, flag

@@ -49,7 +49,7 @@ class Backbone:
 
     def __call__(self, inputs: I8) -> I8:
         """Call `run`."""
-        assert self.run is not None, "use gossamer.fleet._building.front.front_features"
+        assert self.run is not None, "use gossamer.fleet._image.front.front_features"
         return self.run(inputs)
 
 

@@ -164,8 +164,8 @@ class Desk:
         for name in "IDF_PYTHON_ENV_PATH", "GOSSAMER_KEY_FILE", "SDKCONFIG_DEFAULTS":
             patch.delenv(name, raising=False)
         patch.setattr("gossamer.hil.locks._shared_folder", lambda: folder / "locks")
-        patch.setattr("gossamer.fleet._flashing.node_program.make_cache_folder", lambda error: folder / "cache")
-        patch.setattr("gossamer.fleet._flashing.console.START_S", 240.0)  # A board compiles its program first.
+        patch.setattr("gossamer.hil._idf.node_program.make_cache_folder", lambda error: folder / "cache")
+        patch.setattr("gossamer.fleet._hardware.console.START_S", 240.0)  # A board compiles its program first.
         patch.setattr(usb, "_list_ports", lambda: self._ports)
         patch.setattr(socket, "getaddrinfo", self._look_up)
 

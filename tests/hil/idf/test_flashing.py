@@ -17,10 +17,10 @@ import pytest
 import gossamer
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._flashing import nodes
-from gossamer.fleet._flashing.contents import Board
-from gossamer.fleet._flashing.node_program import variant_for
 from gossamer.hil import Port
+from gossamer.hil._idf import nodes
+from gossamer.hil._idf.contents import Board
+from gossamer.hil._idf.node_program import variant_for
 from gossamer.link.coordinator import Coordinator
 from gossamer.runs import TerminalDialog
 from gossamer.runs._wired import bare_bench

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._releases.signing import OwnerKey, Parcel
+from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
 from gossamer.job import Job
 from gossamer.runs._profiles import write_module_files
 from tests.conformance.test_equal import first_difference, run

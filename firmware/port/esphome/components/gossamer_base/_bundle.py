@@ -1,4 +1,4 @@
-"""Read a model that `gossamer models esphome` exported; gossamer/_exporting/esphome.py describes the file."""
+"""Read a model that `gossamer models esphome` exported; gossamer/_extras/esphome.py describes the file."""
 
 from __future__ import annotations
 

@@ -1,0 +1,1 @@
+"""Frozen features. They keep working, and nothing in the core imports them."""

@@ -1,1 +1,0 @@
-"""Turn a fleet file into an image and sources: `fleet build`."""

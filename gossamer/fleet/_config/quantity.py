@@ -1,0 +1,137 @@
+"""Read the file of a fleet with `fleet.target` as that of a classifier (SPEC.md 16.18).
+
+Ranges of the target become its classes, and the target's bytes become two more features. Its network gets as many
+inputs and outputs, which the user's layers do not list. `gossamer.fleet._quantity` converts weights and rows likewise.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from gossamer.experiment._explain import Finding
+from gossamer.experiment._load import Tables
+from gossamer.experiment._model import Experiment
+from gossamer.fleet._config.config import FleetConfig
+from gossamer.spec import learner_named
+from gossamer.spec.constants import QUANTITY_BYTES, QUANTITY_RANGES
+
+RANGE_NAMES: Final = ("lowest values", "low values", "high values", "highest values")
+_PRECISE_FEATURES_MAX: Final = 32  # The networks of wider rows need the airtime.
+_NOT_WITH_TARGET: Final = "does not apply to a fleet with fleet.target"
+_PASSING: Final = ("flatten", "dropout")
+
+
+def complete_target(tables: Tables) -> list[Finding]:
+    """Add the classes that `fleet.target` implies, in place. After a finding, the tables are unusable."""
+    fleet = tables.get("fleet")
+    if not isinstance(fleet, dict) or "target" not in fleet:
+        return []
+    key = ("fleet", "target")
+    if isinstance(fleet["target"], list):
+        return [(key, "is a list, but a fleet learns one number", "name one column, and make a fleet for each other")]
+    if "features" not in fleet:
+        fix = "compute features of the signal in your application, and list them as fleet.features"
+        return [(key, "needs fleet.features, because only rows can have a numeric target", fix)]
+    if "classes" in fleet:
+        return [(("fleet", "classes"), _NOT_WITH_TARGET, "remove one of the two")]
+    if isinstance(fleet["features"], list) and fleet["target"] in fleet["features"]:
+        return [(key, "is also one of fleet.features", "remove it from those")]
+    if isinstance(model := tables.get("model"), dict) and not learner_named(model.get("kind", "network")).trains:
+        return [(("model", "kind"), _NOT_WITH_TARGET, "remove it")]
+    fleet["classes"] = list(RANGE_NAMES)
+    return []
+
+
+def has_target(tables: Tables) -> bool:
+    """Tell whether the tables of a fleet file name a numeric target."""
+    return isinstance(tables.get("fleet"), dict) and "target" in tables["fleet"]
+
+
+def target_policy(tables: Tables) -> dict[str, int]:
+    """Return the defaults of [policy] that differ with a target. 8 bits would limit a precise calibration."""
+    features = tables["fleet"].get("features") if has_target(tables) else None
+    count = len(features) if isinstance(features, list) else features
+    return {"bits": 16} if isinstance(count, int) and count <= _PRECISE_FEATURES_MAX else {}
+
+
+def widen_layers(tables: Tables) -> list[Finding]:
+    """Replace the user's layers by those of the boards, in place. After a finding, the tables are unusable."""
+    model = tables.get("model")
+    if not has_target(tables) or not isinstance(model, dict) or not isinstance(model.get("layers"), list):
+        return []
+    features = tables["fleet"]["front"]["channels"] // 2 - QUANTITY_BYTES
+    if obstacle := obstacle_in_layers(model, features):
+        return [(("model", "layers"), obstacle, f"write dense layers such as [{features}, 32, 1]")]
+    tables["model"] = widened(model, features)
+    return []
+
+
+def obstacle_in_layers(model: Mapping[str, Any], features: int) -> str | None:
+    """Say why boards cannot learn a number of so many features with these layers, if they cannot."""
+    layers = model["layers"]
+    kinds = [layer.get("kind") for layer in layers if isinstance(layer, dict)]
+    if other := next((kind for kind in kinds if kind not in ("dense", *_PASSING)), None):
+        return f"has a layer of the kind {other!r}, but a fleet learns a number only with dense layers"
+    last = layers[-1] if layers else None
+    if isinstance(last, dict) and (last.get("kind") != "dense" or last.get("activation", "none") != "none"):
+        return "does not end in a dense layer without an activation"
+    if (outputs := last.get("width") if isinstance(last, dict) else last) != 1:
+        return f"has {outputs} outputs, but a fleet learns one number"
+    inputs = _count_inputs(model)
+    return None if inputs == features else f"reads {inputs} values, but a row has {features}"
+
+
+def _count_inputs(model: Mapping[str, Any]) -> Any:
+    match model:
+        case {"layers": [int(inputs), _, *_]}:
+            return inputs
+        case {"input": [int(height), int(width), int(channels)]}:
+            return height * width * channels
+    return None
+
+
+def widened(model: Mapping[str, Any], features: int) -> dict[str, Any]:
+    """Return the table [model] that boards run for the user's, which has no `obstacle_in_layers`."""
+    return _with_ends(model, features + QUANTITY_BYTES, QUANTITY_RANGES)
+
+
+def narrowed(model: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the user's table [model] for the one that boards run."""
+    return _with_ends(model, _count_inputs(model) - QUANTITY_BYTES, 1)
+
+
+def _with_ends(model: Mapping[str, Any], inputs: int, outputs: int) -> dict[str, Any]:
+    *layers, last = model["layers"]
+    layers.append(outputs if isinstance(last, int) else last | {"width": outputs})
+    if isinstance(layers[0], int):
+        return {**model, "layers": [inputs, *layers[1:]]}
+    return {**model, "input": [1, 1, inputs], "layers": layers}
+
+
+def check_target(config: FleetConfig) -> Iterator[Finding]:
+    """Yield the options that need `fleet.target`, or do not work with it."""
+    fleet, model = config.fleet, config.model
+    if fleet.target is None:
+        if fleet.target_range is not None:
+            yield ("fleet", "target_range"), "needs fleet.target", "remove it"
+        return
+    for key, is_set in {
+        ("model", "means"): model.means,
+        ("model", "bursts"): not model.bursts,
+        ("fleet", "held_out"): model.bursts and fleet.held_out > 0,
+        ("fleet", "unknown_below"): fleet.unknown_below > 0,
+        ("fleet", "home"): fleet.home != "off",
+        ("fleet", "traces", "labels_per_class"): fleet.traces.labels_per_class is not None,
+    }.items():
+        if is_set:
+            yield key, _NOT_WITH_TARGET, "remove it"
+    if len(fleet.traces.label) > 1:
+        yield ("fleet", "traces", "label"), "names several columns, but a fleet learns one number", "remove it"
+
+
+def check_rules_with_target(settings: Experiment) -> Iterator[Finding]:
+    """Yield a finding if a rule file changes the softmax, which a squared error does not have."""
+    if (program := settings.policy.program) is not None and program.needs["needs_targets"]:
+        what = f"{program.name} uses the targets of a softmax, but a fleet with fleet.target has none"
+        yield ("policy", "name"), what, "choose another policy"

@@ -1,0 +1,1 @@
+"""Read and write the files of a fleet's ESP-IDF project."""

@@ -1,0 +1,1 @@
+"""Write what goes onto boards: partitions, or an Arduino library."""

@@ -1,0 +1,1 @@
+"""Flash whole chips, and test them on USB or in Espressif's QEMU."""

@@ -1,0 +1,1 @@
+"""Build the image that all boards of a fleet read, and check that it fits."""

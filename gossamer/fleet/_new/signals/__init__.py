@@ -1,0 +1,46 @@
+"""Turn recordings of a signal into a project of the starter `arduino` (docs/fleets/traces.md)."""
+
+from gossamer.fleet._new.signals.planning import Plan, make_plan
+from gossamer.fleet._new.signals.preview import Preview, preview
+from gossamer.fleet._new.signals.reading import read_signals
+from gossamer.fleet._new.signals.recordings import Request
+from gossamer.fleet._new.signals.rehearsed import rehearsed_windows
+from gossamer.fleet._new.signals.spacing import quickest_repeat, spacing_of
+from gossamer.fleet._new.signals.spares import add_spares
+from gossamer.fleet._new.signals.traces import UNTAUGHT, Stretch, write_trace
+from gossamer.fleet._new.signals.training import (
+    Background,
+    event_samples,
+    flat_weights,
+    inputs_of,
+    train_events,
+    train_states,
+)
+from gossamer.fleet._new.signals.validation import Trial, compare_networks
+from gossamer.fleet._new.signals.writing import write_checks, write_project
+
+__all__ = [
+    "UNTAUGHT",
+    "Plan",
+    "Preview",
+    "Request",
+    "Stretch",
+    "add_spares",
+    "flat_weights",
+    "inputs_of",
+    "make_plan",
+    "preview",
+    "read_signals",
+    "rehearsed_windows",
+    "train_events",
+    "train_states",
+    "Background",
+    "Trial",
+    "quickest_repeat",
+    "spacing_of",
+    "compare_networks",
+    "event_samples",
+    "write_checks",
+    "write_project",
+    "write_trace",
+]

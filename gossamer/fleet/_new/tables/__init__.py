@@ -1,0 +1,40 @@
+"""Turn a user's tables into the data of the starter `arduino` (docs/fleets/rows.md)."""
+
+from gossamer.fleet._new.tables.dealing import BoardTables, deal, example_tables, thinned
+from gossamer.fleet._new.tables.finding import EXPORTS, find_files, labels_beside
+from gossamer.fleet._new.tables.quantity import stray_warnings
+from gossamer.fleet._new.tables.reading import read_tables
+from gossamer.fleet._new.tables.samples import listed
+from gossamer.fleet._new.tables.writing import (
+    DATA,
+    TEST_FILE,
+    board_file,
+    write_keep,
+    write_min_accuracy,
+    write_reach,
+    write_table,
+    write_tables,
+    write_weights,
+)
+
+__all__ = [
+    "DATA",
+    "EXPORTS",
+    "TEST_FILE",
+    "BoardTables",
+    "board_file",
+    "deal",
+    "example_tables",
+    "find_files",
+    "labels_beside",
+    "listed",
+    "read_tables",
+    "stray_warnings",
+    "thinned",
+    "write_keep",
+    "write_min_accuracy",
+    "write_reach",
+    "write_table",
+    "write_tables",
+    "write_weights",
+]

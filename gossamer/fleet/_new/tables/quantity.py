@@ -1,0 +1,68 @@
+"""Tell a column of measured values from one of numbered classes, and find what is odd about those values."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._util.text import counted
+from gossamer.fleet._new.tables.samples import Samples
+
+_CODES_MAX: Final = 16  # So few different numbers may always be classes.
+CLASSES_MAX: Final = 255
+_SINGLES_MAX: Final = 8  # The reader of classes refuses more values that occur only once.
+_TESTED_ROWS_MIN: Final = 5  # A class with fewer rows has none to be tested on.
+_SORTED_SHARE: Final = 0.9
+_STRAYS_MAX: Final = 3
+_STRAY_SPANS: Final = 2  # A stray value is so many times as far from the others as these are from each other.
+
+
+def is_quantity(values: NDArray[np.floating]) -> bool:
+    """Tell whether numbers cannot be classes: they have fractions, are too many, or are mostly too rare."""
+    held, counts = np.unique(values, return_counts=True)
+    if (held != np.floor(held)).any():
+        return True
+    is_scattered = np.ptp(held) > 2 * len(held) > 2 * _CODES_MAX and np.median(counts) < _TESTED_ROWS_MIN
+    return bool(len(held) > CLASSES_MAX or np.count_nonzero(counts == 1) > _SINGLES_MAX or is_scattered)
+
+
+def numbered_classes(samples: Samples) -> NDArray[np.float64] | None:
+    """Return each row's class as a number, if the classes are so many numbers that they may be measured values."""
+    if len(samples.classes) > _CODES_MAX and all(name.removeprefix("-").isdecimal() for name in samples.classes):
+        return np.array(list(map(float, samples.classes)))[samples.y]
+    return None
+
+
+def is_sweep(samples: Samples) -> bool:
+    """Tell whether each file is sorted by its target, as a calibration is. Its end would only test extrapolation."""
+    assert samples.targets is not None
+    steps = np.sign(np.diff(samples.targets))[np.diff(samples.groups) == 0]
+    return bool(steps.any() and abs(steps.sum()) >= _SORTED_SHARE * np.count_nonzero(steps))
+
+
+def stray_warnings(samples: Samples) -> Iterator[str]:
+    """Name the values that lie far from all others of their column, as typos and codes for "missing" do."""
+    assert samples.targets is not None
+    columns = zip((samples.target, *samples.features), (samples.targets, *samples.x.T), strict=True)
+    if strays := [(name, found) for name, values in columns if (found := _stray(values))]:
+        parts = [f"{name} has {found}" for name, found in strays[:_STRAYS_MAX]]
+        if others := [name for name, _ in strays[_STRAYS_MAX:]]:
+            parts.append(f"there are also such values in {', '.join(others)}")
+        fix = (
+            "typos and codes for missing values spoil what boards learn, so check every column for them, and delete "
+            "their rows, or leave out a feature with --column -NAME"
+        )
+        yield f"warning: {'; '.join(parts)}; {fix}"
+
+
+def _stray(values: NDArray[np.float32]) -> str | None:
+    held = np.unique(values.astype(np.float64))
+    for count in range(1, _STRAYS_MAX + 1) if len(held) > _CODES_MAX else ():
+        for rest, stray in (held[count:], held[count - 1]), (held[:-count], held[-count]):
+            if max(rest[0] - stray, stray - rest[-1]) > _STRAY_SPANS * np.ptp(rest):
+                rows = counted(int(np.count_nonzero(values == stray)), "row")
+                return f"{stray:g} in {rows}, far from its usual {rest[0]:g} to {rest[-1]:g}"
+    return None

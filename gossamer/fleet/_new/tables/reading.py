@@ -1,0 +1,252 @@
+"""Read tables about which their owner has said nothing, and note each guess."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
+from gossamer.experiment import DataSection, complete_data
+from gossamer.fleet._new.tables.columns import without_unmeasurable
+from gossamer.fleet._new.tables.finding import find_tables, labels_beside
+from gossamer.fleet._new.tables.quantity import CLASSES_MAX, is_quantity, is_sweep, numbered_classes
+from gossamer.fleet._new.tables.samples import Samples, listed
+from gossamer.fleet._new.tables.sources import with_file_sources
+from gossamer.models import Dataset
+from gossamer.models.files import (
+    MISSING,
+    ONE_NUMBER,
+    Findings,
+    Remedies,
+    bare,
+    first_cells,
+    folded,
+    headers,
+    is_moment,
+    is_number,
+    read_noting,
+    roles,
+)
+from gossamer.spec import ROW_FEATURES_MAX
+from gossamer.spec.constants import QUANTITY_BYTES
+
+_IF_FILES_ARE_CLASSES: Final = "if each file holds one class, add --label filename"
+_OWNER_ROWS_MIN: Final = 5  # On average. A column with more values is an ID rather than an owner.
+_OPTIONS: Final = {"label": "--label", "features": "--column", "test_file": "the test files"}
+# This command has --label and --column, but none of the options of an experiment.
+_REMEDIES: Final = replace(
+    Remedies.for_classes(lambda key: _OPTIONS.get(key, "the tables")),
+    label_place="with --label",
+    named_by="",
+    or_class_columns="",
+    or_name_features=", or leave the column out with --column -NAME",
+    or_file_names="",
+    to_keep_column="; --column +NAME keeps it",
+    for_fractional_labels="add --as number to learn it as a quantity",
+    for_rare_labels="name the column of the classes with --label, add --as number",
+    for_decimal_mark="save the table with a point as its decimal mark, and without marks between thousands",
+)
+
+
+@dataclass(frozen=True)
+class _Tables:
+    """The files, and whether each column is wanted, where that is not left to the reader."""
+
+    files: Sequence[Path]
+    tests: Sequence[Path]
+    choices: Mapping[str, bool]
+    has_target: bool  # The labels are read as numbers.
+
+    def findings(self) -> Findings:
+        return Findings(str(self.files[0].absolute()), remedies=_REMEDIES, choices=self.choices, is_new_project=True)
+
+    def read(self, label: str | None, owner: str | None, findings: Findings) -> tuple[DataSection, Dataset]:
+        """Raises GossamerError."""
+        options: dict[str, Any] = {}
+        for key, labels_key, paths in (
+            ("file", "labels_file", self.files),
+            ("test_file", "test_labels_file", self.tests),
+        ):
+            if paths:
+                options[key] = tuple(str(path.absolute()) for path in paths)
+            if paths and all(partners := [labels_beside(path.absolute()) for path in paths]):
+                options[labels_key] = tuple(map(str, partners))
+        options["partition"] = "groups" if owner or len(self.files) > 1 else "iid"
+        data = DataSection(**options, label=label, group=owner, scaling="none")
+        data = data if data.kind else data.model_copy(update={"format": "csv"})
+        if data.table_format is None:
+            raise RunError("is not a table", str(self.files[0]), "save it as CSV, with one row per sample")
+        data, problems = complete_data(data, Path(), _REMEDIES.option)
+        dataset, problems = (
+            (None, problems) if problems else read_noting(findings, data, task=ONE_NUMBER if self.has_target else None)
+        )
+        if problems or dataset is None:
+            raise ExperimentError(replace(one, where=one.where or str(self.files[0])) for one in problems)
+        return data, dataset
+
+
+def read_tables(
+    given: Sequence[Path], label: str | None, columns: Sequence[str] = (), kind: str | None = None
+) -> Samples:
+    """Read files, patterns or folders of tables. Raises GossamerError.
+
+    `label` is the column of the classes, or of a numeric target. The `kind` "classes" or "number" says which. Each of
+    `columns` is +NAME to keep a column, or -NAME to leave it out.
+    """
+    if kind in ("classes", "number"):
+        return _read(given, label, columns, has_target=kind == "number")
+    try:
+        samples = _read(given, label, columns, has_target=False)
+    except ExperimentError as error:
+        if any(problem.mend == _IF_FILES_ARE_CLASSES for problem in error.problems):
+            raise  # The last column may as well be a feature.
+        try:
+            measured = _read(given, label, columns, has_target=True)
+        except GossamerError:
+            if any(_REMEDIES.for_fractional_labels in (problem.mend or "") for problem in error.problems):
+                raise  # Fractions are no classes, so this is what keeps them from being learned.
+            raise error from None
+        if measured.targets is None or not is_quantity(measured.targets):
+            raise
+        return _guessed(measured)
+    if (values := numbered_classes(samples)) is None:
+        return samples
+    if is_quantity(values):
+        with suppress(GossamerError):  # The classes may be the names of files.
+            return _guessed(_read(given, label, columns, has_target=True))
+    note = f"the {len(samples.classes)} classes are numbers; if they are measured values, add --as number"
+    return replace(samples, notes=(*samples.notes, note))
+
+
+def _guessed(samples: Samples) -> Samples:
+    note = f"{samples.target} is taken for a quantity, so boards answer with a number; --as classes overrules that"
+    return replace(samples, notes=(*samples.notes, note))
+
+
+def _read(given: Sequence[Path], label: str | None, columns: Sequence[str], *, has_target: bool) -> Samples:
+    notes: list[str] = []
+    files, tests = find_tables(given, notes)
+    head = first_cells(files[0]) if DataSection(file=(files[0].name,)).kind in ("csv", None) else {}
+    choices = roles.chosen_columns(columns, list(head))
+    tables = _Tables(files, tests, _choices_by_name(head) | choices, has_target)
+    owners = [name for name in head if headers.OWNER_NAME.fullmatch(name) and folded(name) != folded(label or "")]
+    owners = [name for name in owners if not roles.is_measured([cell for cell in head[name] if not cell.isdecimal()])]
+    owner = next((name for name in owners if name not in choices and _is_filled(head[name])), None)
+    open_cells = {name: cells for name, cells in head.items() if name not in (*owners, *choices)}
+    guesses = [label] if label or labels_beside(files[0]) else roles.label_guesses(open_cells, bool(owners))
+    if has_target and not (label or labels_beside(files[0])):
+        guesses = [_target_guess(open_cells)]
+    guess, data, dataset, findings = _read_with_guess(tables, guesses, owner)
+    if guess != label:
+        taken = "the target is" if has_target else "the classes are"
+        notes.append(f"{taken} taken from column {guess!r}; --label names another")
+    if owner and not _has_few_owners(dataset):
+        if len(files) > 1 or np.any(dataset.groups):  # Otherwise its only group is the file's.
+            findings = tables.findings()
+            findings.choices = {**tables.choices, owner: False}
+            data, dataset = tables.read(guess, None, findings)
+        data = data.model_copy(update={"group": None})
+        notes += roles.column_notes({owner: roles.OWNER}, ())
+    elif owner:
+        notes.append(f"column {owner!r} {roles.OWNER}, so it chooses the boards; --column +NAME makes it a feature")
+    if unknown := choices.keys() - {bare(column.name) for column in dataset.columns}:
+        raise RunError(f"the tables have no column {min(unknown)!r}", "--column")
+    samples = _as_samples(data, dataset, files, notes)
+    samples = without_unmeasurable(samples, set(map(roles.feature_name, choices)), findings.doubts)
+    has_times = any(headers.is_time_name(name) or is_moment(cells[0]) for name, cells in head.items() if cells)
+    if has_target and not has_times and is_sweep(samples):
+        samples = replace(samples, is_log=False)
+    if data.group is None:
+        samples = with_file_sources(samples, files, data.groups_of_files)
+    return _checked(samples, str(files[0]))
+
+
+def _target_guess(head: Mapping[str, Sequence[str]]) -> str | None:
+    """Return a column of numbers that is named like a label, or else the last one. None lets the reader choose."""
+    numeric = [name for name, cells in head.items() if any(map(is_number, cells))]
+    return next((name for name in numeric if headers.CLASS_NAME.fullmatch(name)), numeric[-1] if numeric else None)
+
+
+def _choices_by_name(head: Mapping[str, Sequence[str]]) -> dict[str, bool]:
+    """Keep the reader from taking remarks for the classes, or a sensor's sweep for a row counter."""
+    sensors = {
+        name: True for name, cells in head.items() if headers.is_sensor_name(name) and all(map(is_number, cells))
+    }
+    return sensors | {name: False for name, cells in head.items() if roles.is_remark(name, cells)}
+
+
+def _is_filled(cells: Sequence[str]) -> bool:
+    return not any(cell.strip().lower() in MISSING for cell in cells)
+
+
+def _has_few_owners(dataset: Dataset) -> bool:
+    assert dataset.groups is not None
+    owners = dataset.groups if dataset.test is None else dataset.groups[~dataset.test]
+    return 1 < len(np.unique(owners)) <= len(owners) / _OWNER_ROWS_MIN
+
+
+def _read_with_guess(
+    tables: _Tables, guesses: Sequence[str | None], owner: str | None
+) -> tuple[str | None, DataSection, Dataset, Findings]:
+    """Read with the first guess at the column of the classes that works. Raises the error of the likeliest."""
+    errors: dict[str, ExperimentError] = {}
+    for guess in guesses:
+        findings = tables.findings()
+        try:
+            return guess, *tables.read(guess, owner, findings), findings
+        except ExperimentError as error:
+            if len(guesses) == 1 or (guess is None and "label" not in findings.missing_columns):
+                raise
+            if guess is not None:
+                errors[guess] = error
+    likeliest = next(iter(errors))
+    what = f"has no column 'label', so the last column that may hold classes, {likeliest!r}, was tried"
+    fix = _IF_FILES_ARE_CLASSES if len(tables.files) > 1 else None
+    raise ExperimentError([Problem(str(tables.files[0].absolute()), "", what, fix), *errors[likeliest].problems])
+
+
+def _as_samples(data: DataSection, dataset: Dataset, files: Sequence[Path], notes: Sequence[str]) -> Samples:
+    count = len(dataset.y)
+    # The readers word some notes to follow a file's name.
+    read = [f"the table {note}" if note.startswith(("has ", "is ")) else note for note in dataset.notes]
+    if dataset.targets is not None and dataset.targets.shape[1] > 1:
+        raise RunError("has several targets, but a fleet learns one number", str(files[0]), "name one with --label")
+    target = roles.feature_name(dataset.target_names[0]) if dataset.target_names else ""
+    return Samples(
+        dataset.x.astype(np.float32, copy=False),
+        dataset.y,
+        np.zeros(count, np.int64) if dataset.groups is None else dataset.groups,
+        np.zeros(count, np.bool_) if dataset.test is None else dataset.test,
+        tuple(roles.feature_name(bare(column.name)) for column in dataset.columns if column.use == "feature"),
+        (target,) if target else dataset.class_names,
+        f"each {data.group}" if data.group else listed([file.name for file in files]),
+        dataset.is_log,
+        (*notes, *read),
+        is_reversed=dataset.is_reversed,
+        target=target,
+        targets=None if dataset.targets is None else dataset.targets[:, 0].astype(np.float32),
+    )
+
+
+def _checked(samples: Samples, where: str) -> Samples:
+    most = ROW_FEATURES_MAX - (QUANTITY_BYTES if samples.target else 0)
+    if len(samples.features) > most:
+        raise RunError(f"has {len(samples.features):,} features", where, f"a row can have {most:,}")
+    if len(samples.classes) > CLASSES_MAX:
+        raise RunError(f"has {len(samples.classes)} classes", where, f"a fleet can have {CLASSES_MAX}")
+    notes = list(samples.notes)
+    numbers = [name for name in samples.classes if name.removeprefix("-").isdecimal()]
+    if 0 < len(numbers) < len(samples.classes):
+        notes.append(
+            f'only some classes are numbers, so a sketch must pass them as names, such as "{numbers[0]}" in quotes'
+        )
+    if samples.is_test.any():
+        taught = {row.tobytes() for row in samples.x[~samples.is_test]}
+        if all(row.tobytes() in taught for row in samples.x[samples.is_test]):
+            notes.append("every test row is also among the others, so the accuracy may look better than it is")
+    return replace(samples, notes=tuple(notes))

@@ -1,0 +1,1 @@
+"""Encode and decode what boards and the PC say to each other."""

@@ -1,0 +1,1 @@
+"""Recompute what boards have learned from their journals."""

@@ -1,0 +1,1 @@
+"""Score the answers of boards against the truth of their traces."""

@@ -1,0 +1,108 @@
+"""Weigh the events found against the false alarms of a whole fleet, for each `unknown_below`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from gossamer._util.text import counted
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._scoring.events import LIMITS, Outcome, rate_bound, suggest_limit
+from gossamer.fleet._scoring.score import Score
+from gossamer.fleet._scoring.score_table import share_text
+from gossamer.fleet._scoring.scoring import follows_reports
+from gossamer.report import Headline
+
+_ENOUGH_H: Final = 0.5  # without events: no alarm in less time still allows over 6 per hour
+_AROUND: Final = (-20, -10, -5, 0, 5, 10, 20)  # the rows of the table, in hundredths from the suggested limit
+
+
+@dataclass(frozen=True)
+class Limits:
+    """Hold an outcome for each of `LIMITS`. `best` is the position of the suggested limit, and `own` the file's."""
+
+    outcomes: list[Outcome]
+    events: int
+    quiet_h: float
+    best: int | None
+    own: float
+    basis: str  # what was counted
+    advice: str
+
+    def rows(self) -> list[list[str]]:
+        """Return the headings, and then the rows around the suggested limit and the file's."""
+        marks = {LIMITS.index(self.own): "in the file"} if self.own in LIMITS else {}
+        marks |= {} if self.best is None else {self.best: "suggested"}
+        around = ((70 if self.best is None else self.best) + apart for apart in _AROUND)
+        rows = [["unknown_below", "events found", "wrong class", "false alarms", "per hour", ""]]
+        for at in sorted({*marks, *around} & {*range(len(LIMITS))}):
+            found, mistaken, alarms = vars(self.outcomes[at]).values()
+            rate = f"{alarms / self.quiet_h:.1f}" if self.quiet_h else "-"
+            figures = share_text(found, self.events), str(mistaken), str(alarms), rate
+            rows.append([f"{LIMITS[at]:.2f}", *figures, marks.get(at, "")])
+        return rows
+
+
+def weigh_limits(scores: Sequence[Score], own: float) -> Limits | None:
+    """Count events on the untaught boards if there are any, and false alarms on all; None without events."""
+    scored = [score for score in scores if score.by_limit]
+    untaught = [score for score in scored if score.events and not score.told]
+    finders = untaught or scored
+    if not (events := sum(score.events for score in finders)):
+        return None
+    hours = sum(score.quiet_h for score in scored)
+    outcomes = [
+        Outcome(
+            sum(score.by_limit[at].found for score in finders),
+            sum(score.by_limit[at].mistaken for score in finders),
+            sum(score.by_limit[at].alarms for score in scored),
+        )
+        for at in range(len(LIMITS))
+    ]
+    best = suggest_limit(outcomes, hours)
+    whose = " of the boards that were never taught" if untaught else ""
+    basis = f"{counted(events, 'event')}{whose}, and {duration_text(hours)} without events on all boards"
+    advice = _advice(best, own, outcomes, hours, max(score.quiet_h for score in scored))
+    return Limits(outcomes, events, hours, best, own, basis, advice)
+
+
+def limit_in_use(fleet: Fleet, sure: float | None = None) -> Headline:
+    """Return what decides whether a board reports a guess; `sure` is that option of `fleet try`."""
+    own, name = fleet.own, "limit in use"
+    held = f" for {duration_text(own.hold_s / 3600)}" if own.hold_s else ""
+    if fleet.learner.learns_normal:
+        return name, f"distance 1{held}", "each board learns its own scale"
+    if own.unknown_below:
+        return name, f"{own.unknown_below:g}{held}", "less certain guesses count as unknown"
+    if sure is not None and own.background and not follows_reports(fleet):
+        return name, f"{sure:g}{held}", "less probable guesses count as the background"
+    if held:
+        return "hold time in use", duration_text(own.hold_s / 3600), "a state is reported once it has lasted so long"
+    return name, "none", "the likeliest class always wins"
+
+
+def duration_text(hours: float) -> str:
+    """Write a time in seconds, minutes or hours."""
+    if hours >= 1 / 30:
+        return f"{60 * hours:.0f} min" if hours < 10 else f"{hours:,.0f} h"
+    return f"{3600 * hours:.0f} s" if hours >= 1 / 3600 else f"{3600 * hours:.2g} s"
+
+
+def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:
+    """Name the limit. Boards may have sensed the same, so only the longest time of one board counts as evidence."""
+    more = "add 30 minutes or more of what boards sense between events, such as talk or walking"
+    if not hours:
+        return f"no limit is suggested, as false alarms cannot be counted; {more}"
+    if best is None:
+        return (
+            "no limit finds events with at most one false alarm per hour; choose classes that differ more from the rest"
+        )
+    most = rate_bound(outcomes[best].alarms * longest_h / hours, longest_h)
+    bound = f"false alarms may still be {most:.0f} per hour (95% confidence)"
+    advice = f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet]; {bound}"
+    if longest_h >= _ENOUGH_H:
+        return advice
+    if LIMITS[best] < own:
+        advice = f"keep unknown_below = {own:g} for now, and do not go below it; {bound} with a lower limit"
+    return f"{advice}\nthe traces are too short to support a rate; {more}"

@@ -1,0 +1,1 @@
+"""Score anomalies and the runs of appliances."""

@@ -1,0 +1,1 @@
+"""Synthesize voices for fleets that have no recordings."""

@@ -1,0 +1,1 @@
+"""Run a fleet on its traces, and report how it did."""

@@ -1,0 +1,55 @@
+"""Reserve and empty the folder of `gossamer fleet try`."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from gossamer._system import system
+from gossamer.errors import RunError
+from gossamer.fleet._folder.folder import KEY
+
+_MARKER: Final = "board.txt"  # marks a folder that may be emptied
+_ELSEWHERE: Final = "choose another folder with --out"
+
+
+@contextmanager
+def emptied(folder: Path) -> Iterator[None]:
+    """Empty a folder that is new or from an earlier try, and keep other tries out of it. Raises RunError, OSError."""
+    folder.mkdir(parents=True, exist_ok=True)
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(system.locked(folder, wait=False))  # the folder itself outlasts its files
+        except BlockingIOError as error:
+            what = "another `gossamer fleet try` is running in this folder"
+            raise RunError(what, str(folder), f"wait for it, or {_ELSEWHERE}") from error
+        if key := next(folder.rglob(KEY), None):
+            what = f"holds a fleet's key, {key.relative_to(folder)}, which `fleet try` would delete"
+            raise RunError(what, str(folder), _ELSEWHERE)
+        if any(folder.iterdir()) and not (folder / _MARKER).exists():
+            raise RunError("has other files", str(folder), _ELSEWHERE)
+        _clear(folder)
+        try:
+            yield
+        finally:
+            if not (folder / _MARKER).exists():  # the run did not begin; the next try would refuse what is left of it
+                with suppress(OSError):
+                    _clear(folder)
+
+
+def mark(folder: Path) -> None:
+    """Allow the next try to empty a folder. Call this after its record has begun, which needs an empty folder."""
+    (folder / _MARKER).write_text(
+        "Boards of `gossamer fleet try`, one folder each; the next deletes them.\n", "utf-8", newline="\n"
+    )
+
+
+def _clear(folder: Path) -> None:
+    for path in sorted(folder.iterdir(), key=lambda path: path.name == _MARKER):  # the marker goes last
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        else:
+            path.unlink()

@@ -1,1 +1,0 @@
-"""Model, score and review boards on the PC: `fleet try`."""

@@ -1,0 +1,1 @@
+"""Run the firmware of a fleet's boards on the PC, in virtual time."""

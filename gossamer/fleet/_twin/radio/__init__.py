@@ -1,0 +1,1 @@
+"""Model ESP-NOW between the boards."""

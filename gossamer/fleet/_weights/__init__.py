@@ -1,0 +1,1 @@
+"""Find a fleet's starting weights, and adapt them to its boards."""

@@ -1,0 +1,139 @@
+"""Add extra metrics to the rows of any place.
+
+The simulator can tell its weights. Processes, emulators and boards cannot; but in lockstep they compute the simulator's
+bits, so a simulation runs beside them, and the CRCs in their rows prove that its weights are theirs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from types import TracebackType
+from typing import Any, Final, Self
+
+import numpy as np
+
+from gossamer import native, twin_sim
+from gossamer.errors import RunError
+from gossamer.experiment import Experiment
+from gossamer.job import Job
+from gossamer.models import Inference
+from gossamer.place import Place, Row, Tell
+from gossamer.runs._metrics.built_in import BUILT_IN, Callback
+from gossamer.runs._metrics.callbacks import call, load_callback
+from gossamer.runs._metrics.view import Evaluation
+from gossamer.spec.nn import F32
+from gossamer.spec.robust import liars
+from gossamer.spec.settings import Settings
+from gossamer.timing import Workload
+
+_PARTED: Final = "the weights differ from the simulator's, so the extra metrics end here"
+
+
+def callbacks_of(experiment: Experiment, where: str, own: Callback | None = None) -> list[Callback]:
+    """List what is called at each evaluation: the experiment's metrics, then `own`. Raises RunError."""
+    section = experiment.metrics
+    if (section.on or own) and where != "sim" and experiment.experiment.pace == "free":
+        what = f"needs the nodes' weights, which free-running nodes on {where} do not report"
+        raise RunError(what, "[metrics]" if section.on else "callback", 'use --on sim, or pace = "lockstep"')
+    names = dict.fromkeys(section.built_in or ())
+    if "macro_f1" in names and not experiment.network.objective.has_classes:
+        raise RunError("'macro_f1' is for classification", "metrics.built_in", "remove it")
+    return [*(BUILT_IN[name] for name in names), *filter(None, (load_callback(section), own))]
+
+
+@contextmanager
+def measured(
+    place: Place,
+    job: Job,
+    callbacks: Sequence[Callback],
+    where: str,
+    folder: Path,
+    tell: Tell,
+    workload: Workload | None = None,
+) -> Iterator[Place]:
+    """Enter a place; yield one whose rows have the callbacks' results, too."""
+    with ExitStack() as stack:
+        stack.enter_context(place)
+        twin = None
+        if callbacks and where != "sim":
+            engine = "native" if native.available() else "numpy"
+            twin = stack.enter_context(twin_sim.open_place(job, "sim", engine, folder, workload=workload))
+        yield _Measured(place, twin, job, callbacks, tell) if callbacks else place
+
+
+class _Measured:
+    """Be a `gossamer.place.Place` around one that is entered already; `twin` simulates it, if it hides its weights."""
+
+    def __init__(self, place: Place, twin: Place | None, job: Job, callbacks: Sequence[Callback], tell: Tell) -> None:
+        self._place, self._twin, self._callbacks, self._tell = place, twin, callbacks, tell
+        self._head = job.experiment.experiment
+        self._inference = Inference(job)
+        self._honest = _read_only(~liars(Settings.from_words(job.config)))
+        self._parted = False  # the twin no longer has the nodes' weights
+        self._weights_after: Callable[[int], F32 | None] = lambda number: (twin or place).weights()
+        if self._head.pace == "free":  # nodes end a round at different times
+            from gossamer.twin_sim.events import EventPlace
+
+            assert isinstance(place, EventPlace)
+            self._weights_after = place.keep_weights(self._is_evaluated)
+
+    @property
+    def facts(self) -> Mapping[str, Any]:
+        return self._place.facts
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        pass
+
+    def start(self, committed: int) -> int:
+        first = self._place.start(committed)
+        if self._twin is not None:
+            for number in range(self._twin.start(first), first):
+                self._twin.round(number)
+        return first
+
+    def round(self, r: int) -> list[Row]:
+        rows = self._place.round(r)
+        if self._twin is not None and not self._parted:
+            pairs = zip(rows, self._twin.round(r), strict=True)
+            if apart := [row["node"] for row, own in pairs if row["weights_crc"] != own["weights_crc"]]:
+                self._parted = True
+                self._tell("unmeasured", nodes=apart, why=_PARTED)
+        if self._is_evaluated(r) and not self._parted:
+            self._measure(r, rows)
+        return rows
+
+    def save(self) -> None:
+        self._place.save()
+        if self._twin is not None:
+            self._twin.save()
+
+    def weights(self) -> F32 | None:
+        return self._place.weights() if self._twin is None or self._parted else self._twin.weights()
+
+    def _is_evaluated(self, number: int) -> bool:
+        return (number + 1) % self._head.eval_every == 0 or number + 1 == self._head.rounds
+
+    def _measure(self, number: int, rows: Sequence[Row]) -> None:
+        weights, present = self._weights_after(number), np.array([row["present"] for row in rows])
+        if weights is None or not present.any():
+            return
+        view = Evaluation(number, _read_only(weights), _read_only(present), self._honest, self._inference)
+        for callback in self._callbacks:
+            for name, values in call(callback, view).items():
+                for row, value in zip(rows, np.broadcast_to(values, len(rows)).tolist(), strict=True):
+                    extra = row.setdefault("extra", {})
+                    if name in extra:
+                        raise RunError(f"two metrics are named {name!r}", "callback", "rename yours, then resume")
+                    extra[name] = value if row["present"] else float("nan")
+
+
+def _read_only(array: Any) -> Any:
+    array.setflags(write=False)
+    return array

@@ -1,0 +1,172 @@
+"""Make boards the ESP-IDF nodes of an experiment. What can be refused is checked before the first board is written."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from gossamer.errors import RunError
+from gossamer.fleet._hardware.command import Dialog
+from gossamer.fleet._hardware.console import await_broker
+from gossamer.fleet._hardware.program import Program
+from gossamer.fleet._hardware.writing import Parts, erased
+from gossamer.hil import Port
+from gossamer.hil._idf.contents import Board, read_board
+from gossamer.hil._idf.idf import find_idf
+from gossamer.hil._idf.network import Network
+from gossamer.hil._idf.node_program import Connection, NodeVariant, variant_for
+from gossamer.hil.bench import as_mac
+from gossamer.hil.flash import side_by_side, write_in_order
+from gossamer.hil.hear import hear
+from gossamer.hil.place import assign
+from gossamer.hil.usb import UsbBench
+from gossamer.job import Job
+from gossamer.toolchain import pack_identity
+
+_REFUSAL: Final = re.compile("the node (does not start: .*)")  # From gs_way_uart.c.
+_HELLO_S: float = 12.0  # A refusal is repeated after 10 s, and a USB port may return too late for the first.
+
+
+@dataclass(frozen=True)
+class NodeBoard:
+    """A board, with the number and the program that it is to get."""
+
+    number: int
+    board: Board
+    program: Program
+
+    def parts(self, image: bytes, key: bytes, network: Network | None) -> Parts:
+        """Return what to write. The identity is erased first and written last, so a half-written board does not run.
+
+        The checkpoints stay, for --resume. Earlier settings go, since they may hold passwords or another run's key.
+        """
+        table = self.program.table
+        nvs_at, nvs_bytes = table["nvs"]
+        return [
+            erased(*table["identity"]),
+            *sorted(self.program.parts.items()),
+            erased(nvs_at, nvs_bytes) if network is None else (nvs_at, network.packed(self.number, nvs_bytes)),
+            (table["experiment"][0], image),
+            (table["identity"][0], pack_identity(self.number, len(image), key)),
+        ]
+
+
+def plan_nodes(
+    job: Job, bench: UsbBench, wanted: Mapping[int, str], dialog: Dialog, *, uses_wifi: bool, uses_tls: bool = False
+) -> list[NodeBoard]:
+    """Read the boards, ask for the owner's consent, and build their programs. Raises RunError, OSError."""
+    idf = find_idf()
+    boards = _read_boards(bench, wanted, job.experiment.experiment.nodes)
+    variants = []
+    for node, board in enumerate(boards):
+        dialog.say(f"node {node}  {board}")
+        cable: Connection = "USB" if as_mac(board.port.serial) == board.mac else "UART"
+        variants.append(variant_for(job, node, board, "Wi-Fi" if uses_wifi else cable, dialog.say, uses_tls=uses_tls))
+    if concerns := [concern for board in boards if (concern := _concern(board))]:
+        dialog.confirm(concerns)
+    if idf.needs_download:
+        dialog.say("Docker first downloads Espressif's image, which has several gigabytes")
+    built: list[NodeVariant] = []
+    programs = []
+    for variant in variants:
+        if variant not in built:
+            dialog.say(f"building the node for {variant} with {idf}; the first time, this takes a few minutes")
+            built.append(variant)
+            programs.append(variant.build(job, idf, partial(dialog.progress, "building")))
+    return [NodeBoard(node, board, programs[built.index(variants[node])]) for node, board in enumerate(boards)]
+
+
+def write_nodes(
+    nodes: Sequence[NodeBoard], bench: UsbBench, image: bytes, key: bytes, network: Network | None, dialog: Dialog
+) -> None:
+    """Write the boards, and see that they start and reach any broker. Raises RunError with a line for each failure.
+
+    Only a board can test the network's settings. So one goes first, and if possible one that has nothing to lose.
+    """
+    waiting = {node.board.port: node for node in nodes}
+
+    def install(port: Port) -> None:
+        node = waiting[port]
+        where = f"node {node.number} at {port.path}"
+        parts = node.parts(image, key, network)
+        try:
+            write_in_order(port, node.board.mac, parts, partial(dialog.progress, f"writing node {node.number}"))
+        except RunError as error:
+            raise RunError(error.what, where, f"{error.mend}, and repeat the command to finish") from error
+        if network is not None:
+            await_broker(bench, port, where)
+        elif refusal := _REFUSAL.search(hear(bench, [port], _HELLO_S, reset=True)[0].words):
+            raise RunError(refusal[1], where)
+        dialog.say(f"node {node.number}  {'is flashed' if network is None else 'has reached the broker'}")
+
+    if network is not None:
+        first = min(nodes, key=lambda node: (bool(_fleet_concern(node.board)), bool(_concern(node.board)))).board.port
+        try:
+            install(first)
+        except RunError as error:
+            raise RunError(f"{error}\nNo other board was changed.") from error
+        del waiting[first]
+    _for_each(install, waiting)
+
+
+def fleet_concerns(bench: UsbBench, ports: Collection[Port]) -> list[str]:
+    """Name the boards that belong to a fleet. One that cannot be read is left for the flashing to report."""
+
+    def read(port: Port) -> str | None:
+        with suppress(RunError):
+            bench.take(port)
+            return _fleet_concern(read_board(port))
+        return None
+
+    return [concern for concern in side_by_side(read, ports) if concern]
+
+
+def _read_boards(bench: UsbBench, wanted: Mapping[int, str], nodes: int) -> list[Board]:
+    """Return the board of each node. Reading may reveal that two ports lead to one board, and then another is read."""
+    boards: dict[Port, Board] = {}
+    ports = bench.ports()
+
+    def read(port: Port) -> None:
+        bench.take(port)
+        boards[port] = read_board(port)
+
+    while True:
+        known = [replace(port, mac=boards[port].mac) if port in boards else port for port in ports]
+        chosen = assign(known, wanted, nodes).values()
+        if not (unread := [port for port in chosen if port not in boards]):
+            return [boards[port] for port in chosen]
+        _for_each(read, unread)
+
+
+def _for_each(work: Callable[[Port], None], ports: Collection[Port]) -> None:
+    def failure(port: Port) -> str | None:
+        try:
+            work(port)
+        except RunError as error:
+            return str(error)
+        return None
+
+    if failures := [text for text in side_by_side(failure, ports) if text]:
+        raise RunError("\n".join(failures))
+
+
+def _concern(board: Board) -> str | None:
+    """Return what the owner must agree to; an empty board and an experiment's node need no consent."""
+    is_node = board.runs_experiment or "identity" in board.table
+    if board.has_other_firmware and not is_node:
+        return f"{board} holds other firmware, which will be overwritten"
+    if board.runs_experiment and not board.table and board.tag is not None and board.stores["samples"].in_use:
+        return f"{board} still holds its samples as board {board.tag.number} of a fleet, and will lose them"
+    return _fleet_concern(board)
+
+
+def _fleet_concern(board: Board) -> str | None:
+    member = board.identity or board.tag
+    if board.was_lent or not (member or board.has_learned):
+        return None
+    which = f"board {member.number}" if member else "a board"
+    return f"{board} is {which} of a fleet, and may lose what it has learned (unplug it, or choose boards with --port)"
