@@ -1,1 +1,4 @@
-"""Do the work of `gossamer fleet backbone`: turn a pretrained file that the user obtained into a fleet's front end."""
+"""Turn a pretrained model file into a fleet's front end (`gossamer fleet backbone`).
+
+Start at `build`. `sources` recognizes the user's file, and `recipes` turns it into an int8 graph.
+"""

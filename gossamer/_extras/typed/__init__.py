@@ -4,7 +4,7 @@
 `encoding` turns the phonemes into a prototype. `gossamer._extras.speech` trains both models.
 
 ESPHome loads this package by its path, so it uses only the standard library and relative imports. Its arithmetic is in
-integers, and fleet/_browser/runtime/typed.js gives the same results.
+integers, and _extras/browser/runtime/typed.js gives the same results.
 """
 
 from .encoding import SUFFIX, TextEncoder, beside, built_in, built_in_for

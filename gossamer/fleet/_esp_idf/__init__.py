@@ -1,1 +1,1 @@
-"""Read and write the files of a fleet's ESP-IDF project."""
+"""Read and write the files of a fleet's ESP-IDF project: CMake files, Kconfig options and board headers."""

@@ -1,1 +1,5 @@
-"""Create projects for `gossamer new`: from a starter, from tables, or from recordings."""
+"""Make fleet projects from a user's tables, recordings or runs (`gossamer new`).
+
+`tables`, `signals` and `from_run` each handle one kind of input. The modules beside them fit a project to its boards
+and preview how well it learns. `gossamer.cli._new` drives the steps, and `gossamer._starters` copies the starter.
+"""

@@ -1,1 +1,5 @@
-"""Compute from the nodes' weights what they do not report: extra metrics and references."""
+"""Compute what nodes do not report: extra metrics from their weights, and the references of a run.
+
+`place` adds the metrics of `built_in` and of users' `callbacks` to the rows of any place. `references` trains the
+baselines: each node alone, and all samples in one place.
+"""

@@ -1,1 +1,1 @@
-"""Store, sign and send the releases of a fleet (docs/fleets/fleet-updating.md, SPEC.md 15.20)."""
+"""Number, sign, store and compare a fleet's releases (docs/fleets/fleet-updating.md, SPEC.md 15.20)."""

@@ -1,4 +1,8 @@
-"""Turn recordings of a signal into a project of the starter `arduino` (docs/fleets/traces.md)."""
+"""Turn recordings of a signal into a project of the starter `arduino` (docs/fleets/traces.md).
+
+The main steps are `reading`, `planning`, `training`, `preview` and `writing`. `gossamer.cli._new_signals` drives
+those after the plan.
+"""
 
 from gossamer.fleet._new.signals.planning import Plan, make_plan
 from gossamer.fleet._new.signals.preview import Preview, preview

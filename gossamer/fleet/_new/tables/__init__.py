@@ -1,4 +1,7 @@
-"""Turn a user's tables into the data of the starter `arduino` (docs/fleets/rows.md)."""
+"""Turn a user's tables into the data of the starter `arduino` (docs/fleets/rows.md).
+
+`finding` lists the files, `reading` reads them, `dealing` divides the rows among the boards, and `writing` saves them.
+"""
 
 from gossamer.fleet._new.tables.dealing import BoardTables, deal, example_tables, thinned
 from gossamer.fleet._new.tables.finding import EXPORTS, find_files, labels_beside

@@ -1,1 +1,1 @@
-"""Model ESP-NOW between the boards."""
+"""Model ESP-NOW between a fleet's boards: airtime, collisions and lost frames. Start at `espnow`."""
