@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import secrets
 import zlib
@@ -35,6 +36,11 @@ def given_key() -> bytes:
     if not file:
         raise RunError("the run key is missing", KEY_FILE_VARIABLE, _GIVE)
     return read_key(Path(file), _GIVE)
+
+
+def fingerprint_of(key: bytes) -> bytes:
+    """Return the fingerprint [16] of a key, which identifies it without revealing it."""
+    return hashlib.sha256(b"gossamer fleet key" + key).digest()[:16]
 
 
 def new_secret() -> bytes:

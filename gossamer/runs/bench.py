@@ -65,7 +65,7 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
 
     nodes = experiment.experiment.nodes
     if request.broker is not None:
-        from gossamer.runs._wireless import check_wireless
+        from gossamer.hil._idf.wireless import check_wireless
 
         check_wireless(experiment, request.broker, may_flash=request.wifi is not None)
         return
@@ -158,9 +158,9 @@ def _fits_bare_metal(job: Job) -> bool:
 
 def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, dialog: TerminalDialog) -> Place:
     """Flash the boards if --wifi is given and all are plugged in. Otherwise they must be at the broker already."""
+    from gossamer.hil._idf.wireless import WirelessBench
     from gossamer.hil.place import assign
     from gossamer.hil.usb import find_ports
-    from gossamer.runs._wireless import WirelessBench
 
     assert request.broker is not None
     bench = WirelessBench(job, request.broker, dialog)

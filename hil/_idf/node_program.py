@@ -23,10 +23,10 @@ from gossamer.experiment import (
     Profile,
     node_room_bytes,
 )
-from gossamer.fleet._hardware.program import Program, read_program, run_build
 from gossamer.hil import check_module
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.idf import Idf
+from gossamer.hil._idf.program import Program, read_program, run_build
 from gossamer.job import Job
 from gossamer.native import FIRMWARE, memory_plan, rules_text
 from gossamer.toolchain import module_files

@@ -10,15 +10,14 @@ from functools import partial
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.fleet._hardware.command import Dialog
-from gossamer.fleet._hardware.console import await_broker
-from gossamer.fleet._hardware.program import Program
-from gossamer.fleet._hardware.writing import Parts, erased
 from gossamer.hil import Port
+from gossamer.hil._idf.console import await_broker
 from gossamer.hil._idf.contents import Board, read_board
+from gossamer.hil._idf.dialog import Dialog
 from gossamer.hil._idf.idf import find_idf
 from gossamer.hil._idf.network import Network
 from gossamer.hil._idf.node_program import Connection, NodeVariant, variant_for
+from gossamer.hil._idf.program import Parts, Program, erased
 from gossamer.hil.bench import as_mac
 from gossamer.hil.flash import side_by_side, write_in_order
 from gossamer.hil.hear import hear

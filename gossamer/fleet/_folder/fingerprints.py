@@ -5,24 +5,18 @@ So a folder whose key is lost still tells its boards from those of another fleet
 
 from __future__ import annotations
 
-import hashlib
 import re
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from gossamer._util.keys import read_key
+from gossamer._util.keys import fingerprint_of, read_key
 from gossamer.errors import RunError
 from gossamer.fleet._folder.folder import KEY, is_fleet_folder, read_fleet_key
 
 FINGERPRINT: Final = "key-fingerprint.txt"
 EARLIER: Final = "earlier"  # holds a numbered folder for each earlier image or key
 _HEADING: Final = f"# Identifies {KEY} without revealing it. Commit this file."
-
-
-def fingerprint_of(key: bytes) -> bytes:
-    """Return the fingerprint [16] of a fleet's key."""
-    return hashlib.sha256(b"gossamer fleet key" + key).digest()[:16]
 
 
 def fingerprint_file(key: bytes) -> bytes:

@@ -13,9 +13,10 @@ from typing import Final
 from gossamer.errors import RunError
 from gossamer.fleet._folder.register import Register
 from gossamer.fleet._hardware import console
-from gossamer.fleet._hardware.command import Dialog
 from gossamer.fleet._hardware.plan import Marks
+from gossamer.hil._idf.console import START_S, lines_after_restart
 from gossamer.hil._idf.contents import Board, connected, read_board
+from gossamer.hil._idf.dialog import Dialog
 from gossamer.hil.flash import write_in_order
 from gossamer.hil.usb import UsbBench
 
@@ -64,8 +65,8 @@ def _find(bench: UsbBench, paths: Sequence[str], out: Path, number: int) -> Boar
 
 def _ask(bench: UsbBench, board: Board, number: int) -> tuple[int, bool]:
     """Restart a board; return the release that it runs after any trial, and whether its second half is free."""
-    end_s, found = time.monotonic() + console.START_S, None
-    for line in console.lines_after_restart(bench, board.port, lambda: time.monotonic() > end_s):
+    end_s, found = time.monotonic() + START_S, None
+    for line in lines_after_restart(bench, board.port, lambda: time.monotonic() > end_s):
         found = _RUNNING.search(line) or found
         if found and console.RUNS.search(line):
             break

@@ -7,9 +7,9 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
-from typing import Protocol
 
 from gossamer._system import quoted, system
+from gossamer._util.keys import fingerprint_of
 from gossamer.errors import RunError
 from gossamer.experiment import NodeBuffers
 from gossamer.fleet._config.board import BoardKind
@@ -19,7 +19,7 @@ from gossamer.fleet._esp_idf.board_notes import check_application
 from gossamer.fleet._esp_idf.cmake import link_project, linked_folder
 from gossamer.fleet._esp_idf.sdkconfig import RADIO
 from gossamer.fleet._firmware.build import build_folder
-from gossamer.fleet._folder.fingerprints import doubt_about_key, fingerprint_of
+from gossamer.fleet._folder.fingerprints import doubt_about_key
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet._folder.register import Flashed, Register
 from gossamer.fleet._folder.releases.review import lost_learning
@@ -28,12 +28,14 @@ from gossamer.fleet._hardware.broker_name import flashed_name, save_name
 from gossamer.fleet._hardware.console import await_start
 from gossamer.fleet._hardware.kinds import Kinds, named_kind
 from gossamer.fleet._hardware.plan import Marks, Placement, place_boards
-from gossamer.fleet._hardware.program import Program, Variant, leave_radio
-from gossamer.fleet._hardware.writing import Parts, check_layout, clearing, installing
+from gossamer.fleet._hardware.program import Variant, check_ram, leave_radio
+from gossamer.fleet._hardware.writing import check_layout, clearing, installing
 from gossamer.hil import Port
 from gossamer.hil._idf.contents import Board, Tag, connected, read_board
+from gossamer.hil._idf.dialog import Dialog
 from gossamer.hil._idf.idf import Idf, find_idf
 from gossamer.hil._idf.network import AskSecret, Network, changed_network
+from gossamer.hil._idf.program import Parts, Program
 from gossamer.hil.flash import side_by_side, write_in_order
 from gossamer.hil.usb import UsbBench
 
@@ -52,22 +54,6 @@ class FlashRequest:
     replace: bool = False
     dry_run: bool = False
     board: str | None = None  # the kind of the boards that the register does not know
-
-
-class Dialog(Protocol):
-    """The owner's terminal. `say` and `progress` are called from several threads."""
-
-    def say(self, line: str) -> None:
-        """Show a line."""
-
-    def progress(self, task: str, done: int, total: int) -> None:
-        """Show how far a task is."""
-
-    def confirm(self, concerns: Sequence[str]) -> None:
-        """Raise RunError unless the owner agrees."""
-
-    def ask_secret(self, what: str, variable: str) -> str:
-        """Return a password. Raises RunError if nobody can be asked."""
 
 
 @dataclass
@@ -320,7 +306,7 @@ def _build_programs(
         program = result.programs[placement.number] = built[variant.configured]
         settings = variant.settings()
         link = None if network is None or settings.get(RADIO) == "y" else network.link
-        if (line := program.check_ram(image, placement.number, link, NodeBuffers.configured(settings))) not in said:
+        if (line := check_ram(program, image, placement.number, link, NodeBuffers.configured(settings))) not in said:
             said.add(line)
             dialog.say(line)
         if not request.replace:

@@ -16,8 +16,9 @@ from gossamer.fleet._config.board import BoardKind
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.cmake import LINK, link_project, linked_folder
 from gossamer.fleet._firmware.build import flash_mb_of, program_files
-from gossamer.fleet._hardware.program import Program, Variant
+from gossamer.fleet._hardware.program import Variant
 from gossamer.hil._idf.idf import Idf
+from gossamer.hil._idf.program import Program
 from gossamer.native import FIRMWARE
 
 _PORT: Final = FIRMWARE / "port/esp_idf"

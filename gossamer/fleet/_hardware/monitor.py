@@ -13,9 +13,10 @@ from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.cmake import OUT, linked_folder
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet._folder.register import Register
-from gossamer.fleet._hardware.console import RUNS, for_owner, plain
+from gossamer.fleet._hardware.console import RUNS, for_owner
 from gossamer.fleet._twin.log_lines import in_plain_words
 from gossamer.hil import Port
+from gossamer.hil._idf.console import plain
 from gossamer.link.lines import Stream
 
 _LINE_BYTES_MAX: Final = 4096

@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
+from gossamer._util.keys import fingerprint_of
 from gossamer.errors import RunError
 from gossamer.fleet._config.board import BoardKind
-from gossamer.fleet._folder.fingerprints import fingerprint_of, fingerprints_by_folder
+from gossamer.fleet._folder.fingerprints import fingerprints_by_folder
 from gossamer.fleet._folder.register import REGISTER, Register
 from gossamer.fleet._folder.releases.signing import OWNER_KEY, OwnerKey
 from gossamer.fleet._folder.releases.store import IMAGE, Store

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import re
-import shutil
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
@@ -20,55 +18,17 @@ from gossamer.fleet._esp_idf.sdkconfig import RADIO, read_settings
 from gossamer.fleet._firmware.build import flash_mb_of
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.hil import check_module
-from gossamer.hil._idf.contents import Board, Table, parse_table
-from gossamer.hil._idf.idf import Idf, StaleBuildError
+from gossamer.hil._idf.contents import Board
+from gossamer.hil._idf.idf import Idf
+from gossamer.hil._idf.program import Program, read_program, run_build
 from gossamer.spec.image import parse_image
 
-_STATIC: Final = re.compile(r"^\.(?:iram0\.(?:vectors|text)|dram0\.(?:data|bss)|noinit)\s+0x\w+\s+(0x\w+)", re.M)
 _TARGET: Final = "esp32s3"
 _FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
 _PSRAM_MODE: Final = r"SPIRAM_MODE_(OCT|QUAD)"
 _TABLE_FILE: Final = "PARTITION_TABLE_CUSTOM_FILENAME"
-_SIGNS_OF_SOURCES: Final = ("CMakeLists.txt", ".git", ".svn")  # idf.py does not clean a folder with these either
 _FOLDER_VARIABLES: Final = {None: "GOSSAMER_OUT", "chip": "GOSSAMER_EMULATOR", "hil": "GOSSAMER_HIL"}  # of fleet.cmake
 _PARTITIONS: Final = ("nvs", "identity", "experiment", "samples", "checkpoints")
-
-
-@dataclass(frozen=True)
-class Program:
-    """Hold a build: its files by offset, the partitions, and the application's bytes in flash and in static RAM."""
-
-    parts: Mapping[int, bytes]
-    table: Table
-    flash_bytes: int
-    room_bytes: int  # of the application's partition
-    static_bytes: int
-    uses_psram: bool
-
-    def describe(self) -> str:
-        """Return a line with its sizes."""
-        flash = f"{self.flash_bytes:,} of {self.room_bytes:,} bytes of flash"
-        return f"the program takes {flash}, and {self.static_bytes:,} bytes of static RAM"
-
-    def check_ram(
-        self, image: bytes, board: int, link: NodeLink | None = None, buffers: NodeBuffers | None = None
-    ) -> str:
-        """Return a line about the memory that a board allocates. Raises RunError if the program leaves too little.
-
-        `link` is the board's connection to a broker, if it has one.
-        """
-        needed = board_sizes(image, board)[0]
-        room = fleet_room(link, int(parse_image(image).config["mtu"]), self.static_bytes, buffers)
-        program = "the program" if link is None else f"over {link}, the program"
-        what = f"the fleet needs {needed:,} bytes of RAM, and {program} leaves about {room.usual_bytes:,}"
-        mend = "lower fleet.keep, choose a smaller model, or set CONFIG_SPIRAM=y for boards that have PSRAM"
-        if needed <= room.usual_bytes:
-            return what
-        if self.uses_psram:
-            return f"{what}, so boards use their PSRAM"
-        if needed > room.most_bytes:
-            raise RunError(what, None, mend)
-        return f"warning: {what}; if a board does not start{' or connect' if link else ''}, {mend}"
 
 
 @dataclass(frozen=True)
@@ -183,37 +143,25 @@ class Variant:
             _replace_lines(self.configured, _TABLE_FILE, "")
 
 
-def run_build(
-    idf: Idf, project: Path, out: Path, folder: str, options: Sequence[str], on_step: Callable[[int, int], None]
-) -> None:
-    """Run `idf.py build` with options that select `folder`, which is emptied if it is stale. Raises RunError."""
-    try:
-        idf.run(project, out, [*options, "build"], on_step)
-    except StaleBuildError:
-        if any((project / folder / name).exists() for name in _SIGNS_OF_SOURCES):
-            raise
-        _clean(project / folder)
-        idf.run(project, out, [*options, "build"], on_step)
+def check_ram(
+    program: Program, image: bytes, board: int, link: NodeLink | None = None, buffers: NodeBuffers | None = None
+) -> str:
+    """Return a line about the memory that a board allocates. Raises RunError if the program leaves too little.
 
-
-def _clean(folder: Path) -> None:
-    """Empty a build folder as `idf.py fullclean` does, but keep a module's configuration, which lies in it."""
-    for path in folder.iterdir():
-        if path.is_dir() and not path.is_symlink():
-            shutil.rmtree(path)
-        elif path.name != "sdkconfig":
-            path.unlink()
-
-
-def read_program(folder: Path, *, uses_psram: bool) -> Program:
-    """Read what ESP-IDF has built in a folder. Raises OSError."""
-    listed = json.loads((folder / "flasher_args.json").read_bytes())
-    parts = {int(offset, 0): (folder / name).read_bytes() for offset, name in listed["flash_files"].items()}
-    table = parse_table(parts[int(listed["partition-table"]["offset"], 0)])
-    at = int(listed["app"]["offset"], 0)
-    linked = (folder / listed["app"]["file"]).with_suffix(".map").read_text("utf-8", "replace")
-    static_bytes = sum(int(size, 16) for size in _STATIC.findall(linked))
-    return Program(parts, table, len(parts[at]), dict(table.values())[at], static_bytes, uses_psram)
+    `link` is the board's connection to a broker, if it has one.
+    """
+    needed = board_sizes(image, board)[0]
+    room = fleet_room(link, int(parse_image(image).config["mtu"]), program.static_bytes, buffers)
+    subject = "the program" if link is None else f"over {link}, the program"
+    what = f"the fleet needs {needed:,} bytes of RAM, and {subject} leaves about {room.usual_bytes:,}"
+    mend = "lower fleet.keep, choose a smaller model, or set CONFIG_SPIRAM=y for boards that have PSRAM"
+    if needed <= room.usual_bytes:
+        return what
+    if program.uses_psram:
+        return f"{what}, so boards use their PSRAM"
+    if needed > room.most_bytes:
+        raise RunError(what, None, mend)
+    return f"warning: {what}; if a board does not start{' or connect' if link else ''}, {mend}"
 
 
 def leave_radio(project: Path, *, dry_run: bool) -> bool:

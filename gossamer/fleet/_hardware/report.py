@@ -11,7 +11,7 @@ from typing import Final
 
 import gossamer
 from gossamer.errors import RunError
-from gossamer.fleet._hardware.console import lines_after_restart, plain
+from gossamer.hil._idf.console import lines_after_restart, plain
 from gossamer.hil._idf.contents import Board, connected, read_board
 from gossamer.hil.usb import UsbBench
 

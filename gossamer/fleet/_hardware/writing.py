@@ -10,15 +10,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from gossamer._util.keys import fingerprint_of
 from gossamer.errors import RunError
-from gossamer.fleet._folder.fingerprints import fingerprint_of
 from gossamer.fleet._hardware.plan import Placement
-from gossamer.fleet._hardware.program import Program
 from gossamer.hil._idf.contents import HEAD_BYTES, Board, Table, Tag, tag_offset
 from gossamer.hil._idf.network import Network, has_entries
+from gossamer.hil._idf.program import Parts, Program, erased
 from gossamer.hil._idf.sectors import SECTOR_BYTES
-
-Parts = list[tuple[int, bytes]]  # offsets and contents, in the order of writing
 
 _LEARNED: Final = {"samples": "samples", "checkpoints": "weights"}
 
@@ -96,8 +94,3 @@ def _tagging(table: Table, contents: bytes) -> Parts:
 def _second_head(table: Table) -> tuple[int, int]:
     at, size_bytes = table["experiment"]
     return at + size_bytes // 2, SECTOR_BYTES
-
-
-def erased(at: int, size_bytes: int) -> tuple[int, bytes]:
-    """Return the part that erases a region."""
-    return at, b"\xff" * size_bytes

@@ -165,7 +165,8 @@ class Desk:
             patch.delenv(name, raising=False)
         patch.setattr("gossamer.hil.locks._shared_folder", lambda: folder / "locks")
         patch.setattr("gossamer.hil._idf.node_program.make_cache_folder", lambda error: folder / "cache")
-        patch.setattr("gossamer.fleet._hardware.console.START_S", 240.0)  # A board compiles its program first.
+        for module in "hil._idf.console", "fleet._hardware.console", "fleet._hardware.cable":
+            patch.setattr(f"gossamer.{module}.START_S", 240.0)  # A board compiles its program first.
         patch.setattr(usb, "_list_ports", lambda: self._ports)
         patch.setattr(socket, "getaddrinfo", self._look_up)
 

@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._util.files import write_whole
-from gossamer._util.keys import guarding
+from gossamer._util.keys import fingerprint_of, guarding
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._firmware.arduino.sources import DEFINITION, KEY_HEADER
 from gossamer.fleet._firmware.build import write_partitions
-from gossamer.fleet._folder.fingerprints import fingerprint_of, fingerprints_by_folder
+from gossamer.fleet._folder.fingerprints import fingerprints_by_folder
 from gossamer.fleet._folder.folder import KEY, FleetFolder, is_fleet_folder
 from gossamer.fleet._image.image import fleet_words, scaling_of
 from gossamer.fleet._weights.starting import image_of

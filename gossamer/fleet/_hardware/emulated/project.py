@@ -13,8 +13,9 @@ from gossamer.errors import RunError, need_linux
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._hardware.emulated.emulator import Qemu, find_qemu, qemu_command
 from gossamer.fleet._hardware.hooked import HookedProgram, build_hooked, check_room, hooked_variants
-from gossamer.fleet._hardware.program import Program, Variant
+from gossamer.fleet._hardware.program import Variant
 from gossamer.hil._idf.idf import Idf, find_idf
+from gossamer.hil._idf.program import Program
 
 _USUAL_PSRAM_MB: Final = 8
 

@@ -19,12 +19,13 @@ from gossamer.fleet._folder.register import Register
 from gossamer.fleet._hardware.hooked import HookedProgram, build_hooked, check_room, hooked_variants
 from gossamer.fleet._hardware.kinds import Kinds, named_kind
 from gossamer.fleet._hardware.plan import Marks, Placement
-from gossamer.fleet._hardware.program import Program
-from gossamer.fleet._hardware.writing import Parts, clearing, installing
+from gossamer.fleet._hardware.program import check_ram
+from gossamer.fleet._hardware.writing import clearing, installing
 from gossamer.fleet._twin.radio.espnow import fits_radio
 from gossamer.hil import Port
 from gossamer.hil._idf.contents import Board, Tag, connected, read_board, tag_offset
 from gossamer.hil._idf.idf import find_idf
+from gossamer.hil._idf.program import Parts, Program
 from gossamer.hil.flash import side_by_side, write_in_order
 from gossamer.hil.usb import UsbBench
 from gossamer.toolchain import pack_identity
@@ -85,7 +86,7 @@ def install_for_test(
         programs = build_hooked(idf, variants, say)
         for number, built in enumerate(programs):
             check_room(built.program, image)
-            say(f"board {number} is {boards[number]}; {built.program.check_ram(image, number)}")
+            say(f"board {number} is {boards[number]}; {check_ram(built.program, image, number)}")
         key = new_secret()
 
         def write(port: Port) -> None:

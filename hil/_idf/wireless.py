@@ -13,12 +13,10 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
-from gossamer._util.keys import given_key, is_key_given, kept_key, new_key
+from gossamer._util.keys import fingerprint_of, given_key, is_key_given, kept_key, new_key
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, ranges
-from gossamer.fleet._folder.fingerprints import fingerprint_of
-from gossamer.fleet._hardware.command import Dialog
-from gossamer.hil import absent_nodes
+from gossamer.hil._idf.dialog import Dialog
 from gossamer.hil._idf.network import (
     EACH_BOARD,
     broker_for_boards,
@@ -28,6 +26,7 @@ from gossamer.hil._idf.network import (
     password_of,
 )
 from gossamer.hil._idf.nodes import plan_nodes, write_nodes
+from gossamer.hil._roll_call import absent_nodes
 from gossamer.hil.networked import NetworkedPlace, reserved
 from gossamer.hil.usb import UsbBench
 from gossamer.job import Job
