@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Protocol
 from gossamer import runs
 from gossamer._api._study import StudyResult
 from gossamer.errors import GossamerError
+from gossamer.fleet._trial.study_report import FleetEnding
+from gossamer.fleet._trial.study_verdict import judge_fleet_study
 from gossamer.record import Run, read_run
 from gossamer.runs import Thresholds, Verdict
 
@@ -64,7 +66,10 @@ def judge(
         **runs.of_boards(check_boards, accept),
     )
     if isinstance(result, StudyResult):
-        return runs.judge_study(result.ending, thresholds, [cases] if isinstance(cases, str) else cases)
+        names = [cases] if isinstance(cases, str) else cases
+        if isinstance(result.ending, FleetEnding):
+            return judge_fleet_study(result.ending, thresholds, names)
+        return runs.judge_study(result.ending, thresholds, names)
     if cases:
         raise GossamerError("only a study has cases", "cases", "leave the argument out")
     if isinstance(result, Run):

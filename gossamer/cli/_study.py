@@ -33,6 +33,7 @@ from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
 from gossamer.fleet._trial.study_file import load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
+from gossamer.fleet._trial.study_verdict import check_fleet_study, judge_fleet_study
 from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 
@@ -60,7 +61,11 @@ def run_studies(
             problems += error.problems
             _StudyPrinter().warn(f"{one.study} is skipped: {error.problems[0]}")
             continue
-        yield judge_study(ending, thresholds, cases), _describe_study(ending)
+        if isinstance(ending, FleetEnding):
+            verdict = judge_fleet_study(ending, thresholds, cases)
+        else:
+            verdict = judge_study(ending, thresholds, cases)
+        yield verdict, _describe_study(ending)
     if problems:
         raise ExperimentError(problems)
 
@@ -68,7 +73,10 @@ def run_studies(
 def _run(request: StudyRequest, thresholds: Thresholds, cases: Sequence[str]) -> StudyEnding | FleetEnding:
     is_fleet = is_fleet_study(request.study)
     if cases or any(thresholds.given()):
-        check_study(load_fleet_study(request.study) if is_fleet else load_study(request.study), thresholds, cases)
+        if is_fleet:
+            check_fleet_study(load_fleet_study(request.study), thresholds, cases)
+        else:
+            check_study(load_study(request.study), thresholds, cases)
     if is_fleet and request.figures:
         raise ExperimentError([Problem(str(request.study), "--figures", "does not apply to a fleet", "leave it out")])
     if is_fleet:
