@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.errors import ExperimentError, Problem, RunError
-from gossamer.experiment._fleet_source import Stated
+from gossamer.experiment._data_source import Stated
 from gossamer.experiment._load import Tables
 from gossamer.fleet._as_data.tables import read_fleet, written_weights
 

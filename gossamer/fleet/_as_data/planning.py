@@ -9,7 +9,7 @@ from typing import Any, Final, cast
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
-from gossamer.experiment._fleet_source import Planned, Stated
+from gossamer.experiment._data_source import Planned, Stated
 from gossamer.experiment._load import Tables
 from gossamer.experiment._section import Section
 from gossamer.experiment._sections import ExperimentSection, LinkSection

@@ -1,31 +1,65 @@
-"""Forward `data.file = "FLEET.toml"` to the package that runs boards, which otherwise lies above this one."""
+"""Serve a fleet file as an experiment's data. This is the core's only way into fleets."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from gossamer.errors import Problem, RunError
 from gossamer.experiment import WINDOWS_ORDERED, Experiment
-from gossamer.fleet._as_data.tables import load_sampled_fleet
+from gossamer.fleet._as_data import earlier_runs
+from gossamer.fleet._as_data.from_weights import add_fleet_start
+from gossamer.fleet._as_data.planning import add_burst_plan
+from gossamer.fleet._as_data.tables import add_fleet_defaults, load_sampled_fleet, read_fleet, sampled_digest
+from gossamer.fleet._config.inputs import input_files
 from gossamer.fleet._config.weights import layer_options
-from gossamer.fleet._config.window_order import reads_by_reading
-from gossamer.models._dataset import Dataset
+from gossamer.fleet._config.window_order import REORDERED, reads_by_reading
+
+if TYPE_CHECKING:
+    from gossamer._study._report import Found
+    from gossamer.models._dataset import Dataset
 
 
-def read_fleet_data(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Problem]]:
-    """Return the samples of a fleet, or what is wrong with its traces. Raises ExperimentError, BuildError."""
-    from gossamer.fleet._as_data.dataset import fleet_dataset
+class FleetSource:
+    """The `DataSource` of fleet files. Loading an experiment imports neither the boards nor the studies."""
 
-    try:
-        dataset = fleet_dataset(experiment, reading)
-    except RunError as error:
-        return None, [Problem(error.where or "", "data.file", error.what, error.mend)]
-    if reading < WINDOWS_ORDERED or experiment.data.fleet_weights:  # A fleet's weights expect the order of its boards.
-        return dataset, []
-    return _in_model_order(experiment, dataset), []
+    add_defaults = staticmethod(add_fleet_defaults)
+    add_start = staticmethod(add_fleet_start)
+    add_plan = staticmethod(add_burst_plan)
+    digest = staticmethod(sampled_digest)
+    as_begun = staticmethod(earlier_runs.with_first_defaults)
+    misreading = staticmethod(earlier_runs.misreading)
+
+    def files(self, path: Path) -> list[Path]:
+        """Return the traces and the other files that the fleet file names."""
+        return input_files(read_fleet(path))
+
+    def read(self, experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Problem]]:
+        """Return the samples that the boards store, or what is wrong with their traces."""
+        from gossamer.fleet._as_data.dataset import fleet_dataset
+
+        try:
+            dataset = fleet_dataset(experiment, reading)
+        except RunError as error:
+            return None, [Problem(error.where or "", "data.file", error.what, error.mend)]
+        if reading < WINDOWS_ORDERED or experiment.data.fleet_weights:  # A fleet's weights expect its boards' order.
+            return dataset, []
+        return _in_model_order(experiment, dataset), []
+
+    def describe_features(self, path: Path, is_reordered: bool) -> dict[str, Any]:
+        """Return the options of the front end."""
+        front = load_sampled_fleet(path).own.front.meaning()
+        return front | REORDERED if is_reordered else front
+
+    def write_best(self, found: Found, folder: Path, warn: Callable[[str], None]) -> list[str]:
+        """Write `best.toml`, or remove that of an earlier study if no case runs on a fleet's data."""
+        from gossamer.fleet._as_data.best_settings import best_of_experiments, write_winners
+
+        return write_winners(best_of_experiments(found, warn), folder)
 
 
 def _in_model_order(experiment: Experiment, dataset: Dataset) -> Dataset:

@@ -14,12 +14,12 @@ from gossamer.experiment._data import DataSection
 from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._own_rules import TAGS, WORKED_OUT, names_rules, selects_rules, split
+from gossamer.experiment._quantity_layers import narrowed
 from gossamer.experiment._section import Section
 from gossamer.fleet._config.config import FleetModel, FleetSection
 from gossamer.fleet._config.converting import network_of
 from gossamer.fleet._config.fleet import Fleet, FleetLoader
 from gossamer.fleet._config.inputs import inputs_digest
-from gossamer.fleet._config.quantity import narrowed
 from gossamer.fleet._config.weights import layer_options
 from gossamer.rules.methods import METHODS, source_of
 

@@ -1,7 +1,8 @@
 """Read the file of a fleet with `fleet.target` as that of a classifier (SPEC.md 16.18).
 
 Ranges of the target become its classes, and the target's bytes become two more features. Its network gets as many
-inputs and outputs, which the user's layers do not list. `gossamer.fleet._quantity` converts weights and rows likewise.
+inputs and outputs, which the user's layers do not list. `_image/regression.py` converts weights likewise, and
+`_traces/targets.py` rows.
 """
 
 from __future__ import annotations
@@ -12,9 +13,10 @@ from typing import Any, Final
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment
+from gossamer.experiment._quantity_layers import count_inputs, widened
 from gossamer.fleet._config.config import FleetConfig
 from gossamer.spec import learner_named
-from gossamer.spec.constants import QUANTITY_BYTES, QUANTITY_RANGES
+from gossamer.spec.constants import QUANTITY_BYTES
 
 RANGE_NAMES: Final = ("lowest values", "low values", "high values", "highest values")
 _PRECISE_FEATURES_MAX: Final = 32  # The networks of wider rows need the airtime.
@@ -78,35 +80,8 @@ def obstacle_in_layers(model: Mapping[str, Any], features: int) -> str | None:
         return "does not end in a dense layer without an activation"
     if (outputs := last.get("width") if isinstance(last, dict) else last) != 1:
         return f"has {outputs} outputs, but a fleet learns one number"
-    inputs = _count_inputs(model)
+    inputs = count_inputs(model)
     return None if inputs == features else f"reads {inputs} values, but a row has {features}"
-
-
-def _count_inputs(model: Mapping[str, Any]) -> Any:
-    match model:
-        case {"layers": [int(inputs), _, *_]}:
-            return inputs
-        case {"input": [int(height), int(width), int(channels)]}:
-            return height * width * channels
-    return None
-
-
-def widened(model: Mapping[str, Any], features: int) -> dict[str, Any]:
-    """Return the table [model] that boards run for the user's, which has no `obstacle_in_layers`."""
-    return _with_ends(model, features + QUANTITY_BYTES, QUANTITY_RANGES)
-
-
-def narrowed(model: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the user's table [model] for the one that boards run."""
-    return _with_ends(model, _count_inputs(model) - QUANTITY_BYTES, 1)
-
-
-def _with_ends(model: Mapping[str, Any], inputs: int, outputs: int) -> dict[str, Any]:
-    *layers, last = model["layers"]
-    layers.append(outputs if isinstance(last, int) else last | {"width": outputs})
-    if isinstance(layers[0], int):
-        return {**model, "layers": [inputs, *layers[1:]]}
-    return {**model, "input": [1, 1, inputs], "layers": layers}
 
 
 def check_target(config: FleetConfig) -> Iterator[Finding]:

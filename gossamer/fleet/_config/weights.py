@@ -17,8 +17,8 @@ from gossamer.experiment._architectures import ARCHITECTURE_OPTIONS
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._load import frozen_tables
 from gossamer.experiment._network import MisfitError
+from gossamer.experiment._quantity_layers import narrowed
 from gossamer.fleet._config.converting import ConversionError, Rewriter
-from gossamer.fleet._config.quantity import narrowed
 
 WEIGHTS_FILE: Final = "weights.npz"
 SOURCES: Final = "name a folder of `gossamer run`, `fit`, `fleet try`, `fleet watch` or `fleet fetch`"

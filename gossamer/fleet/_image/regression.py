@@ -12,8 +12,9 @@ import numpy as np
 from gossamer._util.interface import F64, Interface
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
+from gossamer.experiment._quantity_layers import narrowed, widened
 from gossamer.fleet._config.converting import Rewriter, network_of
-from gossamer.fleet._config.quantity import RANGE_NAMES, narrowed, obstacle_in_layers, widened
+from gossamer.fleet._config.quantity import RANGE_NAMES, obstacle_in_layers
 from gossamer.fleet._config.weights import layer_options
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import BYTES_PER_UNIT, Given

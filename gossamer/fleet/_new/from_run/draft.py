@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from gossamer._results.recorded import MODEL, Recorded
 from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.experiment._quantity_layers import narrowed
 from gossamer.fleet._config.fleet import Fleet, load_foreign_fleet
-from gossamer.fleet._config.quantity import narrowed
 from gossamer.fleet._config.weights import WEIGHTS_FILE
 from gossamer.fleet._firmware.chip_memory import ChipMemory
 from gossamer.fleet._image.frozen import describe_frozen, freezing_hint
