@@ -7,6 +7,7 @@ import struct
 import zlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import MappingProxyType
 
@@ -14,15 +15,21 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import boards_block, choose_roles
-from gossamer.fleet._config.config import class_crc
+from gossamer.experiment import choose_roles
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.actions import actions_block
 from gossamer.fleet._image.added_classes import added_block
-from gossamer.fleet._image.burst_plan import ADAPTIVE_MILESTONES, round_new_word
+from gossamer.fleet._image.blocks import (
+    WORDS,
+    Features,
+    answering_blocks,
+    command_blocks,
+    describing_blocks,
+    model_word,
+)
+from gossamer.fleet._image.burst_plan import ADAPTIVE_MILESTONES
 from gossamer.fleet._image.bursts import bursts_block, check_roles
-from gossamer.fleet._image.front import front_block, front_tables, meaning_of_block
-from gossamer.fleet._image.given_examples import command_rules, given_rows
+from gossamer.fleet._image.front import front_block, meaning_of_block
 from gossamer.fleet._image.memory import board_sizes, check_backbone, fits_as_well
 from gossamer.fleet._image.outlines import outlines_block
 from gossamer.fleet._image.recordings import measure_scaling as measure_scaling
@@ -30,22 +37,13 @@ from gossamer.fleet._image.trained_on import TrainedOn, trained_blocks
 from gossamer.fleet._image.voters import asking_blocks, read_voters
 from gossamer.fleet._traces.trace import Trace
 from gossamer.spec import GivenRows, Roles
-from gossamer.spec.constants import (
-    FLEET_VERSION,
-    FLEET_WORDS,
-    IMAGE_HEADER_BYTES,
-    Block,
-    FeatureType,
-    Home,
-    Meaning,
-)
+from gossamer.spec.constants import FLEET_VERSION as FLEET_VERSION  # Releases had it here.
+from gossamer.spec.constants import FLEET_WORDS, IMAGE_HEADER_BYTES, Block, FeatureType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import build_image, pack_block, parse_image
-from gossamer.spec.nn import Model
 
 F32 = NDArray[np.float32]
 FEATURE_SCALE, FEATURE_OFFSET = 1 / 32, -4.0  # a byte is a feature, in spreads from its mean
-_WORDS = struct.Struct(f"<{len(FLEET_WORDS)}I")
 
 
 def build_fleet_image(
@@ -60,86 +58,37 @@ def build_fleet_image(
 ) -> bytes:
     """Return the image, with a `scaling` as `scaling_of` gives it, or else that of the fleet's traces.
 
-    `given` are the weights [P] of a fleet with `model.weights`; `_given.image_of` reads and checks them.
+    `given` are the weights [P] of a fleet with `model.weights`; `_weights.starting.image_of` reads and checks them.
     `rows` replace the examples and wordings that the fleet file makes boards start with.
     `added` are the classes that the given weights were not trained on; `outlines` and `trained_on` are of the others.
     Raises RunError where the traces cannot be read.
     """
-    own, front = fleet.own, fleet.own.front
-    if (voters := read_voters(fleet)) is not None:
+    voters = read_voters(fleet)
+    if voters is not None:
         if given is not None and scaling is not None and not np.array_equal(scaling, voters.models[0].scaling):
             what = "model.weights and fleet.ask.models were trained with different scalings"
             raise RunError(what, str(fleet.path), "name the same folder of `gossamer fit` in both")
         scaling = voters.models[0].scaling
-    mean, gain = measure_scaling(fleet, read) if scaling is None else scaling
-    tables = [mean, gain, *front_tables(front)]
-    numbers = b"".join(table.astype("<f4").tobytes() for table in tables)
-    options = front_block(front)
-    shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
-
-    def model_word(network: Model, classes: Sequence[str], weights: F32 | None) -> int:
-        learns = str(sorted(network.words().items())) if fleet.learner.trains else fleet.kind.name
-        if fleet.bursts:  # Boards whose tallies could never agree must not hear each other.
-            learns += f" bursts {fleet.bursts.has_means:d} {fleet.bursts.teachers_with(len(classes))}"
-        learns += " quantity" if own.target else ""
-        # Boards drop what they learned from other given weights.
-        start = b"" if weights is None else weights.astype("<f4").tobytes()
-        return zlib.crc32("\0".join([learns, *classes]).encode() + shape + numbers + options + start)
-
-    words = {
-        "format": FLEET_VERSION,
-        "model": model_word(fleet.rules.network, own.classes, given),
-        "front": front.number,
-        "channels": front.channels,
-        "rate_hz": front.rate_hz,
-        "window": front.window,
-        "step": front.step,
-        "meaning": Meaning[own.labels.upper()],
-        "background": len(own.classes) if own.background is None else own.classes.index(own.background),
-        "round_new": round_new_word(fleet),
-        "round_every_s": own.round_every_s,
-        "peers": own.peers_max,
-        "links": len(own.pairs),
-        "tells_journal": own.journal == "broker",
-        "home": Home[own.home.upper()],
-    }
-    block = _WORDS.pack(*(words[name] for name in FLEET_WORDS)) + numbers
-    block += np.array(own.pairs, "<u2").tobytes()
-    names = np.array([class_crc(name) for name in own.classes], "<u4").tobytes()
-    behind = pack_block(Block.FLEET, block) + pack_block(Block.CLASSES, names) + boards_block(fleet.rules.boards)
-    if options:
-        behind += pack_block(Block.FRONT, options)
-    if fleet.kind or own.unknown_below:  # an image without the block has learner 0
-        behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
-    if own.target:
-        behind += pack_block(Block.QUANTITY, b"")
-    if own.unknown_beyond:
-        behind += pack_block(Block.REACH, struct.pack("<f", own.unknown_beyond))
-    if hold_ms := own.hold_ms or own.debounce_ms:
-        behind += pack_block(Block.HOLD, struct.pack("<I", hold_ms))
-    if own.spacing_ms:
-        behind += pack_block(Block.SPACING, struct.pack("<I", own.spacing_ms))
-    if own.drift_percent:
-        behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
-    if own.sensitivity_percent != 100:
-        behind += pack_block(Block.SENSITIVITY, struct.pack("<I", own.sensitivity_percent))
+    features = Features.of(fleet, measure_scaling(fleet, read) if scaling is None else scaling)
+    behind = describing_blocks(fleet, features, given) + answering_blocks(fleet)
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if fleet.bursts and fleet.bursts.declines_broadcasts:
         behind += pack_block(Block.ADDRESSED, b"")
     if given is not None:
-        behind += added_block(fleet, added, given, model_word)
+        behind += added_block(fleet, added, given, partial(model_word, fleet, features))
     behind += outlines_block(fleet, outlines)
     if trained_on is not None:
         behind += trained_blocks(fleet, trained_on)
-    if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
-        behind += pack_block(Block.GIVEN, known)
-    if rules := command_rules(fleet).pack():
-        behind += pack_block(Block.COMMANDS, rules)
-
+    behind += command_blocks(fleet, rows)
     if fleet.adapts_training:
         fleet = _with_third_stair(fleet)
     if fleet.has_default_momentum:
         fleet = _with_momentum_that_fits(fleet, behind)
+    return _image_with_roles(fleet, behind, given)
+
+
+def _image_with_roles(fleet: Fleet, behind: bytes, given: F32 | None) -> bytes:
+    """Return the image with a role for each group of [[boards]] that fits its memory. Raises RunError."""
 
     def image_with(roles: Roles) -> bytes:
         return build_node_image(fleet, behind=behind + roles.block(), given=given)
@@ -198,15 +147,15 @@ def image_crc(image: bytes) -> int:
 def fleet_words(image: bytes) -> dict[str, int]:
     """Return the `FLEET_WORDS` of an image. Raises MalformedError."""
     block = parse_image(image).blocks.get(Block.FLEET, b"")
-    if len(block) < _WORDS.size:
+    if len(block) < WORDS.size:
         raise MalformedError("the image is for an experiment, not for a fleet")
-    return dict(zip(FLEET_WORDS, _WORDS.unpack_from(block), strict=True))
+    return dict(zip(FLEET_WORDS, WORDS.unpack_from(block), strict=True))
 
 
 def scaling_of(image: bytes) -> F32:
     """Return the mean and gain of an image's features, [2, features]."""
     parsed = parse_image(image)
-    return np.frombuffer(parsed.blocks[Block.FLEET], "<f4", 2 * parsed.test_x.shape[1], _WORDS.size).reshape(2, -1)
+    return np.frombuffer(parsed.blocks[Block.FLEET], "<f4", 2 * parsed.test_x.shape[1], WORDS.size).reshape(2, -1)
 
 
 def given_rows_of(image: bytes) -> GivenRows:
