@@ -17,7 +17,8 @@ from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import score_notes, score_rows
 from gossamer.fleet._trial.judging import fleet_figures
 from gossamer.fleet._trial.narration import Narrator
-from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards, write_trial_report
+from gossamer.fleet._trial.request import SURE, TryRequest
+from gossamer.fleet._trial.trial import try_boards, write_trial_report
 from gossamer.fleet._twin.boards import Event
 
 FleetPlace = Literal["here", "emu", "chip"]

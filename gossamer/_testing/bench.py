@@ -13,7 +13,7 @@ from typing import Any, Final
 import pytest
 
 from gossamer import _api
-from gossamer._api import try_request
+from gossamer._api._try import try_request
 from gossamer._testing.clock import Clock
 from gossamer._testing.real_time import ABOVE_DRIVER, RealClock, open_bench
 from gossamer._testing.running import RunningFleet

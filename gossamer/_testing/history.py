@@ -7,11 +7,11 @@ from collections.abc import Callable
 from itertools import takewhile
 from typing import Final, Generic, TypeVar
 
-from gossamer._api import SURE
 from gossamer._testing.levels import KEPT, Level, Levels, level_name
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._protocol.messages import PIN_CAUSES, Line
 from gossamer.fleet._scoring.scoring import follows_reports
+from gossamer.fleet._trial.request import SURE
 from gossamer.fleet._twin.boards import Event
 from gossamer.spec import UNKNOWN
 

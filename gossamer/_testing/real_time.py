@@ -13,8 +13,8 @@ from gossamer._testing.clock import Clock
 from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._hardware.usb.air import BenchAir
 from gossamer.fleet._hardware.usb.installing import BenchOptions, install_for_test
-from gossamer.fleet._trial.trial import TryRequest
-from gossamer.fleet._trial.trial import _read_scene as read_scene
+from gossamer.fleet._trial.request import TryRequest
+from gossamer.fleet._trial.scene import read_scene
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._twin.radio.load import Strain
 

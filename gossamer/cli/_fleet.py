@@ -24,7 +24,8 @@ from gossamer.fleet._scoring.scoring import has_events
 from gossamer.fleet._trial.asking import Asked
 from gossamer.fleet._trial.judging import fleet_figures, judge_fleet
 from gossamer.fleet._trial.narration import Narrator
-from gossamer.fleet._trial.trial import TryRequest, try_boards, write_trial_report
+from gossamer.fleet._trial.request import TryRequest
+from gossamer.fleet._trial.trial import try_boards, write_trial_report
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._twin.energy import Draw
 from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioReport

@@ -177,7 +177,7 @@ def try_fleet(
     from gossamer._util.obstacle import OF_FLEETS
     from gossamer.cli._fleet import print_tried
     from gossamer.cli._verdicts import judging
-    from gossamer.fleet._trial.trial import TryRequest
+    from gossamer.fleet._trial.request import TryRequest
     from gossamer.runs import Thresholds, of_boards
 
     thresholds = Thresholds(

@@ -24,7 +24,8 @@ from gossamer.fleet._new.signals import flat_weights, inputs_of
 from gossamer.fleet._protocol.journal import read_journal
 from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import class_scores
-from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards
+from gossamer.fleet._trial.request import SURE, TryRequest
+from gossamer.fleet._trial.trial import try_boards
 from gossamer.fleet._twin.boards import Event, build_board
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.spec import UNKNOWN

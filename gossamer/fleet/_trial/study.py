@@ -19,9 +19,10 @@ from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import unit_of
 from gossamer.fleet._scoring.scoring import follows_reports, has_events
 from gossamer.fleet._trial.judging import fleet_figures, is_silent
+from gossamer.fleet._trial.request import SURE, TryRequest
 from gossamer.fleet._trial.study_file import FleetOutcome, FleetTrial, load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
-from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards
+from gossamer.fleet._trial.trial import try_boards
 from gossamer.report import read_bursts
 from gossamer.runs.cores import on_cores
 from gossamer.runs.studying import StudyRequest

@@ -1,0 +1,97 @@
+"""Read a trial's traces, build its image, and check that the boards can run both."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from gossamer._util.obstacle import Obstacle
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._esp_idf.board_notes import describe_boards
+from gossamer.fleet._firmware.cautions import cautions, settle_bits
+from gossamer.fleet._firmware.receivers import check_receivers
+from gossamer.fleet._firmware.stacks.fit import stack_obstacles
+from gossamer.fleet._folder.folder import check_boards
+from gossamer.fleet._image.image import scaling_of
+from gossamer.fleet._image.memory import check_backbone, check_fit
+from gossamer.fleet._image.recordings import Recordings, read_recordings
+from gossamer.fleet._scoring.machines.notices import teach_run
+from gossamer.fleet._scoring.results_wait import after_lessons
+from gossamer.fleet._traces.by_row import takes_rows
+from gossamer.fleet._traces.playing import idle_trace
+from gossamer.fleet._traces.rows import NOBODY
+from gossamer.fleet._traces.targets import check_lessons
+from gossamer.fleet._traces.trace import Trace
+from gossamer.fleet._trial.request import TryRequest
+from gossamer.fleet._trial.sketches import tests_follow_lessons
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP, lesson_warnings
+from gossamer.fleet._weights.starting import describe_start, image_of
+from gossamer.runs._judging.boards import require_fit
+
+_NOT_TUNED: Final = (
+    "note: boards do not tune how hard a burst trains, because the fleet sets {}; for automatic tuning of the rate, "
+    "the steps and the weight decay, leave that out"
+)
+
+
+def read_scene(
+    request: TryRequest, fleet: Fleet, say: Callable[[str], None]
+) -> tuple[Path, bytes, list[Trace], bool, list[Obstacle]]:
+    """Return the application, the image, each board's trace, whether those are synthetic, and what boards cannot do.
+
+    Raises GossamerError.
+    """
+    app = request.app or fleet.path.parent / "main"
+    if request.app is None and not app.exists():
+        taken = "rows" if takes_rows(fleet.own.front) else "signal"
+        say(f"there is no folder {app}, so the boards run an application that only takes the {taken}")
+        app = IDLE_APP
+    overflows = stack_obstacles(fleet, app)
+    if request.accepted is None:
+        for overflow in overflows:
+            if overflow.needed is not None:
+                say(f"warning: {overflow.message}")
+    else:
+        require_fit(fleet.name, overflows, request.accepted)
+    check_backbone(fleet)
+    if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
+        read = Recordings({}, {})  # Neither the boards nor the scaling need any.
+    else:
+        read = read_recordings(fleet, request.traces, say)
+    image = image_of(fleet, read, say=say)
+    if request.idle_boards is None:
+        traces = teach_run(fleet, list(read.values()), say)
+    else:
+        traces = [idle_trace(str(number), fleet) for number in range(request.idle_boards)]
+    if tests_follow_lessons(fleet, app) and (in_order := after_lessons(traces)):
+        say("the traces without lessons are played after the boards have learned from the others")
+        traces = in_order
+    check_boards(fleet, len(traces))
+    check_lessons(fleet, traces, scaling_of(image))
+    untaught = _count_untaught(fleet, traces)
+    check_receivers(fleet, len(traces) - untaught)
+    for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
+        say(line)
+    if fleet.own.features:  # Only fleets of rows need this module, which is slow to import.
+        from gossamer.fleet._firmware.build import check_kept_scaling
+
+        for line in check_kept_scaling(fleet):
+            say(line)
+    fit = check_fit(fleet, image, len(traces))
+    say(fit.report())
+    if request.accepted is not None:
+        require_fit(fleet.name, fit.obstacles(), request.accepted)
+    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces), untaught):
+        say(line)
+    if fleet.tuning_obstacles:
+        say(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles)))
+    for line in describe_boards(fleet, app):
+        say(line)
+    return app, image, traces, read.is_synthetic and request.idle_boards is None, [*overflows, *fit.obstacles()]
+
+
+def _count_untaught(fleet: Fleet, traces: Sequence[Trace]) -> int:
+    """Return how many boards have no samples. If no trace has a label, the application may teach any of them."""
+    count = sum(bool((trace.said == NOBODY).all()) for trace in traces)
+    return count if count < len(traces) and fleet.own.background is None else 0

@@ -1,0 +1,35 @@
+"""Tell when a trial stands for an Arduino sketch, whose application the twin does not run."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._protocol.numbers import needs_numbers
+from gossamer.fleet._weights.recorded_lessons import IDLE_APP
+
+
+def _is_of_sketch(fleet: Fleet) -> bool:
+    return bool(fleet.own.features) or fleet.own.traces.scored_from_s is not None
+
+
+def has_sketch_radio(fleet: Fleet, app: Path) -> bool:
+    """Tell whether this is the trial of a sketch, which always uses ESP-NOW. Questions may need a broker."""
+    return _is_of_sketch(fleet) and app == IDLE_APP and fleet.own.ask is None
+
+
+def is_timed(fleet: Fleet, app: Path) -> bool:
+    """Tell whether frames, training and writes to flash take time, as they do by default for a sketch."""
+    stated = fleet.own.trial.timed
+    return has_sketch_radio(fleet, app) if stated is None else stated
+
+
+def derives_numbers(fleet: Fleet, app: Path) -> bool:
+    """Tell whether this is a sketch's fleet, which has no application, and its file names no board."""
+    return _is_of_sketch(fleet) and app == IDLE_APP and not needs_numbers(fleet)
+
+
+def tests_follow_lessons(fleet: Fleet, app: Path) -> bool:
+    """Tell whether this is a sketch with starting weights whose traces leave no time for lessons before the tests."""
+    has_weights = fleet.bursts is not None and fleet.rules.model.weights is not None
+    return has_weights and app == IDLE_APP and fleet.own.traces.scored_from_s == 0
