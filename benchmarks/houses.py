@@ -24,7 +24,7 @@ import numpy as np
 from bursts import LEARNERS, LOSS, TEACH, ScriptedAir, Situation, Step, Task, read_task, write_fleet
 from numpy.typing import NDArray
 
-from gossamer._api import try_request
+from gossamer._api._try import try_request
 from gossamer._starters import begin
 from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
 from gossamer.fleet._image.wear import journal_years_at, noted_bytes, steady_years

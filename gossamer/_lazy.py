@@ -3,7 +3,7 @@
 A name from a module that the package loads anyway is simply imported in its `__init__.py`. The others are imported
 there under `if TYPE_CHECKING:`, where mypy and editors follow them. At run time each of those is imported when it is
 asked for, so that nobody pays for the modules, or needs the optional dependencies, behind the other names.
-Shared names stay out of `__all__`, and are not supported API.
+A name that is not in `__all__` is not supported API. New code imports such a name from the module that defines it.
 """
 
 from __future__ import annotations

@@ -75,9 +75,7 @@ _MOVED: Final = {
         "gossamer.twin_emu._clusters",
         "gateway lone manifest _manifest_docker _manifest_image _manifest_kubernetes _manifest_parts _manifest_yaml",
     ),
-    **_into(
-        "gossamer.twin_emu._checks", "inference model_check forest_check board_check selftest counting sizes"
-    ),
+    **_into("gossamer.twin_emu._checks", "inference model_check forest_check board_check selftest counting sizes"),
 }
 
 
@@ -132,8 +130,9 @@ def _import_as(older: str, newer: str) -> ModuleType:
     """
     module = importlib.import_module(newer)
     for name, within in sys.modules.copy().items():
-        if name.startswith(f"{newer}."):
-            sys.modules.setdefault(older + name.removeprefix(newer), within)
+        alias = older + name.removeprefix(newer)
+        if name.startswith(f"{newer}.") and _MOVED.get(alias, name) == name:  # A namesake may have moved elsewhere.
+            sys.modules.setdefault(alias, within)
     return module
 
 

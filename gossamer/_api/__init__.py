@@ -11,8 +11,7 @@ if TYPE_CHECKING:
     from gossamer._api._judge import judge
     from gossamer._api._run import check, load, run
     from gossamer._api._study import StudyResult, study
-    from gossamer._api._try import FleetResult, try_fleet, try_request
-    from gossamer.fleet._trial.request import SURE
+    from gossamer._api._try import FleetResult, try_fleet
 
 share_lazily(globals())
 

@@ -21,7 +21,7 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._hardware.usb.installing import BenchOptions
 from gossamer.fleet._trial.judging import SYNTHETIC_VOICES
 from gossamer.fleet._trial.trial import open_try
-from gossamer.fleet._twin.devices.audit import describe_driver
+from gossamer.fleet._twin.driver_audit import describe_driver
 from gossamer.record import Run
 
 _FLEET_PLACES: Final = ("here", "emu", "chip", "hil")

@@ -1,6 +1,6 @@
 """The usual ways to word an English command, and the phrases that resemble one but mean something else.
 
-The page gets these tables, and applies them in fleet/_browser/runtime/vocabulary.js.
+The page gets these tables, and applies them in _extras/browser/runtime/vocabulary.js.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import unit_of
 from gossamer.fleet._scoring.scoring import has_events
 from gossamer.fleet._traces.rows import NOBODY
-from gossamer.fleet._twin.devices.audit import describe_driver
+from gossamer.fleet._twin.driver_audit import describe_driver
 from gossamer.fleet._twin.radio.load import Strain
 from gossamer.runs._judging.boards import board_checks
 from gossamer.runs._judging.thresholds import Thresholds, flag

@@ -35,8 +35,8 @@ from gossamer.fleet._trial.setup import Setup, prepare
 from gossamer.fleet._trial.sketches import is_timed, tests_follow_lessons
 from gossamer.fleet._trial.try_folder import emptied, mark
 from gossamer.fleet._twin.boards import Air, Event
-from gossamer.fleet._twin.devices.audit import DriverAudit, must_show_source
 from gossamer.fleet._twin.devices.setup import pack_device
+from gossamer.fleet._twin.driver_audit import DriverAudit, must_show_source
 from gossamer.fleet._twin.energy import Draw, Meter
 from gossamer.fleet._twin.radio.load import Strain
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP

@@ -1,1 +1,1 @@
-"""Set up the simulated device of a board, and check what its driver delivers (docs/fleets/devices.md)."""
+"""Set up the simulated device of a board, and compare what its driver delivers (docs/fleets/devices.md)."""
