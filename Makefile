@@ -69,9 +69,10 @@ test-esphome: setup-dev ## Test the ESPHome components with the oldest and the n
 	@scripts/setup esphome
 	python -m pytest $(PYTEST_OPTIONS) tests/esphome </dev/null
 
-lint: setup-dev ## Check style and layout, and that each included C file compiles alone
+lint: setup-dev ## Check style, layout and layers, and that each included C file compiles alone
 	ruff check
 	ruff format --check
+	lint-imports --no-cache --no-logo
 	@echo clang-format; clang-format --dry-run -Werror $(FIRMWARE_C)
 	scripts/check_parts
 

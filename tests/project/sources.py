@@ -67,9 +67,8 @@ def full_names(tree: ast.AST, path: Path) -> Iterator[tuple[int, str]]:
             yield from ((node.lineno, alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
             module = node.module
-            if (
-                path.parent == ROOT / "gossamer/_extras/typed"
-            ):  # ESPHome loads this package by its path, under another name.
+            # ESPHome loads this package by its path, under another name.
+            if path.parent == ROOT / "gossamer/_extras/typed":
                 assert not inside(module, OURS), f"{path}:{node.lineno}: write this import as a relative one"
                 module = f"gossamer._extras.typed.{module}" if node.level == 1 else module
             else:

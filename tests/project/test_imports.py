@@ -1,4 +1,4 @@
-"""Who may import whom; who may include what: read from the sources, nothing is run."""
+"""Which third-party packages and C headers each part may use. pyproject.toml has the layers of our own modules."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import ast
 import re
 import sys
 from collections import Counter
-from graphlib import CycleError, TopologicalSorter
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 import pytest
@@ -22,158 +22,105 @@ from tests.project.sources import (
     parsed,
 )
 
-# Part of the tree -> the parts of ours, and the packages of others, that it may import; the longest prefix decides.
-RULES: dict[str, tuple[set[str], set[str]]] = {
-    "gossamer.spec": ({"gossamer.spec"}, {"numpy"}),
-    "gossamer.spec.lr": ({"gossamer.rules"}, set()),  # an older name
-    "gossamer.spec.policies": ({"gossamer.spec", "gossamer.rules"}, {"numpy"}),  # carries out the built-in rules
-    "gossamer": ({"gossamer"}, {"numpy", "pydantic", "cffi"}),
-    "gossamer._system": (
-        {"gossamer._system"},
-        {"filelock", "platformdirs", "pywintypes", "win32api", "win32file", "win32security"},
-    ),
-    "gossamer._network": (
-        {"gossamer._network", "gossamer.experiment", "gossamer.spec", "gossamer._util.streams"},
-        {"numpy"},
-    ),
-    "gossamer.link._mqtt_client": ({"gossamer"}, {"paho"}),
-    "gossamer.link._message_log": ({"gossamer"}, {"numpy", "orjson"}),
-    "gossamer.link._embedded_broker": (set(), {"amqtt"}),
-    "gossamer._results.recorded": ({"gossamer"}, {"numpy", "orjson"}),
-    "gossamer.runs._metrics": ({"gossamer", "models", "twin_sim"}, {"numpy"}),
-    "gossamer.fleet._new.table_preview": ({"gossamer"}, {"numpy", "sklearn"}),
-    "gossamer.cli._schemas": ({"gossamer"}, {"pydantic"}),
-    "gossamer.cli._new_tables": ({"gossamer"}, {"joblib"}),
-    "gossamer.fleet._new.from_run": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.fleet._new.tables": ({"gossamer", "models"}, {"numpy", "sklearn"}),
-    "gossamer.fleet._new.signals": ({"gossamer", "models"}, {"numpy", "scipy", "sklearn", "threadpoolctl"}),
-    "models.files._edge_impulse": ({"gossamer", "models"}, {"numpy", "cbor2"}),
-    "gossamer._reader": ({"gossamer", "models"}, {"numpy", "orjson", "matplotlib"}),
-    "gossamer._api._torch_datasets": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer._api._datasets": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.experiment._accounting": ({"gossamer.errors"}, {"dp_accounting"}),
-    "gossamer.experiment._annotations._yolo": ({"gossamer"}, {"yaml"}),
-    "models.files._boxes": ({"gossamer", "models"}, {"numpy", "PIL"}),
-    "models.files._pictures": ({"gossamer", "models"}, {"numpy", "PIL"}),
-    "gossamer._exporting": ({"gossamer", "codegen", "twin_sim", "twin_emu"}, {"numpy"}),
-    "gossamer.fleet._firmware.arduino.sketchbook": ({"gossamer._system"}, {"yaml"}),
-    "gossamer._exporting.runs": ({"gossamer", "codegen", "models"}, {"numpy"}),
-    "gossamer._extras.backbones": ({"gossamer", "codegen"}, {"numpy", "huggingface_hub", "safetensors"}),
-    "gossamer._fitting": ({"gossamer", "models", "codegen", "twin_emu"}, {"numpy", "scipy"}),
-    "gossamer._extras.speech": ({"gossamer", "codegen"}, {"numpy", "scipy", "torch", "rich"}),
-    "gossamer._extras.speech.voices": ({"gossamer"}, {"numpy", "scipy", "onnxruntime", "piper"}),
-    "gossamer._extras.typed": ({"gossamer._extras.typed"}, set()),
-    "gossamer._api._export": ({"gossamer", "codegen", "models"}, {"numpy"}),
-    "gossamer._api._given_outputs": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer._api._models": ({"gossamer", "models"}, set()),
-    "gossamer.runs._calibrating": ({"gossamer", "twin_emu"}, {"numpy"}),
-    "models._frameworks": ({"gossamer", "models"}, {"numpy", "pydantic", "tflite", "torch", "h5py", "tf_keras"}),
-    "gossamer.record": ({"gossamer"}, {"numpy", "orjson"}),
-    "gossamer.report._markup": ({"gossamer.report._assets"}, {"numpy", "orjson"}),
-    "gossamer.report._paper": ({"gossamer"}, {"numpy", "matplotlib"}),
-    "gossamer._study._paper": ({"gossamer"}, {"numpy", "matplotlib"}),
-    "gossamer._api._study": ({"gossamer"}, {"matplotlib"}),
-    "gossamer.live._files": ({"gossamer.live"}, {"starlette"}),
-    "gossamer.live._loopback": (set(), {"starlette", "uvicorn"}),
-    "gossamer.live._server": ({"gossamer.live", "gossamer.errors"}, {"orjson", "starlette"}),
-    "gossamer.rules": ({"gossamer.rules", "gossamer.spec", "gossamer.errors"}, {"numpy"}),
-    "gossamer.rules.methods._privacy": ({"gossamer.errors"}, {"dp_accounting"}),
-    "gossamer._study": ({"gossamer"}, {"numpy", "pydantic"}),
-    "gossamer.fleet._hardware": ({"gossamer", "hil"}, {"esp_idf_nvs_partition_gen"}),
-    "gossamer.fleet._as_data.dataset": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.fleet._hardware.usb": ({"gossamer", "hil"}, {"numpy"}),
-    "gossamer.fleet._traces.importing.cutting": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.fleet._traces.importing.finding": ({"gossamer", "models"}, set()),
-    "gossamer.fleet._weights.starting": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.fleet._folder.register": ({"gossamer", "hil"}, set()),
-    "gossamer.fleet._scoring.errors": ({"gossamer"}, {"numpy", "sklearn"}),
-    "gossamer.fleet._image.regression": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.fleet._folder.releases.signing": ({"gossamer"}, {"cryptography"}),
-    "gossamer.fleet._protocol.sealing": ({"gossamer.spec"}, {"cryptography"}),
-    "gossamer.fleet._traces": ({"gossamer", "models"}, {"numpy"}),
-    "gossamer.fleet._traces.audio": ({"gossamer"}, {"numpy", "soundfile"}),
-    "gossamer.fleet._traces.resampling": (set(), {"numpy", "scipy"}),
-    "gossamer.fleet._traces.decoders": ({"gossamer"}, {"pillow_heif"}),
-    "gossamer.fleet._traces.pictures": ({"gossamer", "models"}, {"numpy", "PIL"}),
-    "gossamer.fleet._config.backbone_file": ({"gossamer"}, {"tflite"}),
-    "gossamer.fleet._config.speech_entry": ({"gossamer"}, {"tflite", "flatbuffers"}),
-    "gossamer.fleet._image.backbone": ({"gossamer", "codegen"}, {"numpy"}),
-    "gossamer.fleet._traces.rates": ({"gossamer"}, {"numpy", "scipy"}),
-    "gossamer._util.statistics": (set(), {"numpy", "scipy"}),
-    "gossamer.track": ({"gossamer"}, {"numpy", "mlflow"}),
-    "gossamer.toolchain._esptool_child": (set(), {"esptool"}),
-    "gossamer._api": ({"gossamer"}, {"numpy", "pydantic", "IPython"}),
-    "gossamer._testing.bench": ({"gossamer"}, {"pytest"}),
-    "gossamer._pytest_plugin": ({"gossamer"}, {"pytest"}),
-    "gossamer.runs": ({"gossamer", "models", "twin_sim", "twin_emu", "hil"}, {"rich"}),
-    "gossamer.fleet._trial.teacher": ({"gossamer", "codegen"}, {"numpy"}),
-    "gossamer.runs._ray": ({"gossamer"}, {"ray"}),
-    "gossamer.cli": ({"gossamer", "models", "twin_sim", "twin_emu", "hil", "codegen"}, {"numpy", "typer"}),
-    "models": ({"gossamer", "models"}, {"numpy"}),
-    "models._tensorflow": ({"gossamer"}, {"tensorflow"}),
-    "models.files._parquet": ({"gossamer", "models"}, {"numpy", "pyarrow"}),
-    "twin_sim": ({"gossamer", "models", "twin_sim"}, {"numpy"}),
-    "twin_emu": ({"gossamer", "codegen", "twin_emu"}, {"numpy"}),
-    "twin_emu._containers._container_image": ({"gossamer", "twin_emu"}, {"docker"}),
-    "twin_emu._clusters.manifest": ({"gossamer", "models", "twin_emu"}, set()),
-    "twin_emu._clusters._manifest_image": ({"gossamer", "twin_emu", "twin_sim"}, set()),
-    "twin_emu._clusters._manifest_yaml": (set(), {"yaml"}),
-    "twin_emu._containers._docker": ({"gossamer", "twin_emu._machines"}, {"docker", "requests"}),
-    "hil": ({"gossamer", "codegen", "hil"}, set()),
-    "hil.stream": ({"gossamer"}, {"serial"}),
-    "hil.usb": ({"gossamer", "hil"}, {"serial"}),
-    "twin_emu._checks.board_check": ({"gossamer", "hil", "twin_emu"}, set()),
-    "twin_emu._machines.virtual": ({"gossamer", "hil", "twin_emu"}, set()),
-    "codegen": ({"gossamer", "models", "codegen"}, {"numpy", "mpmath", "tflite", "flatbuffers", "tflite_micro"}),
-    "codegen._formats._onnx": ({"gossamer", "codegen"}, {"numpy", "onnx", "google"}),
-    "codegen._inspection.onnx_runtime": ({"gossamer", "codegen"}, {"numpy", "onnxruntime"}),
-    "codegen._inspection.litert": ({"codegen"}, {"numpy", "ai_edge_litert"}),
-    "codegen.forests.read": ({"gossamer", "codegen"}, {"joblib", "sklearn"}),
+# The third-party packages that each part may import. The longest prefix decides.
+PACKAGES = {
+    "codegen": "flatbuffers mpmath numpy tflite tflite_micro",
+    "codegen._formats._onnx": "google numpy onnx",
+    "codegen._inspection.litert": "ai_edge_litert numpy",
+    "codegen._inspection.onnx_runtime": "numpy onnxruntime",
+    "codegen.forests.read": "joblib sklearn",
+    "gossamer": "cffi numpy pydantic",
+    "gossamer._api": "IPython numpy pydantic",
+    "gossamer._api._datasets": "numpy",
+    "gossamer._api._export": "numpy",
+    "gossamer._api._given_outputs": "numpy",
+    "gossamer._api._models": "",
+    "gossamer._api._study": "matplotlib",
+    "gossamer._api._torch_datasets": "numpy",
+    "gossamer._exporting": "numpy",
+    "gossamer._extras.backbones": "huggingface_hub numpy safetensors",
+    "gossamer._extras.speech": "numpy rich scipy torch",
+    "gossamer._extras.speech.voices": "numpy onnxruntime piper scipy",
+    "gossamer._extras.typed": "",
+    "gossamer._fitting": "numpy scipy",
+    "gossamer._network": "numpy",
+    "gossamer._pytest_plugin": "pytest",
+    "gossamer._reader": "matplotlib numpy orjson",
+    "gossamer._results.recorded": "numpy orjson",
+    "gossamer._study": "numpy pydantic",
+    "gossamer._study._paper": "matplotlib numpy",
+    "gossamer._system": "filelock platformdirs pywintypes win32api win32file win32security",
+    "gossamer._testing.bench": "pytest",
+    "gossamer._util.statistics": "numpy scipy",
+    "gossamer.cli": "numpy typer",
+    "gossamer.cli._new_tables": "joblib",
+    "gossamer.cli._schemas": "pydantic",
+    "gossamer.experiment._accounting": "dp_accounting",
+    "gossamer.experiment._annotations._yolo": "yaml",
+    "gossamer.fleet._as_data.dataset": "numpy",
+    "gossamer.fleet._config.backbone_file": "tflite",
+    "gossamer.fleet._config.speech_entry": "flatbuffers tflite",
+    "gossamer.fleet._firmware.arduino.sketchbook": "yaml",
+    "gossamer.fleet._folder.register": "",
+    "gossamer.fleet._folder.releases.signing": "cryptography",
+    "gossamer.fleet._hardware.usb": "numpy",
+    "gossamer.fleet._image.backbone": "numpy",
+    "gossamer.fleet._image.regression": "numpy",
+    "gossamer.fleet._new.from_run": "numpy",
+    "gossamer.fleet._new.signals": "numpy scipy sklearn threadpoolctl",
+    "gossamer.fleet._new.table_preview": "numpy sklearn",
+    "gossamer.fleet._new.tables": "numpy sklearn",
+    "gossamer.fleet._protocol.sealing": "cryptography",
+    "gossamer.fleet._scoring.errors": "numpy sklearn",
+    "gossamer.fleet._traces": "numpy",
+    "gossamer.fleet._traces.audio": "numpy soundfile",
+    "gossamer.fleet._traces.decoders": "pillow_heif",
+    "gossamer.fleet._traces.importing.finding": "",
+    "gossamer.fleet._traces.pictures": "PIL numpy",
+    "gossamer.fleet._traces.rates": "numpy scipy",
+    "gossamer.fleet._traces.resampling": "numpy scipy",
+    "gossamer.fleet._trial.teacher": "numpy",
+    "gossamer.fleet._weights.starting": "numpy",
+    "gossamer.link._embedded_broker": "amqtt",
+    "gossamer.link._message_log": "numpy orjson",
+    "gossamer.link._mqtt_client": "paho",
+    "gossamer.live._files": "starlette",
+    "gossamer.live._loopback": "starlette uvicorn",
+    "gossamer.live._server": "orjson starlette",
+    "gossamer.record": "numpy orjson",
+    "gossamer.report._markup": "numpy orjson",
+    "gossamer.report._paper": "matplotlib numpy",
+    "gossamer.rules": "numpy",
+    "gossamer.rules.methods._privacy": "dp_accounting",
+    "gossamer.runs": "rich",
+    "gossamer.runs._calibrating": "numpy",
+    "gossamer.runs._metrics": "numpy",
+    "gossamer.runs._ray": "ray",
+    "gossamer.spec": "numpy",
+    "gossamer.spec.lr": "",
+    "gossamer.toolchain._esptool_child": "esptool",
+    "gossamer.track": "mlflow numpy",
+    "hil": "",
+    "hil._idf": "esp_idf_nvs_partition_gen",
+    "hil.stream": "serial",
+    "hil.usb": "serial",
+    "models": "numpy",
+    "models._frameworks": "h5py numpy pydantic tf_keras tflite torch",
+    "models._tensorflow": "tensorflow",
+    "models.files._boxes": "PIL numpy",
+    "models.files._edge_impulse": "cbor2 numpy",
+    "models.files._parquet": "numpy pyarrow",
+    "models.files._pictures": "PIL numpy",
+    "twin_emu": "numpy",
+    "twin_emu._checks.board_check": "",
+    "twin_emu._clusters._manifest_image": "",
+    "twin_emu._clusters._manifest_yaml": "yaml",
+    "twin_emu._clusters.manifest": "",
+    "twin_emu._containers._container_image": "docker",
+    "twin_emu._containers._docker": "docker requests",
+    "twin_emu._machines.virtual": "",
+    "twin_sim": "numpy",
 }
-# The parts of gossamer, _util, codegen and twin_emu, lowest first: each imports only those of earlier lines.
-LAYERS = """
-    _bundling _lazy _system _typed _util.appending _util.field_orders _util.pins _util.progress
-    _util _util.docstrings _util.files _util.flash_chip _util.memory _util.obstacle _util.outcome _util.processors
-    _util.quantities _util.statistics _util.table _util.text older_names place spec
-    _moved _util.selftest _util.streams codegen errors
-    _util.git
-    _util.broker _util.cache _util.formats _util.given_form _util.interface _util.keys
-    codegen._optimization codegen.ir rules
-    codegen._passes experiment
-    _network job
-    native
-    timing
-    link models
-    _results
-    codegen._formats codegen.kernels toolchain
-    codegen._kernel_copies codegen._output codegen.lower hil report twin_emu.firmware
-    _reader _study codegen._arena codegen.arduino codegen.experiment codegen.vector
-    codegen._esp32s3 codegen._literals codegen._linking codegen._label_files
-    codegen._rows
-    codegen._weights_file codegen.program record
-    codegen.emit live track twin_sim
-    _measuring codegen._camera codegen.export
-    codegen._labels codegen._usage fleet
-    codegen._conversions twin_emu._machines
-    codegen._inspection twin_emu._clusters twin_emu._containers
-    codegen._quantization codegen._tools codegen.forests twin_emu.place twin_emu.renode
-    codegen._package twin_emu._cycles
-    twin_emu twin_emu._checks
-    runs
-    _exporting
-    _new _speech
-    _fitting
-    _api cli
-    _testing
-    _pytest_plugin
-    compare study
-"""
-LEVELS = {name: level for level, line in enumerate(LAYERS.splitlines()) for name in line.split()}
-ABOVE_ALL = {"gossamer", "gossamer.spec.lr", "gossamer.spec.policies"}  # they only forward names
-ABOVE_ALL |= {"models._fleet_data"}  # It forwards one call: a fleet can be a run's data, and a run a fleet's weights.
-ABOVE_ALL |= {"gossamer.fleet._as_data.planning"}  # It asks the boards how many samples they store.
-ABOVE_ALL |= {"gossamer.fleet._as_data.from_weights"}  # It asks for the weights that they start from.
-TOP = "gossamer.cli"  # nothing else builds on the command line
 # What conda's Python lacks: it was built with an older C library than it runs with.
 LACKING = {"os.memfd_create", "os.pidfd_open", "os.copy_file_range", "os.P_PIDFD", "signal.pidfd_send_signal"}
 CORE_INCLUDES = {"<stdint.h>", "<stddef.h>", "<stdbool.h>", "<string.h>"}
@@ -185,116 +132,34 @@ F32 = sorted((ROOT / "firmware" / "f32").glob("*.[ch]"))
 SIGNAL = sorted((ROOT / "firmware" / "signal").glob("*.[ch]"))
 
 
-MODULES = [module_name(path) for path in SOURCES]
-SHORT_NAMES = [module.removeprefix("gossamer.") for module in MODULES]
-KNOWN = frozenset(MODULES)
-
-
 def forbidden(path: Path, tree: ast.AST) -> list[str]:
-    module = module_name(path)
-    rule = max(inside(module, RULES), key=len)
-    own, others = RULES[rule]
-    found = []
-    for line, name in imports(tree, path):
-        top = name.split(".")[0]
-        if top in OURS:
-            allowed = bool(inside(name, own)) and (bool(inside(rule, {TOP})) or not inside(name, {TOP}))
-        else:
-            allowed = top in others or top in sys.stdlib_module_names
-        if not allowed and name != "gossamer.__version__":
-            found.append(f"{path.relative_to(ROOT)}:{line}: {rule} must not import {name}")
-    return found
+    part = max(inside(module_name(path), PACKAGES), key=len)
+    allowed = {*OURS, *PACKAGES[part].split(), *sys.stdlib_module_names}
+    found = [(line, name) for line, name in imports(tree, path) if name.partition(".")[0] not in allowed]
+    return [f"{path.relative_to(ROOT)}:{line}: {part} must not import {name}" for line, name in found]
+
+
+def test_every_rule_names_a_part_that_exists() -> None:
+    assert PACKAGES.keys() == {part for path in SOURCES for part in inside(module_name(path), PACKAGES)}
+
+
+@pytest.mark.parametrize(
+    ("file", "source", "count"),
+    [
+        ("gossamer/spec/nn.py", "def f():\n    import scipy", 1),
+        ("gossamer/spec/nn.py", "import numpy, struct", 0),
+        ("hil/bench.py", "from serial import Serial", 1),
+        ("hil/usb.py", "from serial import Serial", 0),
+    ],
+)
+def test_a_wrong_import_is_found(file: str, source: str, count: int) -> None:
+    assert len(forbidden(ROOT / file, ast.parse(source))) == count
 
 
 @pytest.mark.long
 def test_imports() -> None:
     found = [line for path in SOURCES for line in forbidden(path, parsed(path))]
     assert not found, "\n".join(found)
-
-
-def layer_of(name: str) -> str:
-    """Return the entry of LAYERS that a module, or a name within one, belongs to."""
-    first, _, rest = name.removeprefix("gossamer.").partition(".")
-    inner = f"{first}.{rest.partition('.')[0]}"
-    is_own = first in ("_util", "codegen", "twin_emu") and any(inside(module, [inner]) for module in SHORT_NAMES)
-    return inner if is_own else first
-
-
-def upward(path: Path, tree: ast.AST) -> list[str]:
-    own = layer_of(module_name(path))
-    names = [name for _, name in imports(tree, path) if inside(name, OURS) and name != "gossamer.__version__"]
-    others = {layer_of(name) for name in names if name != "gossamer"} - {own}
-    return sorted(other for other in others if LEVELS[other] >= LEVELS[own])
-
-
-def test_every_import_goes_down_the_layers() -> None:
-    paths = [path for path in SOURCES if module_name(path) not in ABOVE_ALL]
-    found = {module_name(path): upward(path, parsed(path)) for path in paths}
-    assert {module: others for module, others in found.items() if others} == {}
-
-
-@pytest.mark.parametrize(
-    ("file", "source", "found"),
-    [
-        ("gossamer/report/_page.py", "from gossamer.record import Run", "record"),
-        ("codegen/lower/_calls.py", "def f():\n    from gossamer.codegen import vector", "codegen.vector"),
-        ("gossamer/fleet/_image/image.py", "from gossamer.codegen import random_inputs", "codegen._inspection"),
-        ("gossamer/live/_page.py", "import gossamer.fleet.watch", "fleet"),
-    ],
-)
-def test_an_import_that_goes_up_or_sideways_is_found(file: str, source: str, found: str) -> None:
-    assert upward(ROOT / file, ast.parse(source)) == [found]
-
-
-@pytest.mark.parametrize("package", ["gossamer.experiment", "gossamer.runs", "gossamer.report"])
-def test_the_modules_of_a_package_form_no_cycle(package: str) -> None:
-    own = {module_name(path): path for path in SOURCES if module_name(path).startswith(f"{package}.")}
-    graph = {
-        module: {max(found, key=len) for _, name in imports(parsed(path), path) if (found := inside(name, own))}
-        for module, path in own.items()
-    }
-    assert len(list(TopologicalSorter(graph).static_order())) == len(own) > 5  # raises CycleError
-
-
-def runtime_imports(path: Path, tree: ast.Module) -> set[str]:
-    """Return the modules whose code a module needs, at its top or in a function. Imports for types do not count."""
-    for_types = [block for block in tree.body if isinstance(block, ast.If) and "TYPE_CHECKING" in ast.dump(block.test)]
-    skipped = {line for block in for_types for line in range(block.lineno, block.end_lineno + 1)}
-    found = set()
-    for name in [name for line, name in imports(tree, path) if line not in skipped]:
-        parts = name.split(".")
-        prefixes = (".".join(parts[:count]) for count in range(len(parts), 0, -1))
-        found.add(next((prefix for prefix in prefixes if prefix in KNOWN), None))
-    return found - {None, module_name(path)}
-
-
-def cycle_among(trees: dict[Path, ast.Module]) -> list[str]:
-    """Return one cycle of modules that import each other, if there is any."""
-    try:
-        TopologicalSorter({module_name(path): runtime_imports(path, tree) for path, tree in trees.items()}).prepare()
-    except CycleError as error:
-        return error.args[1]
-    return []
-
-
-@pytest.mark.long
-def test_no_modules_import_each_other() -> None:
-    assert cycle_among({path: parsed(path) for path in SOURCES if module_name(path) not in ABOVE_ALL}) == []
-
-
-@pytest.mark.parametrize(
-    ("source", "has_cycle"),
-    [
-        ("from gossamer import rules", True),
-        ("def f():\n    from gossamer.rules import load", True),
-        ("from gossamer.rules import declare", False),
-        ("if TYPE_CHECKING:\n    from gossamer.rules import Program", False),
-    ],
-)
-def test_a_module_that_imports_its_package_is_found(source: str, has_cycle: bool) -> None:
-    package = ROOT / "gossamer/rules/__init__.py"
-    trees = {package: parsed(package), package.with_name("_as_file.py"): ast.parse(source)}
-    assert bool(cycle_among(trees)) == has_cycle
 
 
 @pytest.mark.long
@@ -306,25 +171,6 @@ def test_condas_python_has_what_is_used() -> None:
         if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name)
     ]
     assert [use for use in used if use.partition(": ")[2] in LACKING] == []
-
-
-@pytest.mark.parametrize(
-    ("file", "source"),
-    [
-        ("gossamer/spec/nn.py", "import gossamer.job"),
-        ("gossamer/spec/nn.py", "from gossamer import errors"),
-        ("gossamer/spec/nn.py", "def f():\n    import scipy"),
-        ("gossamer/job.py", "from gossamer import models"),
-        ("gossamer/job.py", "from gossamer.cli import main"),
-        ("gossamer/experiment/_load.py", "import gossamer.twin_sim.host"),
-        ("models/data.py", "from gossamer import twin_sim"),
-        ("twin_sim/host.py", "from gossamer.cli import _run"),
-        ("twin_emu/place.py", "from gossamer import twin_sim"),
-        ("codegen/_tools/spec_headers.py", "from gossamer import twin_sim"),
-    ],
-)
-def test_a_wrong_import_is_found(file: str, source: str) -> None:
-    assert len(forbidden(ROOT / file, ast.parse(source))) == 1
 
 
 COMMANDS = [CLI / "__init__.py", CLI / "_options.py", *sorted((CLI / "groups").glob("*.py"))]

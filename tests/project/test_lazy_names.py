@@ -1,4 +1,4 @@
-"""What one package needs from another comes through that package's `__init__` (see gossamer/_lazy.py)."""
+"""The names that a package passes on from its modules are used, and can be imported (gossamer/_lazy.py)."""
 
 from __future__ import annotations
 
@@ -6,48 +6,21 @@ import ast
 import importlib
 import subprocess
 import sys
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from gossamer._lazy import shared_names
 from gossamer.older_names import _MOVED
-from tests.project.sources import ROOT, SOURCES, full_names, module_name, parsed
+from tests.project.sources import SOURCES, full_names, module_name, parsed
 
 MODULES = {"gossamer" + f".{module_name(path)}".removeprefix(".gossamer"): path for path in SOURCES}
 PACKAGES = {name: path for name, path in MODULES.items() if path.name == "__init__.py"}
 LAZY = {name: shared_names(path) for name, path in PACKAGES.items() if "share_lazily(" in path.read_text("utf-8")}
-
-
-def intrusions(path: Path, tree: ast.AST) -> Iterator[str]:
-    """Yield the imports of private modules and names of another of gossamer's packages."""
-    own = module_name(path).removeprefix("gossamer.").partition(".")[0]
-    for line, name in full_names(tree, path):
-        top, package, *within = [*name.split("."), ""]
-        if top == "gossamer" and package != own and any(part.startswith("_") for part in within):
-            yield f"{path.relative_to(ROOT)}:{line}: {name}"
-
-
-@pytest.mark.long
-def test_no_package_imports_from_the_private_modules_of_another() -> None:
-    found = [one for path in SOURCES for one in intrusions(path, parsed(path))]
-    assert not found, "offer these in their package's __init__.py, and import them from there:\n" + "\n".join(found)
-
-
-@pytest.mark.parametrize(
-    ("file", "source", "count"),
-    [
-        ("gossamer/cli/_run.py", "from gossamer.fleet._broker.status import Status", 1),
-        ("gossamer/job.py", "def f():\n    from gossamer.spec import _tasks", 1),
-        ("twin_emu/place.py", "import gossamer.codegen._formats.read", 1),
-        ("gossamer/cli/_run.py", "from gossamer.hil.check import Findings, _CUTS", 1),
-        ("codegen/emit.py", "from gossamer.codegen.lower._calls import Call", 0),
-        ("gossamer/cli/_run.py", "from gossamer._exporting.common import Listener", 0),
-    ],
-)
-def test_an_intrusion_is_found(file: str, source: str, count: int) -> None:
-    assert len(list(intrusions(ROOT / file, ast.parse(source)))) == count
+# Releases imported these into gossamer.experiment, so programs may take them from there.
+FLEET_NAMES = """
+    Fleet FleetConfig FleetLoader FleetSection FrontSection POLICY_DEFAULTS SOURCES STORED_BACKBONE TracesSection
+    WEIGHTS_FILE class_crc front_options load_fleet load_stored_fleet read_backbone with_speech_entry
+""".split()
 
 
 def unread(tree: ast.Module) -> set[str]:
@@ -63,7 +36,22 @@ def test_every_shared_name_is_used() -> None:
     offered = {f"{package}.{name}" for package, path in PACKAGES.items() for name in unread(parsed(path))}
     wanted = {name for path in SOURCES for _, name in full_names(parsed(path), path)}
     offered = {name for name in offered if name.rpartition(".")[0] != "gossamer.cli"}  # test_released.py needs those
+    offered -= {f"gossamer.experiment.{name}" for name in FLEET_NAMES}
     assert len(offered) > 100 and offered - wanted == set()
+
+
+@pytest.mark.long
+def test_only_released_names_are_both_lazy_and_promised() -> None:
+    listed = {package: getattr(importlib.import_module(package), "__all__", ()) for package in LAZY}
+    promised = {package: names.keys() & set(listed[package]) for package, names in LAZY.items()}
+    assert {package: names for package, names in promised.items() if names} == {
+        "gossamer._api": set(listed["gossamer._api"]),
+        "gossamer.experiment": {"Fleet", "FleetSection", "FrontSection", "load_fleet"},
+    }
+
+
+def test_the_experiments_package_still_offers_the_names_of_fleets() -> None:
+    assert [name for name in FLEET_NAMES if not hasattr(importlib.import_module("gossamer.experiment"), name)] == []
 
 
 def test_no_lazy_name_hides_a_module() -> None:
@@ -72,10 +60,9 @@ def test_no_lazy_name_hides_a_module() -> None:
 
 
 @pytest.mark.long
-def test_every_lazy_name_resolves_and_is_not_promised() -> None:
+def test_every_lazy_name_resolves() -> None:
     for package, names in LAZY.items():
         offering = importlib.import_module(package)
-        assert not names.keys() & set(getattr(offering, "__all__", ()))
         for name, (module, original) in names.items():
             try:
                 found = getattr(offering, name)

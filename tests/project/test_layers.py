@@ -1,0 +1,52 @@
+"""A run without a fleet loads none, and the contracts in pyproject.toml notice an import against the layers."""
+
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from tests.project.sources import ROOT, SOURCES
+
+RUN = """
+import sys
+import gossamer as gs
+
+settings = {{"experiment.nodes": 5, "experiment.rounds": 1}}
+gs.run({file!r}, set=settings, engine="numpy", out="run", show=False)
+print(*sys.modules)
+"""
+# A file, an import that it must not have, and the contract that says so.
+PLANTED = [
+    ("runs/running.py", "gossamer.fleet._config.fleet", "The core imports no fleet, and neither imports the commands"),
+    ("fleet/_image/image.py", "gossamer.fleet._twin.boards", "The subjects of a fleet"),
+    ("codegen/lower/_calls.py", "gossamer.codegen.emit", "The stages of the compiler"),
+    ("twin_emu/firmware.py", "gossamer.twin_emu.place", "The parts of the emulator"),
+    ("fleet/_trial/request.py", "gossamer.fleet._trial.trial", "The modules of a package form no cycle"),
+]
+
+
+def test_a_plain_run_loads_no_fleet(tmp_path):
+    program = RUN.format(file=str(ROOT / "examples/digits_gist.toml"))
+    loaded = subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True).split()
+    assert "gossamer.runs.running" in loaded
+    assert [name for name in loaded if name.startswith(("gossamer.fleet", "gossamer._extras"))] == []
+
+
+@pytest.mark.long
+def test_each_contract_notices_a_wrong_import(tmp_path):
+    package = tmp_path / "gossamer"
+    for source in SOURCES:
+        copy = package / source.relative_to(ROOT).as_posix().removeprefix("gossamer/")
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(source, copy)
+    for file, module, _ in PLANTED:
+        with (package / file).open("a", encoding="utf-8") as source:
+            source.write(f"def planted():\n    import {module}\n")
+    program = "from importlinter.cli import lint_imports_command as main; main()"
+    command = [sys.executable, "-c", program, "--no-cache", "--config", ROOT / "pyproject.toml"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, env=os.environ | {"COLUMNS": "200"})
+    assert done.returncode == 1, done.stderr
+    for file, module, contract in PLANTED:
+        assert f"{contract} BROKEN" in done.stdout, f"{file} may import {module}"
