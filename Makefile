@@ -12,7 +12,7 @@ WORKERS ?= auto
 PYTEST_OPTIONS ?= -q -rfEs -n $(WORKERS) --dist loadfile --no-loadscope-reorder
 TF_SEED ?= $(shell date +%Y%m%d)
 TF_MODELS ?= 30
-TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export tests/door/test_framework_to_board.py::test_keras
+TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export tests/api/test_framework_to_board.py::test_keras
 # SHARE=3/10 runs the third tenth of the exhaustive cases, and PART=1/2 the first half of the files.
 # REPORTS names a folder for JUnit files, and EXCEPT_PASSED such a file whose passed tests `make test` leaves out.
 # ROTATED_OUT names a list of the files whose long tests are left out (.ci/rotation.toml).

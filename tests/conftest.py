@@ -78,7 +78,8 @@ REALTIME_FILES: Final = {
     for folder, names in {
         "emu": ["cluster_docker", "containers", "tutorial", "workflow"],
         "esphome": ["host"],
-        "fleet": ["on_usb", "releases_idf"],
+        "fleet/folder": ["releases_idf"],
+        "fleet/hardware": ["on_usb"],
         "hil": ["bench", "check", "commands", "flash", "stream", "virtual"],
         "hil/idf": ["broker", "client", "flashing", "harsh", "profiles", "run"],
         "link": ["mqtt", "mqtt_faults"],

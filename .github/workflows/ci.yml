@@ -102,9 +102,9 @@ jobs:
       - name: Find ESP-IDF and its emulator, without which the tests would skip
         run: /tmp/venv/bin/python -c 'from gossamer.fleet._hardware.emulated.project import find_chip_tools; find_chip_tools()'
       - name: Link every starter, a test build, a fleet at a broker and an experiment's node
-        run: /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
+        run: /tmp/venv/bin/python -m pytest tests/fleet/esp_idf/test_idf_builds.py
       - name: Boot a starter in Espressif's QEMU
-        run: /tmp/venv/bin/python -m pytest tests/fleet/test_chip_real.py
+        run: /tmp/venv/bin/python -m pytest tests/fleet/hardware/test_chip_real.py
 
   arduino:
     name: sketches with arduino-esp32 ${{ matrix.version }}

@@ -17,8 +17,8 @@ from tests.arduino.building import HERE, build, build_with_arduino, example, nee
 from tests.arduino.fleets import LESSONS, PLANTS, write_library, write_light_library
 from tests.arduino.room import Room
 from tests.docs.tutorials import BLOCK, follow
+from tests.new.signals import gesture, lines, write, write_blocks
 from tests.pages import DOCS
-from tests.starts.signals import gesture, lines, write, write_blocks
 
 pytestmark = [pytest.mark.long, needs_core]
 

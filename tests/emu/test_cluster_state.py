@@ -28,7 +28,7 @@ from tests.emu.supervised import STARTER
 from tests.emu.test_cluster import KEY, part
 from tests.link.test_mqtt import mosquitto, needs_mosquitto, until
 from tests.messages import mentions
-from tests.starts.workflows import change
+from tests.new.workflows import change
 
 pytestmark = pytest.mark.long
 

@@ -12,7 +12,7 @@ from gossamer.cli import main
 from gossamer.record import read_run
 from gossamer.twin_emu._containers import _docker
 from tests.link.test_mqtt import until
-from tests.starts.workflows import commands, edit_experiment, steps_of
+from tests.new.workflows import commands, edit_experiment, steps_of
 
 pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
 pytestmark = [

@@ -19,7 +19,7 @@ from gossamer.experiment import HEALS_NAMED, dump, load_experiment
 from gossamer.rules import Rules, RulesError, as_file, load
 from gossamer.runs import studying
 from tests.messages import mentions
-from tests.trials.small_study import Here
+from tests.study.small_study import Here
 
 TABLES: dict[str, Any] = {
     "experiment": {"name": "named", "seed": 1, "nodes": 4, "rounds": 6},

@@ -16,7 +16,7 @@ from gossamer.experiment import TESTS_DRAWN, _data, dump, load_experiment
 from gossamer.models import partition
 from gossamer.runs import running, studying
 from tests.messages import mentions
-from tests.trials.small_study import Here
+from tests.study.small_study import Here
 
 EARLIER = TESTS_DRAWN - 1
 TABLES: dict[str, Any] = {

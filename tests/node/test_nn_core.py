@@ -139,7 +139,7 @@ def branching_case(seed: int) -> tuple[Any, ...]:
 
 
 def test_branching_models_have_the_bits_of_numpy(parts: Parts) -> None:
-    """tests/door/test_pytorch_training.py compares these layers with PyTorch."""
+    """tests/api/test_pytorch_training.py compares these layers with PyTorch."""
     ffi, lib = parts.ffi, parts.lib
     for seed, recomputes in itertools.product(range(61), (False, True)):
         network, w, x, expected = branching_case(seed)

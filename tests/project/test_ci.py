@@ -327,7 +327,7 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     shutil.copytree(ROOT / ".ci", folder / ".ci")
     shutil.copy(ROOT / "Makefile", folder)
     (folder / "firmware/port/esphome").mkdir(parents=True)
-    for name in "docs/test_a.py", "fleet/test_a.py", "hil/idf/test_a.py", "stored/a.py":
+    for name in "docs/test_a.py", "fleet/twin/test_a.py", "hil/idf/test_a.py", "stored/a.py":
         (folder / "tests" / name).parent.mkdir(parents=True)
         (folder / "tests" / name).touch()
     note = 'echo "${0##*/} $*" >>"$CALLS"'
@@ -485,7 +485,7 @@ def test_everything_runs_if_the_rotation_fails(stand_ins, tmp_path) -> None:
 @pytest.mark.long
 def test_chosen_folders_run_only_their_long_tests_and_none_is_rotated_out(stand_ins, tmp_path) -> None:
     rotating = shutil.copytree(stand_ins, tmp_path / "rotating")
-    (rotating / ".ci/rotation.py").write_text("print('tests/fleet/test_a.py')")
+    (rotating / ".ci/rotation.py").write_text("print('tests/fleet/twin/test_a.py')")
     calls = calls_of("--only fleet --only tests/hil/idf/", rotating, tmp_path / "clone")
     long, realtime = (call for call in calls if "-m pytest" in call)
     assert "long.xml" in long and long.endswith(" tests/fleet tests/hil/idf")
@@ -510,9 +510,9 @@ def test_only_chosen_folders_may_lack_tests(only: str, code: int, passes: bool, 
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [
-        ("--only flee", "docs fleet hil/idf;"),
+        ("--only flee", "docs fleet fleet/twin hil hil/idf;"),
         ("--only docs --only stored", "--only stored"),
-        ("--only", "docs fleet hil/idf;"),
+        ("--only", "docs fleet fleet/twin hil hil/idf;"),
         ("quick --only docs", "long and realtime"),
     ],
 )

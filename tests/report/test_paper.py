@@ -18,7 +18,7 @@ from gossamer.report import _paper
 from gossamer.rules import Rules
 from gossamer.runs import studying
 from tests.messages import mentions
-from tests.trials.small_study import Here
+from tests.study.small_study import Here
 
 TABLES: dict[str, Any] = {
     "experiment": {"name": "e", "seed": 1, "nodes": 3, "rounds": 5, "eval_every": 2},

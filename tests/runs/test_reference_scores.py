@@ -22,7 +22,7 @@ from gossamer.runs._metrics import references as training
 from gossamer.runs._metrics.reference_training import choose_training
 from gossamer.runs._metrics.simulating import final_weights
 from tests.messages import mentions
-from tests.trials.small_study import Here
+from tests.study.small_study import Here
 
 BASE: dict[str, Any] = {
     "experiment": {"name": "skewed", "seed": 1, "nodes": 4, "rounds": 4},

@@ -83,7 +83,7 @@ def test_every_bit_is_that_of_the_text(seed: int) -> None:
 def test_the_seeds_meet_every_kind() -> None:
     """Every kind of layer, with and without what makes it hard."""
     layers = [layer for seed in SEEDS for layer in drawn(seed).layers]
-    # test_tasks.py and tests/door/test_pytorch_training.py compare the later kinds with PyTorch.
+    # test_tasks.py and tests/api/test_pytorch_training.py compare the later kinds with PyTorch.
     assert {layer.kind for layer in layers} == {kind for kind in LayerKind if kind < LayerKind.SIGMOID}
     convs = [layer for layer in layers if layer.kind is LayerKind.CONV]
     assert any(1 < layer.groups < layer.outputs for layer in convs) and any(min(layer.stride) > 1 for layer in convs)

@@ -9,7 +9,7 @@ import zlib
 import pytest
 
 from gossamer._extras.typed import WordingError, built_in, pronounce
-from tests.fleet.browser import needs_node
+from tests.fleet.browser.browser import needs_node
 from tests.typed.test_encoding import MODELS, ROOT
 from tests.typed.test_pronouncing import READINGS, REFUSALS, SOUNDS, WRONG_CORRECTIONS
 

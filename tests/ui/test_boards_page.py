@@ -20,8 +20,8 @@ from gossamer._starters import begin
 from gossamer.experiment import load_fleet
 from gossamer.fleet.trace import read_fleet_trace
 from gossamer.live import FileServer
-from tests.fleet.browser import needs_zig, starter_site
-from tests.fleet.test_browser_runtime import site_of
+from tests.fleet.browser.browser import needs_zig, starter_site
+from tests.fleet.browser.test_browser_runtime import site_of
 from tests.ui.browser import needs_browser
 from tests.ui.visitor import Visitor, chromium, hand_sign, takes, write_camera, write_microphone
 

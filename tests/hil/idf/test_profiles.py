@@ -14,8 +14,8 @@ from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
 from gossamer.job import Job
 from gossamer.runs._profiles import write_module_files
 from tests.conformance.test_equal import first_difference, run
+from tests.fleet.esp_idf.test_idf import KNOWS
 from tests.fleet.sensors import write_fleet
-from tests.fleet.test_idf import KNOWS
 from tests.hil.idf.nodes import EXPERIMENT_AT, IDENTITY_AT, RESTARTED, Board
 from tests.hil.idf.project import RADIO, SERIAL, build
 from tests.hil.idf.test_run import KEY, SerialHost

@@ -1,0 +1,1 @@
+"""A fleet's recordings as the data of an experiment."""

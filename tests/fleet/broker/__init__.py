@@ -1,0 +1,1 @@
+"""The owner's commands for running boards, and Home Assistant."""

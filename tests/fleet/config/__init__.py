@@ -1,0 +1,1 @@
+"""The fleet file, its options and its errors."""

@@ -1,0 +1,1 @@
+"""A fleet's ESP-IDF projects, and its boards under ESP-IDF's stubs."""

@@ -1,0 +1,1 @@
+"""What `gossamer fleet build` writes for boards, and what it warns of."""

@@ -1,0 +1,1 @@
+"""A built fleet on disk: its keys, its register and its releases."""

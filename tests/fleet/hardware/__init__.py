@@ -1,0 +1,1 @@
+"""Flashing, and whole chips on USB or in Espressif's QEMU."""

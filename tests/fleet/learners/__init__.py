@@ -1,0 +1,1 @@
+"""The learners in firmware/fleet_runtime/learners, except for bursts."""

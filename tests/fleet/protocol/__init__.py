@@ -1,0 +1,1 @@
+"""What boards and the PC say to each other."""

@@ -1,0 +1,1 @@
+"""The scores of boards against the truth of their traces."""

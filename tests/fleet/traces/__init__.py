@@ -1,0 +1,1 @@
+"""Recordings, and the traces that are read from them."""

@@ -1,0 +1,1 @@
+"""`gossamer fleet try`, its page and its verdicts."""

@@ -1,0 +1,1 @@
+"""Boards on the PC, with their radio and their devices."""

@@ -1,0 +1,1 @@
+"""The starting weights of a fleet."""
