@@ -135,8 +135,8 @@ ROTATION = SimpleNamespace(**runpy.run_path(str(ROOT / ".ci/rotation.py")))
 OURS = ROTATION.Rules.read()
 EXPORTER = {"exporter", "exporter_on_chip"}
 NODE = {"layers", "node_on_chip", "training_on_chip"}
-# Most releases change these, and no rotating test may depend on them.
-CHANGING = ("gossamer.fleet", "gossamer.fleet._new", "gossamer.fleet._firmware.arduino", "models.files", "tests.fleet")
+# No rotating test may depend on these: a change to them would not run it, and most releases change some of them.
+CHANGING = ("gossamer.fleet", "gossamer._extras", "models.files", "tests.fleet")
 
 
 @pytest.fixture(scope="module")
@@ -158,7 +158,11 @@ def files() -> set[str]:
         ("firmware/node/nn/gs_conv.c", NODE),
         ("gossamer/toolchain/_build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip"}),
         ("models/files/new.py", {"tensorflow"}),
+        ("tests/api/test_framework_to_board.py", {"tensorflow"}),
+        ("gossamer/_extras/backbones/build.py", set()),
+        ("gossamer/_extras/esphome.py", set()),
         ("gossamer/fleet/_firmware/arduino/texts.py", set()),
+        ("gossamer/fleet/_new/from_run/quantity.py", set()),
         ("firmware/fleet_runtime/gs_fleet.c", set()),
         ("gossamer/experiment/_data.py", set()),
     ],
@@ -166,6 +170,11 @@ def files() -> set[str]:
 def test_a_change_runs_the_tests_of_its_subsystems(changed: str, running: set[str]) -> None:
     tested = {name: one for name, one in OURS.subsystems.items() if one.tests or one.steps}
     assert {name for name, one in tested.items() if OURS.sources_among({changed}, one)} == running
+
+
+def test_no_file_of_fleets_is_the_source_of_a_subsystem(files: set[str]) -> None:
+    of_fleets = ROTATION.matching(files, ["gossamer/fleet/*", "tests/fleet/*"])
+    assert of_fleets and not [name for name, one in OURS.subsystems.items() if OURS.sources_among(of_fleets, one)]
 
 
 def test_every_pattern_of_the_rules_matches_a_file(files: set[str]) -> None:
