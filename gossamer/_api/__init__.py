@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from gossamer._api._run import check, load, run
     from gossamer._api._study import StudyResult, study
     from gossamer._api._try import FleetResult, try_fleet
+    from gossamer.fleet._trial.request import SURE  # Releases had it here.
 
 share_lazily(globals())
 

@@ -48,6 +48,7 @@ RELEASED = (
     "44e4f938",
     "e0ccef29",
     "782e4343",
+    "52be21fd",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.

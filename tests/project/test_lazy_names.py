@@ -36,7 +36,7 @@ def test_every_shared_name_is_used() -> None:
     offered = {f"{package}.{name}" for package, path in PACKAGES.items() for name in unread(parsed(path))}
     wanted = {name for path in SOURCES for _, name in full_names(parsed(path), path)}
     offered = {name for name in offered if name.rpartition(".")[0] != "gossamer.cli"}  # test_released.py needs those
-    offered -= {f"gossamer.experiment.{name}" for name in FLEET_NAMES}
+    offered -= {f"gossamer.experiment.{name}" for name in FLEET_NAMES} | {"gossamer._api.SURE"}
     assert len(offered) > 100 and offered - wanted == set()
 
 
