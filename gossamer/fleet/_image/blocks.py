@@ -39,10 +39,9 @@ class Features:
     options: bytes  # The contents of the block FRONT, if the front end has options.
 
     @classmethod
-    def of(cls, fleet: Fleet, scaling: F32) -> Features:
-        """Pack a fleet's front end with a mean and a gain, [2, features]."""
+    def of(cls, fleet: Fleet, mean: F32, gain: F32) -> Features:
+        """Pack a fleet's front end with the mean and the gain of each feature."""
         front = fleet.own.front
-        mean, gain = scaling
         shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
         tables = b"".join(table.astype("<f4").tobytes() for table in (mean, gain, *front_tables(front)))
         return cls(shape, tables, front_block(front))

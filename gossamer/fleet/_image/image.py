@@ -69,7 +69,8 @@ def build_fleet_image(
             what = "model.weights and fleet.ask.models were trained with different scalings"
             raise RunError(what, str(fleet.path), "name the same folder of `gossamer fit` in both")
         scaling = voters.models[0].scaling
-    features = Features.of(fleet, measure_scaling(fleet, read) if scaling is None else scaling)
+    mean, gain = measure_scaling(fleet, read) if scaling is None else scaling
+    features = Features.of(fleet, mean, gain)
     behind = describing_blocks(fleet, features, given) + answering_blocks(fleet)
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if fleet.bursts and fleet.bursts.declines_broadcasts:

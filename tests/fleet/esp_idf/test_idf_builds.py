@@ -10,7 +10,7 @@ from gossamer._starters import STARTS
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._hardware.hooked import build_hooked, hooked_variants
-from gossamer.fleet._hardware.program import Variant
+from gossamer.fleet._hardware.program import Variant, check_ram
 from gossamer.hil import Port
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.idf import OLDEST, Idf, installed
@@ -42,7 +42,7 @@ def test_a_starter_links_and_leaves_room_for_its_fleet(kind: str, board: str | N
     idf.run(project, project / "out", ["build"], lambda done, total: None)
     program = Variant(project, project / "out").build(idf, lambda done, total: None)
     assert program.table["identity"][0] == 0xF0000 and 100_000 < program.static_bytes < 300_000
-    assert "warning" not in program.check_ram((project / "out/experiment.bin").read_bytes(), 0)
+    assert "warning" not in check_ram(program, (project / "out/experiment.bin").read_bytes(), 0)
     if board in WITH_CODECS:
         check_codec(board, project / "managed_components/espressif__esp_codec_dev")
 
@@ -69,7 +69,7 @@ def test_the_program_for_tests_on_boards_links(idf: Idf, tmp_path: Path) -> None
     image = (project / "out/experiment.bin").read_bytes()
     variants = hooked_variants("hil", load_fleet(project / "door.toml"), project / "main", image, [None])
     [built] = build_hooked(idf, variants, print)
-    assert "warning" not in built.program.check_ram(image, 0)
+    assert "warning" not in check_ram(built.program, image, 0)
 
 
 @pytest.mark.parametrize(("connection", "psram_mb"), [("Wi-Fi", 8), ("UART", 0), ("USB", 0)])

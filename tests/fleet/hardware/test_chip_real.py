@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._api import try_request
+from gossamer._api._try import try_request
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet._hardware.emulated.project import find_chip_tools

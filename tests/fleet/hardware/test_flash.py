@@ -52,7 +52,7 @@ def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("IDF_PYTHON_ENV_PATH", raising=False)
     monkeypatch.setattr(usb, "_list_ports", list)  # never the boards on this machine
     monkeypatch.setattr(console, "_AFTER_S", 0.05)
-    monkeypatch.setattr(console, "_JOIN_S", 0.05)
+    monkeypatch.setattr(console, "JOIN_S", 0.05)
     write_fleet(Path("home"), 20, ()).rename("home/fleet.toml")
     Path("home/CMakeLists.txt").write_text("include(gossamer.cmake)\n")
     Path("home/sdkconfig.defaults").write_text("CONFIG_GOSSAMER_RADIO=y\n")

@@ -19,9 +19,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from gossamer._util.keys import fingerprint_of
 from gossamer.errors import RunError
 from gossamer.experiment import Profile, load_fleet
-from gossamer.fleet._folder.fingerprints import fingerprint_of
 from gossamer.fleet._folder.register import Register
 from gossamer.fleet._hardware import console, report
 from gossamer.fleet._hardware.monitor import Keyboard

@@ -121,7 +121,7 @@ def rounds_of(folder, board):
 )
 def test_each_round_of_the_experiment_is_that_of_the_boards(rows, options, monkeypatch):
     if len(rows) > 3:  # The ids order the turns.
-        monkeypatch.setattr("gossamer.runs.trying.derived_ids", lambda count: tuple(range(count)))
+        monkeypatch.setattr("gossamer.fleet._trial.setup.derived_ids", lambda count: tuple(range(count)))
     write_project(rows, options)
     experiment = load_experiment("sim.toml", ["experiment.nodes=" + str(max(2, len(rows)))])
     plans, burst = models.prepare(experiment).round_plans, experiment.burst

@@ -11,8 +11,9 @@ from gossamer.experiment import NodeLink
 from gossamer.experiment._room import BLOCK_BYTES_WITH_WIFI
 from gossamer.fleet._folder.releases.review import review
 from gossamer.fleet._folder.releases.store import Store
-from gossamer.fleet._hardware.program import Program
+from gossamer.fleet._hardware.program import check_ram
 from gossamer.fleet._image.memory import board_sizes
+from gossamer.hil._idf.program import Program
 from gossamer.native import FIRMWARE
 from gossamer.runs._profiles import write_module_files
 from tests.fleet.releasing import build
@@ -46,7 +47,7 @@ def test_a_linked_program_is_checked_with_its_link(link: NodeLink | None, warns:
     build(write_fleet(tmp_path / "fleet", 10, ()), tmp_path / "out")
     image = (tmp_path / "out/experiment.bin").read_bytes()
     program = Program({}, {}, 0, 0, 315_000 - board_sizes(image)[0], uses_psram=False)
-    assert program.check_ram(image, 0, link).startswith("warning") == warns
+    assert check_ram(program, image, 0, link).startswith("warning") == warns
 
 
 @pytest.mark.long

@@ -36,7 +36,7 @@ def board(tmp_path, monkeypatch):
     house = House(tmp_path)
 
     def start_with(rules, *overrides, lessons=(), wordings=WORDINGS):
-        monkeypatch.setattr("gossamer.fleet.image.command_rules", lambda fleet: rules)
+        monkeypatch.setattr("gossamer.fleet._image.blocks.command_rules", lambda fleet: rules)
         start(house, GivenRows(lessons, wordings), *overrides, boards=[0])
         return house
 
