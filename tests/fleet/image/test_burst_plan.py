@@ -215,6 +215,16 @@ def test_boards_train_hard_from_65_samples_on_and_longer_from_given_weights():
     assert [burst_length(one, 30, 10, 2).all_rounds for one in (fleet, given)] == [20, 100]  # 266 samples make five.
 
 
+def test_one_millisecond_decides_how_many_steps_fit_a_round():
+    """Twenty steps of 12 * 3,500 products take 49.4 ms at 17,000 per ms, which count as 50.
+
+    Each of two teachers has half of the airtime a, so SPEC.md 16.14 gives `20 * (a / 2) // 51` steps.
+    """
+    write_project([3] * 2)
+    fleet = load_fleet("fleet.toml", ["model.layers=[4, 500, 3]"])
+    assert [effort(fleet, air_ms, 65, 2).local_steps for air_ms in (101, 102)] == [39, 40]
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("override", "reason"),

@@ -143,12 +143,17 @@ def test_frozen_layers_take_no_ram_and_are_advised_where_they_help(tmp_path):
     assert "trainable" not in str(caught.value)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("trainable", "split"), [(1, 5), (2, 4)])
 def test_a_burst_is_planned_without_the_backward_pass_of_frozen_layers(trainable, split, tmp_path):
     """A round has 240 samples of 10,460 or 14,460 products. At 7,500 per ms, 1,850 ms fit five or four."""
     fleet = wide_fleet(tmp_path, 400, f"train.trainable={trainable}", "train.batch=12")
     assert burst_length(fleet, air_ms(fleet), 100, 1).all_rounds == 20 * split
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("trainable", "split"), [(1, 5), (2, 4)])
+def test_a_board_with_frozen_layers_runs_the_rounds_of_that_plan(trainable, split, tmp_path):
+    fleet = wide_fleet(tmp_path, 400, f"train.trainable={trainable}", "train.batch=12")
     with closing(House(tmp_path, "bursts", sanitize=False)) as house:
         house.say("checkpoints", 32)
         house.install(image_of(fleet, {}))
