@@ -136,6 +136,14 @@ def test_stand_ins_have_the_boards_share_of_a_batch_and_the_answers_of_the_weigh
     assert np.unique(x[500:], axis=0).tolist() == [[0, 128]] and y[500:].mean() == pytest.approx(0.5, abs=0.05)
 
 
+@pytest.mark.parametrize("rehearses", [True, False])
+def test_an_untaught_class_is_named_unless_it_is_rehearsed_and_an_untested_one_always(rehearses: bool) -> None:
+    write_project({"a": 4, "b": 3}, options="" if rehearses else "outlines = false\n")
+    write_table("test", *draw({"b": 5, "c": 6}, 9))
+    absent = re.findall(r"no node (.*?);", "\n".join(job().warnings))
+    assert absent == (["is tested on a"] if rehearses else ["learns c", "is tested on a"])
+
+
 def test_rows_that_the_weights_have_learned_are_left_out_unless_there_are_no_others() -> None:
     given = write_project({"a": 4, "b": 3}, options="outlines = false\n", is_from_tables=True)
     rows, names = draw({"a": 4, "b": 3}, 0)
@@ -197,6 +205,13 @@ def test_the_summary_says_that_a_lone_teacher_sends_less_and_does_not_blame_the_
     assert mentions(out, "only teacher", "just its result") and "round_every_s" not in err
     run = read_run(Path("run"))
     assert run.cost.seconds > 1.01 * run.rounds * run.experiment.time.round_every_s
+
+
+def test_without_bursts_the_summary_says_nothing_of_the_bytes_on_boards(capsys) -> None:
+    write_project({"a": 4, "b": 3}, {"c": 5}, options="bursts = false\n")
+    assert main(["run", "sim.toml", "--set", "experiment.rounds=2", "--out", "run"]) == 0
+    out = capsys.readouterr().out
+    assert "bytes sent" in out and "encrypt" not in out and "only teacher" not in out
 
 
 @pytest.mark.long
