@@ -5,9 +5,11 @@ import re
 import shutil
 import subprocess
 import sys
+import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from subprocess import PIPE
 
 import pytest
 import yaml
@@ -342,14 +344,21 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+# A child that is forked while a thread copies a script keeps it open for writing, and then it cannot be executed.
+COPYING = threading.Lock()
+
+
 def calls_of(arguments: str, stand_ins: Path, folder: Path, released: int = 20) -> list[str]:
     """Run .ci/run in a copy of the stand-ins, and return the commands that it started."""
-    shutil.copytree(stand_ins, folder)
+    with COPYING:
+        shutil.copytree(stand_ins, folder)
     (folder / "tests/compatibility").mkdir(parents=True)
     (folder / "tests/compatibility/releases.py").write_text("RELEASED = (\n" + '    "0123abc",\n' * released + ")\n")
     environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "CALLS": str(folder / "calls")}
-    done = subprocess.run([folder / ".ci/run", *arguments.split()], env=environment, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
+    with COPYING:
+        process = subprocess.Popen([folder / ".ci/run", *arguments.split()], env=environment, stdout=PIPE, stderr=PIPE)
+    output = process.communicate()
+    assert process.returncode == 0, b"".join(output).decode()
     return (folder / "calls").read_text().replace(str(folder), "").splitlines()
 
 
