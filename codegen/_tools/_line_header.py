@@ -1,4 +1,4 @@
-"""Write the C side of `gossamer/fleet/_protocol/messages.py`: the letters, and functions that send and read fixed fields."""
+"""Write the C side of `fleet/_protocol/messages.py`: the letters, and functions that send and read fixed fields."""
 
 from __future__ import annotations
 

@@ -13,11 +13,10 @@ import struct
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer.twin_emu.sensor import Sensor, play
-
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet.trace import read_fleet_trace
+from gossamer.twin_emu.sensor import Sensor, play
 
 ADDRESS, SCL, SDA, BUTTON = 0x68, 9, 8, 0  # as in main/sensor.c
 ACCELERATION, POWER, WHO_AM_I, REGISTERS = 0x3B, 0x6B, 0x75, 0x80

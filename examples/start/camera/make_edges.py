@@ -9,10 +9,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import numpy as np
-from gossamer.codegen.write import write
 from numpy.typing import NDArray
 
 from gossamer.codegen import ir
+from gossamer.codegen.write import write
 
 SIDE, DIRECTIONS = 96, 8
 MAP_SIDE = SIDE // 2 - 2

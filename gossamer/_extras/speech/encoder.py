@@ -1,4 +1,4 @@
-"""Fit the encoder of typed commands to a finished speech model. gossamer/_extras/typed/encoding.py describes it and its file.
+"""Fit the encoder of typed commands to a finished speech model. ../typed/encoding.py describes it and its file.
 
 The text encoder that the model was trained against would not do, because the export moves the origin of the features.
 """

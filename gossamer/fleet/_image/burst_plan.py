@@ -1,6 +1,7 @@
 """Plan a burst as the boards do: its rounds, who sends, and how hard a round trains (SPEC.md 16.5, 16.14, 16.15).
 
-Builds, trials and experiments all take the plan from here. tests/fleet/test_burst_plan.py holds it to the firmware.
+Builds, trials and experiments all take the plan from here. tests/fleet/image/test_burst_plan.py compares it with the
+firmware's.
 """
 
 from __future__ import annotations
