@@ -11,6 +11,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment, load_fleet, load_stored_fleet
+from gossamer.experiment._data_source import fleet_source
 from gossamer.fleet.folder import FleetFolder
 from gossamer.models import deal
 from tests.messages import mentions
@@ -115,3 +116,19 @@ def test_a_study_repeats_only_the_trials_that_read_scrambled_windows(capsys):
     gs.study(study, out="s", jobs=1)
     said = capsys.readouterr().err
     assert mentions(said, "scrambled", "repeated") and mentions(said, "2 runs, 1 of them cached")
+
+
+@pytest.mark.parametrize(
+    ("window", "model", "last_wrong_reading", "fault"),
+    [(16, CONVOLUTION, 10, "scrambled"), (1, {"layers": [3, 3]}, 4, "labels"), (16, {"layers": [48, 3]}, 0, None)],
+)
+def test_only_the_readings_before_a_correction_count_as_wrong(window, model, last_wrong_reading, fault):
+    front = FLEET["front"] | {"window": window, "step": window}
+    fleet = {"model": {"bursts": True, "layers": [3 * window, 3]}, "fleet": FLEET | {"front": front}}
+    Path("raw.toml").write_text('name = "raw"\n' + dump(fleet))
+    tables = {"experiment": {"name": "c", "seed": 1, "nodes": 2}, "data": {"file": "raw.toml"}, "model": model}
+    Path("sim.toml").write_text(dump(tables))
+    experiment = load_experiment("sim.toml")
+    faults = [fleet_source().misreading(experiment, reading) for reading in range(1, 13)]
+    assert all(fault in text for text in faults[:last_wrong_reading])
+    assert faults[last_wrong_reading:] == [None] * (12 - last_wrong_reading)
