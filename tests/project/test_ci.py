@@ -314,7 +314,7 @@ def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: 
 # These take the place of all that .ci/run and the Makefile start, and note how they were called.
 STAND_INS = {
     ".venv/bin": "actionlint apt-get check-jsonschema chrt clang-format docker-registry gossamer hf micromamba mypy "
-    "python ruff shellcheck",
+    "lint-imports python ruff shellcheck",
     ".venv-tf/bin": "python",
     ".ci": "bare-debian",
     "scripts": "check_core check_javascript check_parts setup",
