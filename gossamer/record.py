@@ -66,7 +66,7 @@ from gossamer._results.recorded import (
 )
 from gossamer._results.references import stored_references
 from gossamer._system import system
-from gossamer._util.files import whole_file, write_whole
+from gossamer._util.files import partial_files, whole_file, write_whole
 from gossamer.errors import GossamerError, RunError, close_it
 from gossamer.experiment import ORIGIN, READING, Experiment, with_kept_files
 from gossamer.place import Row
@@ -366,6 +366,7 @@ def _is_free(folder: Path) -> bool:
     own |= _rule_copies(folder)
     if (folder / RUN).exists():  # Users have files of this name, too.
         own.add(MODEL)
+    own |= {path.name for path, name in partial_files(folder).items() if name in own}  # A killed start leaves these.
     metrics = folder / METRICS
     return (
         folder.is_dir()
