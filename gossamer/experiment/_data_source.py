@@ -86,7 +86,7 @@ class DataSource(Protocol):
 
 
 def fleet_source() -> DataSource:
-    """Return the source for fleet files. Only this call loads the code of fleets into the core."""
+    """Return the source for fleet files, whose code is imported on the first call."""
     from gossamer.fleet._as_data.source import FleetSource
 
     return FleetSource()

@@ -1,4 +1,4 @@
-"""Serve a fleet file as an experiment's data. This is the core's only way into fleets."""
+"""Serve a fleet file as an experiment's data."""
 
 from __future__ import annotations
 
