@@ -4,8 +4,9 @@
 #include "gs_fleet_internal.h"
 #include "gs_own_rules.h"
 
-#define HEAD_BYTES (11u + GS_NONCE_BYTES) /* u8 format, u8 kind, u8 marks, u32 number, u32 ms, the start's nonce */
-#define ROOM_BYTES (GS_PIECE_BYTES - HEAD_BYTES)
+#define PIECE_HEAD_BYTES \
+    (11u + GS_NONCE_BYTES) /* u8 format, u8 kind, u8 marks, u32 number, u32 ms, the start's nonce */
+#define ROOM_BYTES (GS_PIECE_BYTES - PIECE_HEAD_BYTES)
 #define FIRST 1u
 #define LAST 2u
 #define CHAPTER_BYTES 0x20000u /* so that the ring in a board's flash always has the begin of one */
@@ -36,13 +37,13 @@ static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *da
         const size_t some = len - at < ROOM_BYTES ? len - at : ROOM_BYTES;
         piece[2] = (uint8_t)((at == 0 ? FIRST : 0) | (at + some == len ? LAST : 0));
         gs_store_u32(piece + 3, is_journal ? fleet->noted++ : fleet->told++);
-        memcpy(piece + HEAD_BYTES, data + at, some);
+        memcpy(piece + PIECE_HEAD_BYTES, data + at, some);
         if (is_journal && fleet->port.note) {
-            fleet->port.note(fleet->port.ctx, piece, HEAD_BYTES + some);
-            fleet->journaled_bytes += GS_LOG_HEAD_BYTES + HEAD_BYTES + (uint32_t)some;
+            fleet->port.note(fleet->port.ctx, piece, PIECE_HEAD_BYTES + some);
+            fleet->journaled_bytes += GS_LOG_HEAD_BYTES + PIECE_HEAD_BYTES + (uint32_t)some;
         }
         if (!is_journal || fleet->fleet.tells_journal) {
-            send_piece(fleet, type, piece, HEAD_BYTES + some);
+            send_piece(fleet, type, piece, PIECE_HEAD_BYTES + some);
         }
         at += some;
     } while (at < len);
@@ -50,7 +51,7 @@ static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *da
 
 void gs_notes_add(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len)
 {
-    fleet->chapter_bytes += HEAD_BYTES + (uint32_t)len;
+    fleet->chapter_bytes += PIECE_HEAD_BYTES + (uint32_t)len;
     put(fleet, GS_OWNER_JOURNAL, kind, data, len);
 }
 

@@ -16,9 +16,9 @@ typedef struct {
     float *w;
     const float *dz; /* [outputs][row] */
     float *x;        /* [inputs][row], which give way to the gradient by them; NULL: the batch is read */
-} pass_t;
+} lean_pass_t;
 
-static void add_gradient(const pass_t *pass, uint32_t from, uint32_t columns, gs_panel_row_t *panel)
+static void lean_add_gradient(const lean_pass_t *pass, uint32_t from, uint32_t columns, gs_panel_row_t *panel)
 {
     const gs_layer_t *layer = pass->layer;
     gs_panel_product_t product = {.c = pass->g,
@@ -33,7 +33,7 @@ static void add_gradient(const pass_t *pass, uint32_t from, uint32_t columns, gs
 }
 
 /* Turn some inputs into the gradient by what came before their ReLU; their weights have not moved yet. */
-static void pass_down(const pass_t *pass, uint32_t from, uint32_t columns, gs_panel_row_t *panel)
+static void lean_pass_down(const lean_pass_t *pass, uint32_t from, uint32_t columns, gs_panel_row_t *panel)
 {
     const gs_layer_t *layer = pass->layer;
     const bool relu = layer[-1].relu;
@@ -53,7 +53,7 @@ static void pass_down(const pass_t *pass, uint32_t from, uint32_t columns, gs_pa
 }
 
 /* Move the weights of some inputs; returns their sum. */
-static float move_columns(const pass_t *pass, uint32_t from, uint32_t columns)
+static float move_columns(const lean_pass_t *pass, uint32_t from, uint32_t columns)
 {
     const float lr = pass->lr;
     float *g = pass->g;
@@ -70,7 +70,7 @@ static float move_columns(const pass_t *pass, uint32_t from, uint32_t columns)
 }
 
 /* The same of all parameters of a layer. */
-static float move_layer(const pass_t *pass)
+static float move_layer(const lean_pass_t *pass)
 {
     const gs_layer_t *layer = pass->layer;
     gs_panel_row_t panel[GS_PANEL_TERMS] = {0}; /* columns that no feature fills are read, too */
@@ -79,9 +79,9 @@ static float move_layer(const pass_t *pass)
     memset(pass->g, 0, (size_t)layer->outputs * GS_PANEL_WIDTH * sizeof(float));
     for (uint32_t from = 0; from < layer->channels; from += GS_PANEL_WIDTH) {
         const uint32_t columns = gs_panel_next(layer->channels, from, GS_PANEL_WIDTH);
-        add_gradient(pass, from, columns, panel);
+        lean_add_gradient(pass, from, columns, panel);
         if (pass->x) {
-            pass_down(pass, from, columns, panel);
+            lean_pass_down(pass, from, columns, panel);
         }
         sum = sum + move_columns(pass, from, columns);
     }
@@ -113,7 +113,7 @@ static bool descend(gs_node_t *node, const gs_batch_t *batch)
     for (uint32_t l = model->layers; l-- > 0;) {
         const gs_layer_t *layer = &model->layer[l];
         float *x = l ? z - layer->channels * row : NULL;
-        sum = sum + move_layer(&(pass_t){batch, lr, g, row, layer, node->w + layer->at, z, x});
+        sum = sum + move_layer(&(lean_pass_t){batch, lr, g, row, layer, node->w + layer->at, z, x});
         z = x;
     }
     return gs_is_finite(sum);

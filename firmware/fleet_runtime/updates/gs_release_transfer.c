@@ -51,7 +51,7 @@ static void begin_layer(gs_releases_t *releases, uint8_t layer)
 }
 
 /* Append to the layer. The head is the first sector to be erased, so the half is empty before anything in it changes. */
-static void append(gs_releases_t *releases, const gs_fleet_t *fleet, const uint8_t *data, uint32_t len)
+static void append_to_release(gs_releases_t *releases, const gs_fleet_t *fleet, const uint8_t *data, uint32_t len)
 {
     gs_download_t *download = &releases->download;
     const gs_flash_driver_t *flash = &releases->port.flash;
@@ -90,7 +90,7 @@ static void copy_some(gs_releases_t *releases, const gs_fleet_t *fleet, uint32_t
         uint8_t page[GS_FLASH_PAGE_BYTES];
         const uint32_t some = at_most(end - download->offset, sizeof page);
         memcpy(page, download->copy + download->offset, some);
-        append(releases, fleet, page, some);
+        append_to_release(releases, fleet, page, some);
     }
 }
 
@@ -140,7 +140,7 @@ static void hear_piece(gs_releases_t *releases, const gs_fleet_t *fleet, const g
         gs_load_u32(piece->payload + 2) == download->offset && len > 0 &&
         len <= gs_release_layer_len(download->ticket, download->layer) - download->offset) {
         download->silences = 0;
-        append(releases, fleet, piece->payload + REQUEST_BYTES, len);
+        append_to_release(releases, fleet, piece->payload + REQUEST_BYTES, len);
     }
 }
 

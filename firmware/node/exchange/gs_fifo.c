@@ -100,7 +100,7 @@ bool gs_lend_is_small(const gs_node_t *node, const uint8_t *payload, size_t len)
 }
 
 /* Tell whether a message is well formed, and whether a receiver may use it. */
-static gs_err_t check(const gs_node_t *node, const uint8_t *payload, size_t len, bool *acceptable)
+static gs_err_t check_message(const gs_node_t *node, const uint8_t *payload, size_t len, bool *acceptable)
 {
     const gs_config_t *config = &node->config;
     gs_segment_t segment;
@@ -134,7 +134,7 @@ gs_err_t gs_fifo_take(gs_node_t *node, uint32_t peer, const uint8_t *payload, si
 {
     bool acceptable;
     uint32_t place;
-    gs_err_t err = check(node, payload, len, &acceptable);
+    gs_err_t err = check_message(node, payload, len, &acceptable);
     if (err) {
         return err;
     }

@@ -26,7 +26,7 @@ typedef struct {
     uint8_t split[4];      /* the value before, if the range has it */
     float scale;
     uint32_t bits;
-} span_t;
+} frame_span_t;
 
 static uint32_t frame_room(const gs_config_t *config)
 {
@@ -90,7 +90,7 @@ void gs_frugal_close(gs_node_t *node)
 /* --- the values of a frame -------------------------------------------------------------------------------------- */
 
 /* Find them in a frame of the right length; returns false if no encoder writes such fields. */
-static bool find_span(const gs_config_t *config, const stream_t *stream, const gs_frame_t *frame, span_t *span)
+static bool find_span(const gs_config_t *config, const stream_t *stream, const gs_frame_t *frame, frame_span_t *span)
 {
     const uint32_t bits = config->bits;
     const uint32_t header = frame->fragment ? 0 : GS_SEGMENT_HEADER_BYTES;
@@ -99,18 +99,18 @@ static bool find_span(const gs_config_t *config, const stream_t *stream, const g
     const uint32_t carried = before % value_bytes;
     const uint32_t missing = carried ? value_bytes - carried : 0;
     const uint32_t end = gs_min_u32(config->model.parameters, 8 * (before + frame->len - header) / bits);
-    *span = (span_t){.range = {8 * before / bits, end},
-                     .aligned = 8 * (before + missing) / bits,
-                     .values = frame->payload + header + missing,
-                     .scale = stream->scale,
-                     .bits = bits};
+    *span = (frame_span_t){.range = {8 * before / bits, end},
+                           .aligned = 8 * (before + missing) / bits,
+                           .values = frame->payload + header + missing,
+                           .scale = stream->scale,
+                           .bits = bits};
     memcpy(span->split, stream->carry + sizeof stream->carry - carried, carried);
     memcpy(span->split + carried, frame->payload, missing);
     return gs_quant_is_valid(span->values, end - span->aligned, bits);
 }
 
 /* Read up to GS_RUN values from coordinate `c` on, and none from `end` on; returns how many. */
-static uint32_t read_span(const span_t *span, uint32_t c, uint32_t end, float values[GS_RUN])
+static uint32_t read_span(const frame_span_t *span, uint32_t c, uint32_t end, float values[GS_RUN])
 {
     if (c < span->aligned) {
         values[0] = gs_quant_load_one(span->split, 0, span->scale, span->bits);
@@ -121,7 +121,7 @@ static uint32_t read_span(const span_t *span, uint32_t c, uint32_t end, float va
     return count;
 }
 
-static float add_squares(const span_t *span, float squares)
+static float add_squares(const frame_span_t *span, float squares)
 {
     float values[GS_RUN];
     for (uint32_t c = span->range.first, count; c < span->range.end; c += count) {
@@ -134,7 +134,7 @@ static float add_squares(const span_t *span, float squares)
 }
 
 /* Move some weights by a share of the way to their values. */
-static void move_towards(float *w, const span_t *span, gs_range_t range, float share)
+static void move_towards(float *w, const frame_span_t *span, gs_range_t range, float share)
 {
     float values[GS_RUN];
     for (uint32_t c = range.first, count; c < range.end; c += count) {
@@ -146,7 +146,7 @@ static void move_towards(float *w, const span_t *span, gs_range_t range, float s
     }
 }
 
-static void merge_span(gs_node_t *node, const span_t *span, const gs_frame_t *frame)
+static void merge_span(gs_node_t *node, const frame_span_t *span, const gs_frame_t *frame)
 {
     const gs_config_t *config = &node->config;
     const bool among_trainers = config->merge_among == GS_AMONG_TRAINERS;
@@ -201,7 +201,7 @@ static bool open_stream(gs_node_t *node, stream_t *stream, const gs_frame_t *fra
 }
 
 /* Merge a frame's values unless they make their message too large; returns whether they do not. */
-static bool take_span(gs_node_t *node, stream_t *stream, const span_t *span, const gs_frame_t *frame)
+static bool take_span(gs_node_t *node, stream_t *stream, const frame_span_t *span, const gs_frame_t *frame)
 {
     const gs_config_t *config = &node->config;
     const float squares = add_squares(span, stream->squares);
@@ -228,11 +228,11 @@ static bool take_slice(gs_node_t *node, stream_t *stream, const gs_frame_t *fram
     if (!gs_reader_is_weight(slice.weight)) {
         stream->squares = gs_float_of(GS_CANONICAL_NAN);
     }
-    const span_t span = {.range = {slice.first, slice.first + slice.fields},
-                         .aligned = slice.first,
-                         .values = slice.values,
-                         .scale = slice.scale,
-                         .bits = node->config.bits};
+    const frame_span_t span = {.range = {slice.first, slice.first + slice.fields},
+                               .aligned = slice.first,
+                               .values = slice.values,
+                               .scale = slice.scale,
+                               .bits = node->config.bits};
     const bool is_accepted = take_span(node, stream, &span, frame);
     node->counters[is_accepted ? GS_METRIC_MESSAGES_MERGED : GS_METRIC_MESSAGES_REJECTED] += is_first;
     return true;
@@ -241,7 +241,7 @@ static bool take_slice(gs_node_t *node, stream_t *stream, const gs_frame_t *fram
 static bool take_fragment(gs_node_t *node, stream_t *stream, const gs_frame_t *frame)
 {
     const gs_config_t *config = &node->config;
-    span_t span;
+    frame_span_t span;
     if (gs_config_has_slices(config)) {
         return take_slice(node, stream, frame);
     }

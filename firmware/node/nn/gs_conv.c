@@ -175,7 +175,7 @@ static void add_piece(const gs_layer_t *layer, gs_panel_product_t *product, cons
     }
 }
 
-static void add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, gs_panel_row_t *panel)
+static void conv_add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, gs_panel_row_t *panel)
 {
     const uint32_t outputs = layer->outputs;
     const uint32_t floats = gs_layer_outputs(layer);
@@ -243,8 +243,8 @@ static void gather_tap(const gs_layer_t *layer, gs_panel_product_t *product, con
 }
 
 /* An input's gradient is a sum over the outputs that read it, in their order (y, x, o): y and x ascend as the tap descends. */
-static void pass_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below, float *sums,
-                      gs_panel_row_t *panel)
+static void conv_pass_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below,
+                           float *sums, gs_panel_row_t *panel)
 {
     const uint32_t inputs = group_inputs(layer);
     gs_panel_product_t product = {
@@ -271,10 +271,10 @@ void gs_conv_backward(const gs_layer_t *layer, const float *w, const float *dz, 
 {
     gs_panel_row_t panel[GS_PANEL_TERMS];
     if (g) {
-        add_gradient(layer, dz, x, g, panel);
+        conv_add_gradient(layer, dz, x, g, panel);
     }
     if (below) {
-        pass_down(layer, w, dz, below, scratch, panel);
+        conv_pass_down(layer, w, dz, below, scratch, panel);
     }
 }
 

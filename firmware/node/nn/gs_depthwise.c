@@ -65,7 +65,7 @@ void gs_depthwise_forward(const gs_layer_t *layer, const float *w, const float *
     }
 }
 
-static void add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, float *sums)
+static void depthwise_add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, float *sums)
 {
     const uint32_t channels = layer->channels;
     for (uint32_t tap = 0; tap < layer->y.kernel * layer->x.kernel; ++tap) {
@@ -93,7 +93,8 @@ static void add_gradient(const gs_layer_t *layer, const float *dz, const float *
 }
 
 /* Row by row of the input; for one input, (y, x) ascends as the tap descends. */
-static void pass_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below, float *scratch)
+static void depthwise_pass_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below,
+                                float *scratch)
 {
     const uint32_t channels = layer->channels;
     float *filter = scratch;
@@ -121,9 +122,9 @@ void gs_depthwise_backward(const gs_layer_t *layer, const float *w, const float 
                            const gs_below_t *below, float *scratch)
 {
     if (g) {
-        add_gradient(layer, dz, x, g, scratch);
+        depthwise_add_gradient(layer, dz, x, g, scratch);
     }
     if (below) {
-        pass_down(layer, w, dz, below, scratch);
+        depthwise_pass_down(layer, w, dz, below, scratch);
     }
 }

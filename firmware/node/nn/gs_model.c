@@ -37,7 +37,7 @@ static const uint32_t options[] = {
 #define KINDS (sizeof options / sizeof *options)
 
 /* What an option may be. `source` and `padding` are checked with the shapes. */
-static const gs_range_t ranges[GS_LAYER_WORDS] = {
+static const gs_range_t option_ranges[GS_LAYER_WORDS] = {
     [GS_LAYER_KIND] = {0, KINDS},
     [GS_LAYER_RELU] = {0, 2},
     [GS_LAYER_OUTPUTS] = {1, WORD_MAX + 1},
@@ -63,7 +63,7 @@ static void check_words(gs_words_t *reader, uint32_t base)
     }
     for (uint32_t option = GS_LAYER_KIND + 1; option < GS_LAYER_WORDS; ++option) {
         const uint32_t value = gs_words_at(reader, base + option);
-        const gs_range_t range = options[kind] >> option & 1 ? ranges[option] : (gs_range_t){0, 1};
+        const gs_range_t range = options[kind] >> option & 1 ? option_ranges[option] : (gs_range_t){0, 1};
         if (value < range.first || value >= range.end) {
             gs_words_refuse(reader, base + option);
         }

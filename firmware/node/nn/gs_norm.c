@@ -12,7 +12,7 @@ static uint32_t positions(const gs_layer_t *layer)
 }
 
 /* Turn the channels' sums into their group's sum divided by n, the numbers in a group. */
-static void share(const gs_layer_t *layer, float *sums)
+static void share_in_groups(const gs_layer_t *layer, float *sums)
 {
     const uint32_t size = layer->channels / layer->option;
     const float n = (float)(positions(layer) * size);
@@ -87,7 +87,7 @@ GS_INLINE void sum_all(const gs_layer_t *layer, const float *x, const float *mea
     for (; c < layer->channels; c += LANES) {
         sum_some(layer, x + c, mean ? mean + c : NULL, to + c, 1);
     }
-    share(layer, to);
+    share_in_groups(layer, to);
 }
 
 /* Compute mean[C] and r[C], each channel's that of its group. */
@@ -169,8 +169,8 @@ void gs_norm_pass_down(const gs_layer_t *layer, const float *w, const float *dz,
     if (!below) {
         return;
     }
-    share(layer, s1);
-    share(layer, s2);
+    share_in_groups(layer, s1);
+    share_in_groups(layer, s2);
     const gs_below_t to = *below;
     for (size_t c = 0; c < channels; c += LANES) {
         const uint32_t count = (uint32_t)(channels - c);
@@ -207,9 +207,9 @@ static gs_channels_t measure(const gs_layer_t *layer, const float *w, const floa
     float *r = mean + channels;
     gs_loop_clear(mean, 2 * channels);
     gs_channels_sum(mean, x, NULL, channels, positions(layer));
-    share(layer, mean);
+    share_in_groups(layer, mean);
     gs_channels_sum(r, x, mean, channels, positions(layer));
-    share(layer, r);
+    share_in_groups(layer, r);
     invert(layer, r);
     return (gs_channels_t){mean, w, channels, positions(layer)};
 }
@@ -229,8 +229,8 @@ void gs_norm_backward(const gs_layer_t *layer, const float *w, float *dz, const 
     gs_loop_clear(sums, 2 * channels);
     gs_channels_gradient(&norm, dz, x, g, g ? g + channels : NULL, sums);
     if (below) {
-        share(layer, sums);
-        share(layer, sums + channels);
+        share_in_groups(layer, sums);
+        share_in_groups(layer, sums + channels);
         gs_channels_pass_down(&norm, sums, dz, below, false);
     }
 }
@@ -248,14 +248,14 @@ static void measure(const gs_layer_t *layer, const float *x, float *restrict mea
             mean[c] = mean[c] + x[(size_t)p * channels + c];
         }
     }
-    share(layer, mean);
+    share_in_groups(layer, mean);
     for (uint32_t p = 0; p < positions(layer); ++p) {
         for (uint32_t c = 0; c < channels; ++c) {
             const float d = x[(size_t)p * channels + c] - mean[c];
             r[c] = r[c] + d * d;
         }
     }
-    share(layer, r);
+    share_in_groups(layer, r);
     invert(layer, r);
 }
 
@@ -303,8 +303,8 @@ void gs_norm_backward(const gs_layer_t *layer, const float *w, float *dz, const 
     if (!below) {
         return;
     }
-    share(layer, s1);
-    share(layer, s2);
+    share_in_groups(layer, s1);
+    share_in_groups(layer, s2);
     for (uint32_t p = 0; p < positions(layer); ++p) {
         const float *in = x + (size_t)p * channels;
         const float *d = dz + (size_t)p * channels;

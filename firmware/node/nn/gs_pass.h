@@ -173,7 +173,7 @@ static uint32_t draw_mask(gs_rng_t *rng, uint32_t first, uint32_t count, uint32_
 #endif
 
 /* DROPOUT of outputs, and on the way back of the gradients by them; `to` may be `from`. */
-static void drop(const gs_layer_t *layer, drops_t *drops, const float *from, float *to, bool has_masks)
+static void drop_values(const gs_layer_t *layer, drops_t *drops, const float *from, float *to, bool has_masks)
 {
     const float keep = 1.0f - gs_layer_rate(layer);
     const float scale = 1.0f / keep;
@@ -303,7 +303,7 @@ static void forward_layer(const pass_t *pass, uint32_t l)
         return;
     default: /* FLATTEN, DROPOUT */
         if (layer->kind == GS_KIND_DROPOUT && pass->drops) {
-            drop(layer, pass->drops, x, z, false);
+            drop_values(layer, pass->drops, x, z, false);
         } else if (!layer->in_place) {
             memcpy(z, x, count * sizeof *z);
         }
@@ -402,7 +402,8 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, const reade
         return;
     case GS_KIND_DROPOUT:
         if (pass->drops) {
-            drop(layer, pass->drops, dz, dz, !pass->model->batchwise); /* there, the kept masks are another sample's */
+            drop_values(layer, pass->drops, dz, dz,
+                        !pass->model->batchwise); /* there, the kept masks are another sample's */
         }
         break;
     case GS_KIND_CHANNEL_DROPOUT:

@@ -188,8 +188,8 @@ size_t gs_pool_scratch_floats(const gs_layer_t *layer)
 }
 
 /* The channels at the input position that a tap reads at output position (y, x). */
-static const float *input_of(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u, uint32_t k_y,
-                             uint32_t k_x)
+static const float *pooled_input(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u, uint32_t k_y,
+                                 uint32_t k_x)
 {
     const uint32_t y_in = v * layer->y.stride + k_y - layer->y.before;
     const uint32_t x_in = u * layer->x.stride + k_x - layer->x.before;
@@ -231,7 +231,7 @@ static bool pool_small(const gs_layer_t *layer, const float *x, float *z)
     }
     for (uint32_t v = 0; v < layer->y.out; ++v) {
         for (uint32_t u = 0; u < layer->x.out; ++u, z += layer->channels) {
-            const float *window = input_of(layer, x, v, u, 0, 0);
+            const float *window = pooled_input(layer, x, v, u, 0, 0);
             gs_loop_maxima(z, window, window, tap_bytes, layer->channels);
         }
     }
@@ -246,12 +246,12 @@ static void pool_in_loops(const gs_layer_t *layer, const float *x, uint32_t v, u
     const gs_range_t k_xs = gs_axis_taps(&layer->x, u);
     if (layer->kind == GS_KIND_POOL_MAX) {
         const uint32_t bytes = channels * (uint32_t)sizeof(float);
-        const float *first = input_of(layer, x, v, u, k_ys.first, k_xs.first);
+        const float *first = pooled_input(layer, x, v, u, k_ys.first, k_xs.first);
         for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
             for (uint32_t k_x = k_xs.first; k_x < k_xs.end; k_x += GS_LOOP_TAPS - 1, first = z) {
                 const uint32_t left = k_xs.end - k_x;
                 const uint32_t tap_bytes[GS_LOOP_TAPS] = {0, 0, left > 1 ? bytes : 0, left > 2 ? 2 * bytes : 0};
-                gs_loop_maxima(z, first, input_of(layer, x, v, u, k_y, k_x), tap_bytes, channels);
+                gs_loop_maxima(z, first, pooled_input(layer, x, v, u, k_y, k_x), tap_bytes, channels);
             }
         }
         return;
@@ -259,7 +259,7 @@ static void pool_in_loops(const gs_layer_t *layer, const float *x, uint32_t v, u
     gs_loop_clear(z, channels);
     for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
         for (uint32_t k_x = k_xs.first; k_x < k_xs.end; ++k_x) {
-            gs_loop_add(z, z, 1.0f, input_of(layer, x, v, u, k_y, k_x), channels);
+            gs_loop_add(z, z, 1.0f, pooled_input(layer, x, v, u, k_y, k_x), channels);
         }
     }
     const float count = window_size(k_ys, k_xs);
@@ -278,13 +278,13 @@ static void pool(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u
     const gs_range_t k_xs = gs_axis_taps(&layer->x, u);
     const bool is_max = layer->kind == GS_KIND_POOL_MAX;
     if (is_max) {
-        memcpy(z, input_of(layer, x, v, u, k_ys.first, k_xs.first), channels * sizeof *z);
+        memcpy(z, pooled_input(layer, x, v, u, k_ys.first, k_xs.first), channels * sizeof *z);
     } else {
         memset(z, 0, channels * sizeof *z);
     }
     for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
         for (uint32_t k_x = k_xs.first; k_x < k_xs.end; ++k_x) {
-            const float *in = input_of(layer, x, v, u, k_y, k_x);
+            const float *in = pooled_input(layer, x, v, u, k_y, k_x);
             if (!is_max) {
                 for (uint32_t c = 0; c < channels; ++c) {
                     z[c] = z[c] + in[c];
@@ -334,7 +334,7 @@ static void find_taps(const gs_layer_t *layer, const float *x, uint32_t v, uint3
     const gs_range_t k_xs = gs_axis_taps(&layer->x, u);
     for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
         for (uint32_t k_x = k_xs.first; k_x < k_xs.end; ++k_x) {
-            const float *in = input_of(layer, x, v, u, k_y, k_x);
+            const float *in = pooled_input(layer, x, v, u, k_y, k_x);
             const bool is_first = k_y == k_ys.first && k_x == k_xs.first;
             for (uint32_t c = 0; c < layer->channels; ++c) {
                 if (is_first || in[c] > greatest[c]) {

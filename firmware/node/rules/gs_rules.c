@@ -36,7 +36,9 @@ size_t gs_rules_kept_bytes(const gs_config_t *config)
 size_t gs_rules_scratch_bytes(const gs_config_t *config)
 {
     const gs_rules_config_t *rules = &config->rules;
-    return has_rules(config) ? aligned(sizeof(round_t)) + room_for(rules->scratch[0]) + room_for(rules->scratch[1]) : 0;
+    return has_rules(config)
+               ? rules_aligned(sizeof(round_t)) + room_for(rules->scratch[0]) + room_for(rules->scratch[1])
+               : 0;
 }
 
 /* Note the sender of the message that is about to wait. In a full FIFO it takes the place of the oldest. */

@@ -30,14 +30,14 @@ typedef struct {
     bool has_packed;        /* a part, which may be empty */
 } round_t;
 
-static inline size_t aligned(size_t bytes)
+static inline size_t rules_aligned(size_t bytes)
 {
     return (bytes + 7) / 8 * 8;
 }
 
 static inline size_t room_for(uint32_t bytes)
 {
-    return bytes ? aligned((size_t)bytes + SLACK_BYTES) : 0;
+    return bytes ? rules_aligned((size_t)bytes + SLACK_BYTES) : 0;
 }
 
 static inline uint8_t *kept_of(const gs_node_t *node, uint32_t number)
@@ -91,7 +91,7 @@ static inline uint32_t trained_layers(const gs_model_t *model)
 static inline gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
 {
     const gs_config_t *config = &node->config;
-    uint8_t *scratch = (uint8_t *)round_of(node) + aligned(sizeof(round_t));
+    uint8_t *scratch = (uint8_t *)round_of(node) + rules_aligned(sizeof(round_t));
     const uint32_t *split_words = gs_plan_split(config->model.plan) ? gs_burst_plan_split_words(config) : NULL;
     const uint32_t *options = split_words ? split_words + GS_SPLIT_RATE_WORDS : config->rules.options;
     gs_rules_node_t view = {.peers = node->state->peers,

@@ -34,26 +34,26 @@ typedef struct {
     uint32_t end;
     bool ranked;
     float weight;
-} part_t;
+} packed_part_t;
 
-static part_t equal_part(const gs_rules_node_t *view, uint32_t number, float weight)
+static packed_part_t equal_part(const gs_rules_node_t *view, uint32_t number, float weight)
 {
     const uint64_t parameters = view->parameters;
     const uint32_t parts = ((const gs_node_t *)view->node)->config.rules.parts;
-    return (part_t){number, (uint32_t)(number * parameters / parts), (uint32_t)((number + 1ull) * parameters / parts),
-                    false, told(weight)};
+    return (packed_part_t){number, (uint32_t)(number * parameters / parts),
+                           (uint32_t)((number + 1ull) * parameters / parts), false, told(weight)};
 }
 
-static part_t ranked_part(gs_rules_node_t *view, uint32_t number, uint32_t first, uint32_t end, float weight,
-                          const char *where)
+static packed_part_t ranked_part(gs_rules_node_t *view, uint32_t number, uint32_t first, uint32_t end, float weight,
+                                 const char *where)
 {
     if (number < ((const gs_node_t *)view->node)->config.rules.parts && end > first && end > view->parameters) {
         gs_rules_fail(view, GS_RULES_FAULT_UNITS, where);
     }
-    return (part_t){number, first, gs_rules_max(first, end), true, told(weight)};
+    return (packed_part_t){number, first, gs_rules_max(first, end), true, told(weight)};
 }
 
-static uint32_t pack_weights(gs_rules_node_t *view, part_t part, const char *where)
+static uint32_t pack_weights(gs_rules_node_t *view, packed_part_t part, const char *where)
 {
     gs_node_t *node = view->node;
     if (!may_pack(view, part.number, part.end - part.first, where)) {
@@ -67,7 +67,7 @@ static uint32_t pack_weights(gs_rules_node_t *view, part_t part, const char *whe
 }
 
 /* The encoder reads node->w, and writes what a receiver will read to node->reference: for one part, `values` is both. */
-static uint32_t pack_values(gs_rules_node_t *view, part_t part, float *values, uint32_t len, const char *where)
+static uint32_t pack_values(gs_rules_node_t *view, packed_part_t part, float *values, uint32_t len, const char *where)
 {
     gs_node_t *node = view->node;
     if (!may_pack(view, part.number, part.end - part.first, where) || !holds_model(view, len, where)) {

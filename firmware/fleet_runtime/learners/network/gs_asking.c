@@ -159,7 +159,7 @@ static question_t *question_at(const gs_fleet_t *fleet, uint32_t number)
     return &fleet->asking->questions[number % GS_QUESTIONS_KEPT];
 }
 
-static uint8_t *features_of(const gs_fleet_t *fleet, const question_t *question)
+static uint8_t *question_features(const gs_fleet_t *fleet, const question_t *question)
 {
     return fleet->asking->features + (size_t)(question - fleet->asking->questions) * fleet->config->row_bytes;
 }
@@ -170,7 +170,7 @@ static int32_t *sums_of(const gs_fleet_t *fleet, const question_t *question)
 }
 
 /* NULL: the window has left the recent ones, or the place never had a question. */
-static gs_recent_window_t *window_of(const gs_fleet_t *fleet, const question_t *question)
+static gs_recent_window_t *question_window(const gs_fleet_t *fleet, const question_t *question)
 {
     const gs_recent_t *recent = &fleet->recent;
     const bool is_held = question->window && recent->count - question->window < recent->places;
@@ -178,7 +178,7 @@ static gs_recent_window_t *window_of(const gs_fleet_t *fleet, const question_t *
 }
 
 /* Count a question against the limit; returns whether it may be asked. */
-static bool take_turn(gs_asking_t *asking, uint32_t now_ms)
+static bool take_asking_turn(gs_asking_t *asking, uint32_t now_ms)
 {
     const uint32_t asked = asking->counts[N_ASKED];
     if (asking->in_minute == 0 || now_ms - asking->minute_ms >= MINUTE_MS) {
@@ -205,7 +205,7 @@ void gs_asking_see(gs_fleet_t *fleet, gossamer_guess_t *guess)
         best = gs_voters_best_two(&config->model, fleet->learned.weights, config, features, fleet->room);
     }
     const bool is_sure = asking->below < 1.0f && best.probability[0] - best.probability[1] >= asking->below;
-    if (is_sure || !take_turn(asking, gs_fleet_now(fleet))) {
+    if (is_sure || !take_asking_turn(asking, gs_fleet_now(fleet))) {
         return;
     }
     question_t *question = question_at(fleet, asking->counts[N_ASKED]++);
@@ -217,7 +217,7 @@ void gs_asking_see(gs_fleet_t *fleet, gossamer_guess_t *guess)
                              .by_model = NO_LABEL,
                              .by_person = NO_LABEL};
     question->guess.event = GOSSAMER_UNKNOWN;
-    memcpy(features_of(fleet, question), features, config->row_bytes);
+    memcpy(question_features(fleet, question), features, config->row_bytes);
     memset(sums_of(fleet, question), 0, config->model.classes * sizeof(int32_t));
     gs_recent_newest(&fleet->recent)->is_named = true; /* it must not become background beside its answer */
 }
@@ -238,7 +238,7 @@ void gs_asking_label(gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_
 {
     for (uint32_t place = 0; fleet->asking && place < GS_QUESTIONS_KEPT; ++place) {
         question_t *question = question_at(fleet, place);
-        if (window_of(fleet, question) == window) {
+        if (question_window(fleet, question) == window) {
             give_label(fleet->asking, question, &question->by_person, label);
             question->sample = window->number;
             question->is_unlearned = false;
@@ -254,9 +254,9 @@ static void learn_one(gs_fleet_t *fleet)
         if (question->is_unlearned) {
             const bool is_answer = question->by_person == NO_LABEL;
             const uint8_t label = is_answer ? question->by_model : question->by_person;
-            gs_recent_window_t *window = window_of(fleet, question);
+            gs_recent_window_t *window = question_window(fleet, question);
             const gs_wish_t wish = {.number = question->sample, .label = label, .is_answer = is_answer};
-            question->sample = gs_fleet_wish(fleet, wish, features_of(fleet, question));
+            question->sample = gs_fleet_wish(fleet, wish, question_features(fleet, question));
             question->is_unlearned = false;
             if (window) {
                 window->number = question->sample;
@@ -447,7 +447,7 @@ static void send_question(gs_fleet_t *fleet)
     gs_store_u32(asking->question, asking->sent++);
     asking->question[4] = question->guess.round ? question->guess.likeliest : NO_LABEL;
     asking->question[5] = question->runner_up;
-    memcpy(asking->question + QUESTION_HEAD_BYTES, features_of(fleet, question), fleet->config->row_bytes);
+    memcpy(asking->question + QUESTION_HEAD_BYTES, question_features(fleet, question), fleet->config->row_bytes);
     gs_fleet_leave(fleet);
     if (asking->voters.count == 0) {
         send_sealed(fleet, GS_MESSAGE_QUESTION, GS_COORDINATOR, asking->question, len);

@@ -38,7 +38,8 @@ static bool list_features(sample_t *sample, uint32_t row)
 }
 
 /* Lay out the scratch. Returns false if the model or the batch's first sample does not suit. */
-static bool begin(sample_t *sample, const gs_model_t *model, const float *w, const gs_batch_t *batch, float *scratch)
+static bool begin_sample(sample_t *sample, const gs_model_t *model, const float *w, const gs_batch_t *batch,
+                         float *scratch)
 {
     const size_t floats = gs_perceptron_scratch_floats(model, batch->count);
     const size_t vector = gs_perceptron_rows(model, 0, FEATURES);
@@ -146,7 +147,7 @@ bool gs_sparse_gradient(const gs_model_t *model, const float *w, const gs_batch_
                         float *scratch)
 {
     sample_t sample;
-    if (!begin(&sample, model, w, batch, scratch)) {
+    if (!begin_sample(&sample, model, w, batch, scratch)) {
         return false;
     }
     const gs_task_t *task = gs_task_of(model);
@@ -177,7 +178,7 @@ bool gs_sparse_evaluate(const gs_model_t *model, const float *w, const gs_batch_
                         float sums[GS_SUMS], float *scratch)
 {
     sample_t sample;
-    if (!begin(&sample, model, w, batch, scratch)) {
+    if (!begin_sample(&sample, model, w, batch, scratch)) {
         return false;
     }
     float sum = *loss;

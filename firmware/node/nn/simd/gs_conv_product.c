@@ -46,8 +46,8 @@ __attribute__((noinline)) static void put_ends(float *const *to, size_t at, cons
 }
 
 /* Compute `rows` rows of `vectors` * LANES columns, held in registers over all terms. */
-GS_INLINE void block(const gs_conv_product_t *p, const size_t *a_at, float *const *c, const uint32_t rows,
-                     const uint32_t vectors, const bool each)
+GS_INLINE void conv_block(const gs_conv_product_t *p, const size_t *a_at, float *const *c, const uint32_t rows,
+                          const uint32_t vectors, const bool each)
 {
     gs_lanes_t sum[16];
     GS_UNROLL for (uint32_t r = 0; r < rows; ++r)
@@ -117,7 +117,7 @@ GS_INLINE void block(const gs_conv_product_t *p, const size_t *a_at, float *cons
 }
 
 /* The last two blocks share their rows evenly, since one of few rows waits for each of its sums. */
-GS_INLINE void blocks(const gs_conv_product_t *p, const uint32_t vectors, const bool each)
+GS_INLINE void conv_blocks(const gs_conv_product_t *p, const uint32_t vectors, const bool each)
 {
     const uint32_t most = vectors == 1 || LANES == 16 ? 8 : LANES == 8 ? 6 : 4; /* as many as there are registers for */
     row_t row = {.c = p->c};
@@ -133,28 +133,28 @@ GS_INLINE void blocks(const gs_conv_product_t *p, const uint32_t vectors, const 
         }
         switch (rows) {
         case 1:
-            block(p, a_at, c, 1, vectors, each);
+            conv_block(p, a_at, c, 1, vectors, each);
             break;
         case 2:
-            block(p, a_at, c, 2, vectors, each);
+            conv_block(p, a_at, c, 2, vectors, each);
             break;
         case 3:
-            block(p, a_at, c, 3, vectors, each);
+            conv_block(p, a_at, c, 3, vectors, each);
             break;
         case 4:
-            block(p, a_at, c, 4, vectors, each);
+            conv_block(p, a_at, c, 4, vectors, each);
             break;
         case 5:
-            block(p, a_at, c, 5, vectors, each);
+            conv_block(p, a_at, c, 5, vectors, each);
             break;
         case 6:
-            block(p, a_at, c, 6, vectors, each);
+            conv_block(p, a_at, c, 6, vectors, each);
             break;
         case 7:
-            block(p, a_at, c, 7, vectors, each);
+            conv_block(p, a_at, c, 7, vectors, each);
             break;
         default:
-            block(p, a_at, c, 8, vectors, each);
+            conv_block(p, a_at, c, 8, vectors, each);
             break;
         }
     }
@@ -163,9 +163,9 @@ GS_INLINE void blocks(const gs_conv_product_t *p, const uint32_t vectors, const 
 void gs_conv_multiply(const gs_conv_product_t *p)
 {
     if (p->each) {
-        (p->columns > LANES ? blocks(p, 2, true) : blocks(p, 1, true));
+        (p->columns > LANES ? conv_blocks(p, 2, true) : conv_blocks(p, 1, true));
     } else if (LANES < 16) {
-        (p->columns > LANES ? blocks(p, 2, false) : blocks(p, 1, false));
+        (p->columns > LANES ? conv_blocks(p, 2, false) : conv_blocks(p, 1, false));
     } else {
         /* One vector after the other: AVX-512 then broadcasts a as part of the multiplication, in no time of its own. */
         for (uint32_t first = 0; first < p->columns; first += LANES) {
@@ -174,7 +174,7 @@ void gs_conv_multiply(const gs_conv_product_t *p)
             part.b += first;
             part.c += first;
             part.columns -= first;
-            blocks(&part, 1, false);
+            conv_blocks(&part, 1, false);
         }
     }
 }

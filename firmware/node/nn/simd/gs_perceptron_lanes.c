@@ -8,7 +8,7 @@
 /* Samples stand one below the other, each with what a layer puts out side by side, padded to whole vectors. So does the
    batch. Products read all as it stands but W, on the way up, or the samples of the last layer. */
 
-#define STRIP 128u /* inputs whose weights are turned at a time: a panel of them stays in the nearest cache */
+#define TURNED_INPUTS 128u /* inputs whose weights are turned at a time: a panel of them stays in the nearest cache */
 
 /* Logits stand class by class, as gs_loss.h wants them. The gradients by them are turned back by fours. */
 static uint32_t logits_rows(uint32_t classes)
@@ -29,8 +29,8 @@ size_t gs_perceptron_scratch_floats(const gs_model_t *model, uint32_t count)
     for (uint32_t l = 0; l < model->layers; ++l) {
         each += gs_perceptron_row(model->layer[l].outputs);
     }
-    return logits_floats(model, count) + 2 * (size_t)GS_PANEL_COLUMNS * gs_perceptron_rows(model, count, STRIP) +
-           count * each;
+    return logits_floats(model, count) +
+           2 * (size_t)GS_PANEL_COLUMNS * gs_perceptron_rows(model, count, TURNED_INPUTS) + count * each;
 }
 
 /* Numbers of a batch, [samples][row]. */
@@ -49,7 +49,7 @@ typedef struct {
 } place_t;
 
 /* Whether samples stand as products read them. A single layer turns them. */
-static bool is_in_place(const gs_model_t *model, const gs_samples_t *samples)
+static bool reads_in_place(const gs_model_t *model, const gs_samples_t *samples)
 {
     return model->layers > 1 && samples->type == GS_FEATURE_F32 && model->inputs % GS_LANES == 0 &&
            (uintptr_t)samples->features % sizeof(float) == 0;
@@ -57,7 +57,7 @@ static bool is_in_place(const gs_model_t *model, const gs_samples_t *samples)
 
 static void lay_out(const gs_model_t *model, const gs_batch_t *batch, float *scratch, place_t *place)
 {
-    const size_t floats = (size_t)GS_PANEL_COLUMNS * gs_perceptron_rows(model, batch->count, STRIP);
+    const size_t floats = (size_t)GS_PANEL_COLUMNS * gs_perceptron_rows(model, batch->count, TURNED_INPUTS);
     uint32_t width = model->inputs;
     float *at = scratch + logits_floats(model, batch->count);
     place->samples = batch->count;
@@ -69,7 +69,7 @@ static void lay_out(const gs_model_t *model, const gs_batch_t *batch, float *scr
         place->values[l] = (values_t){at, row, width, NULL};
         at += batch->count * row;
     }
-    if (is_in_place(model, batch->samples)) { /* they are only read */
+    if (reads_in_place(model, batch->samples)) { /* they are only read */
         place->values[0].rows = (uint32_t *)(void *)place->values[0].at;
         place->values[0].at = (float *)(uintptr_t)batch->samples->features;
     }
@@ -89,7 +89,7 @@ static void read_batch(const gs_batch_t *batch, const values_t *x)
 }
 
 /* Set columns of all samples to the biases, and padding to 0. */
-static void begin(const place_t *place, const float *bias, uint32_t columns, float *z, size_t row)
+static void begin_outputs(const place_t *place, const float *bias, uint32_t columns, float *z, size_t row)
 {
     float start[GS_PANEL_COLUMNS] = {0};
     gs_lanes_copy(start, bias, columns);
@@ -105,12 +105,12 @@ static void begin(const place_t *place, const float *bias, uint32_t columns, flo
 static void dense(const place_t *place, const float *weights, const float *bias, const values_t *x, const values_t *z,
                   bool relu)
 {
-    const uint32_t strip = x->width < STRIP ? x->width : STRIP;
+    const uint32_t strip = x->width < TURNED_INPUTS ? x->width : TURNED_INPUTS;
     float *panel = place->panel[0];
     for (uint32_t o = 0; o < z->width; o += GS_PANEL_COLUMNS) {
         const uint32_t columns = gs_panel_columns(z->width, o);
         const uint32_t width = gs_panel_width(columns);
-        begin(place, bias + o, columns, z->at + o, z->row);
+        begin_outputs(place, bias + o, columns, z->at + o, z->row);
         if (columns < width) {
             memset(panel, 0, (size_t)strip * width * sizeof *panel);
         }
@@ -142,7 +142,7 @@ static void dense(const place_t *place, const float *weights, const float *bias,
 static void dense_by_class(const place_t *place, const float *weights, const float *bias, const values_t *x,
                            uint32_t classes, float *z, size_t row)
 {
-    const uint32_t strip = x->width < STRIP ? x->width : STRIP;
+    const uint32_t strip = x->width < TURNED_INPUTS ? x->width : TURNED_INPUTS;
     float *panel = place->panel[0];
     for (uint32_t c = 0; c < logits_rows(classes); ++c) {
         for (size_t s = 0; s < row; ++s) {
