@@ -20,6 +20,6 @@ def unoptimizing_compiler() -> Path:
     """
     path = make_cache_folder(BuildError) / "unoptimizing-cc"
     with whole_file(path) as partial:
-        partial.write_text(f'#!/bin/sh\nexec {find_compiler()} "$@" -O0 -fno-lto -DGS_NO_UNROLLING\n')
+        partial.write_text(f'#!/bin/sh\nexec {find_compiler()} "$@" -O0 -DGS_NO_UNROLLING\n')
         partial.chmod(0o755)
     return path

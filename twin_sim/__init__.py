@@ -22,19 +22,23 @@ share_lazily(globals())
 __all__ = ["build_core", "open_place"]
 
 
-def build_core(where: str) -> None:
-    """Build the firmware core as the native engine (`sim`) or a program (`host`): once a machine, for ten seconds.
+def build_core(where: str, image: bytes | None = None) -> None:
+    """Build the firmware core as the native engine (`sim`) or a program (`host`), once per machine.
 
-    Else the first place that is opened does. Raises BuildError.
+    Otherwise the first place that is opened builds it. The build is optimized for the layers of an experiment's
+    `image`, and by default for perceptrons. Raises BuildError.
     """
+    from gossamer.native._units import FOR_PERCEPTRONS, tuning_flags
+
+    tuning = FOR_PERCEPTRONS if image is None else tuning_flags(image)
     if where == "host":
         from gossamer.twin_sim.host import node_program
 
-        node_program()
+        node_program((), tuning)
     else:
         from gossamer.twin_sim.native_nodes import library
 
-        library()
+        library(tuning=tuning)
 
 
 def open_place(

@@ -80,7 +80,6 @@ def _learn(
     scores, weights = dict(references.scores), references.pooled
     print("teaching the rows to the boards' firmware; the first time, compiling it can take a minute", flush=True)
     try:
-        preview.compile()
         scores["alone"] = preview.alone()
         scores["together"], weights = preview.together()
     except GossamerError as error:  # A sketch needs no C compiler on the PC.

@@ -8,10 +8,6 @@ from typing import TYPE_CHECKING
 
 from gossamer._lazy import share_lazily
 from gossamer.native._build import (
-    CHECKED,
-    DIGESTS,
-    FAST,
-    FIRMWARE,
     core_sources,
     declarations,
     executable,
@@ -21,19 +17,14 @@ from gossamer.native._build import (
     shared_path,
 )
 from gossamer.native._compiler import NATIVE, BuildError, Compiler, available, find_compiler
+from gossamer.native._flags import CHECKED, DIGESTS, FAST, FIRMWARE
 from gossamer.native._inputs import Inputs
 from gossamer.native._rules import generated_file, rules_file, rules_sources, rules_text
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.native._build import (
-        LINE_TABLES,
-        NODE_FOLDERS,
-        PORTABLE,
-        SIZES_ONLY,
-        fleet_sources,
-        without_unused_options,
-    )
+    from gossamer.native._build import fleet_sources, without_unused_options
     from gossamer.native._compiler import find_zig
+    from gossamer.native._flags import LINE_TABLES, NODE_FOLDERS, PORTABLE, SIZES_ONLY
     from gossamer.native._plan import memory_plan
     from gossamer.native._rules import added_sources, defines_for, room_defines
 

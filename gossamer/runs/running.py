@@ -112,7 +112,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     if not is_done and (problems := place_misfits(job, request.on)):
         raise ExperimentError(problems)
     if engine == "native" and not is_done and request.on in ("sim", "host"):
-        build_core(request.on, watcher)  # before the run's time begins
+        build_core(request.on, watcher, job.image)  # before the run's time begins
     if resumed is None and (note := lockstep_note(experiment)):
         watcher.say(note)
     start = Recorder.resume if request.resume else Recorder.create
@@ -277,12 +277,12 @@ def _teller(recorder: Recorder, watcher: Watcher) -> Tell:
     return tell
 
 
-def build_core(where: str, watcher: Watcher) -> None:
+def build_core(where: str, watcher: Watcher, image: bytes | None = None) -> None:
     """Build what nodes on this machine run, and say so where that takes a while. Raises BuildError."""
     from gossamer import twin_sim
 
     with watcher.building(f"building the firmware core for {where} (only once on this machine)"):
-        twin_sim.build_core(where)
+        twin_sim.build_core(where, image)
 
 
 def choose_engine(request: RunRequest, folder: Path, experiment: Experiment, watcher: Watcher) -> str:

@@ -71,7 +71,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
     monkeypatch.setattr("gossamer.runs.running._recovered_weights", lambda *_: None)  # Fake nodes have none.
     monkeypatch.setattr("gossamer.runs.running.class_scores", lambda *_: None)
     twin_sim.open_place = result.open_place  # type: ignore[attr-defined]
-    twin_sim.build_core = lambda where: None  # type: ignore[attr-defined]
+    twin_sim.build_core = lambda where, image: None  # type: ignore[attr-defined]
     for name, fake in (("models", models), ("twin_sim", twin_sim)):
         monkeypatch.setitem(sys.modules, f"gossamer.{name}", fake)
         monkeypatch.setattr(gossamer, name, fake, raising=False)
@@ -343,7 +343,7 @@ def test_a_long_build_says_how_far_it_is(
 def test_the_core_is_built_before_a_record_is_begun(places: Places, monkeypatch: pytest.MonkeyPatch) -> None:
     built: list[str] = []
 
-    def fail(where: str) -> None:
+    def fail(where: str, image: bytes) -> None:
         built.append(where)
         raise native.BuildError("building fails", "cc")
 

@@ -215,7 +215,7 @@ def test_nodes_with_the_experiment_built_in_compute_the_same(
 
     results = []
     for name, program in (("usual", usual), ("built-in", built_in)):
-        monkeypatch.setattr(host, "node_program", lambda rules, program=program: program)
+        monkeypatch.setattr(host, "node_program", lambda rules, tuning, program=program: program)
         results.append(rows_of(job, tmp_path / name))
     assert repr(results[0]) == repr(results[1])  # a NaN equals itself
     assert len({row["weights_crc"] for row in results[0][-1]}) >= 1

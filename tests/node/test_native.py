@@ -9,12 +9,10 @@ import pytest
 
 from gossamer.native import (
     CHECKED,
-    DIGESTS,
     FAST,
     FIRMWARE,
     LINE_TABLES,
     NATIVE,
-    SIZES_ONLY,
     BuildError,
     Inputs,
     available,
@@ -25,7 +23,6 @@ from gossamer.native import (
     shared_library,
     shared_path,
 )
-from gossamer.native._build import _LEVELS, _flags_of
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
 
@@ -155,48 +152,6 @@ def test_programs_and_libraries_share_the_objects_of_the_core_and_the_kernels(
     assert len(list((cache / "objects").glob("*.o"))) == 3
     shared_path("library", shared, (*flags, "-DNDEBUG"))
     assert len(list((cache / "objects").glob("*.o"))) == 5
-
-
-@pytest.mark.long
-def test_the_processors_digests_rebuild_only_the_files_that_use_them(cache: Path) -> None:
-    for flags in FAST, (*FAST, *DIGESTS):
-        shared_path("library", [FIRMWARE / "node/base/gs_err.c", FIRMWARE / "node/base/gs_crc.c"], flags)
-    assert len(list((cache / "objects").glob("*.o"))) == 3
-
-
-def test_a_library_of_sizes_borrows_only_the_objects_that_it_would_compile_alike(tmp_path: Path, cache: Path) -> None:
-    texts = {
-        "width": "int width(void) { return GS_LANES; }",
-        "indirect": '#include "gs_perceptron.h"\nint padded(void) { return (int)gs_perceptron_row(5); }',
-    }
-    for name, text in texts.items():
-        (tmp_path / f"{name}.c").write_text(f'#include "gs_lane_count.h"\n{text}\n')
-    plain = [FIRMWARE / "node/base/gs_err.c", FIRMWARE / "node/wire/gs_cobs.c", FIRMWARE / "node/base/gs_crc.c"]
-    sources = [*plain, *(tmp_path / f"{name}.c" for name in texts)]
-    shared_path("fast", sources, FAST)
-    _, sizes = shared_library("sizes", sources, "int width(void); int padded(void);", SIZES_ONLY)
-    assert (sizes.width(), sizes.padded()) == (1, 5)
-    assert len(list((cache / "objects").glob("*.o"))) == 5 + 2
-    shared_path("sizes", plain[:1], (*SIZES_ONLY, "-DNDEBUG"))
-    assert len(list((cache / "objects").glob("*.o"))) == 5 + 2 + 1
-
-
-@pytest.mark.parametrize(
-    ("file", "more", "level"),
-    [
-        ("node/nn/gs_nn.c", (), "-O2"),
-        ("node/nn/gs_pool.c", (), "-O3"),
-        ("node/nn/gs_nn.c", ("-flto=auto",), "-O3"),
-        ("fleet_runtime/store/gs_keep.c", (), "-O1"),
-        ("fleet_runtime/store/gs_log.c", (), "-O2"),
-        ("fleet_runtime/sensing/gs_front.c", (), "-O2"),
-        ("port/pc/gs_trace.c", (), "-O1"),
-        ("q8/gs_q8_map.c", (), "-O3"),
-    ],
-)
-def test_only_arithmetic_is_optimized_at_a_high_level(file: str, more: tuple[str, ...], level: str) -> None:
-    assert [flag for flag in _flags_of(FIRMWARE / file, (*FAST, *more)) if flag.startswith("-O")] == [level]
-    assert all(path.exists() for path in _LEVELS)
 
 
 def test_a_width_of_vectors_rebuilds_only_the_files_that_use_it(cache: Path) -> None:

@@ -170,7 +170,7 @@ def _play(
 ) -> tuple[list[list[Row]], list[int]]:
     """Run each board until its split. Return the samples of each, and the times of all accepted labels."""
     app = app_of(fleet.path)
-    program = build_board(app, front_sources(fleet.own.front), kind=next(iter(fleet.own.board), None))
+    program = build_board(app, front_sources(fleet.own.front), kind=next(iter(fleet.own.board), None), image=image)
     system.allow_open_files(files_for(len(traces)))
     lessons_ms = []
     with tempfile.TemporaryDirectory(prefix="gossamer-") as scratch:

@@ -26,8 +26,7 @@ from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import class_scores
 from gossamer.fleet._trial.request import SURE, TryRequest
 from gossamer.fleet._trial.trial import try_boards
-from gossamer.fleet._twin.boards import Event, build_board
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
+from gossamer.fleet._twin.boards import Event
 from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes
@@ -98,10 +97,6 @@ class Preview:
             for name, guesses in answers.items()
         }
         return References(scores, flat_weights(network.coefs_, network.intercepts_), forest)
-
-    def compile(self) -> None:
-        """Build the boards' program. Whatever asks for their sizes later can then borrow its objects."""
-        build_board(IDLE_APP)
 
     def together(self) -> tuple[ClassScores, F32]:
         """Return the untaught board's score in `fleet try`, and its weights for the classes that were taught."""

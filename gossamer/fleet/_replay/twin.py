@@ -14,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._image.image import F32
 from gossamer.fleet._protocol.journal import SAMPLE
 from gossamer.native import FAST, FIRMWARE, core_sources, declarations, shared_library
+from gossamer.native._units import tuning_flags
 from gossamer.spec import FleetLearner, Row
 from gossamer.spec.constants import KEY_BYTES, Note
 from gossamer.spec.nn import Model
@@ -24,11 +25,11 @@ _COACH: Final = [FIRMWARE / f"fleet_runtime/learners/network/gs_{name}.c" for na
 
 
 @cache
-def _library(rules: tuple[Path, ...]) -> tuple[Any, Any]:
+def _library(rules: tuple[Path, ...], tuning: tuple[str, ...]) -> tuple[Any, Any]:
     folders = [f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare")]
     cdef = declarations(_PORT / "gs_replay.h")
     sources = [*core_sources(), *_COACH, _PORT / "gs_replay.c", *rules]
-    return shared_library("replay", sources, cdef, (*FAST, *folders))
+    return shared_library("replay", sources, cdef, (*FAST, *tuning, *folders))
 
 
 def tensor_crcs(model: Model, weights: F32) -> list[int]:
@@ -43,7 +44,7 @@ class Twin:
     """
 
     def __init__(self, image: bytes, model: Model, sent: list[bytes], rules: tuple[Path, ...] = ()) -> None:
-        self._ffi, self._lib = ffi, lib = _library(rules)
+        self._ffi, self._lib = ffi, lib = _library(rules, tuning_flags(image))
         self._weights_bytes = 4 * model.parameters
         self._image = ffi.from_buffer(image)
         size_bytes = lib.gs_replay_bytes(self._image, len(image))

@@ -79,7 +79,8 @@ def prepare(request: TryRequest, say: Callable[[str], None]) -> Setup:
     rules = rules_sources(fleet, image)
     chips = build_for_chip(chip_tools, fleet, app, image, len(traces), say) if chip_tools else ()
     try:
-        program = build_board(app, (*rules, *front_sources(fleet.own.front)), kind=next(iter(fleet.own.board), None))
+        kind = next(iter(fleet.own.board), None)
+        program = build_board(app, (*rules, *front_sources(fleet.own.front)), kind=kind, image=image)
     except (BuildError, RunError) as error:
         if not chips or error.where != str(app):  # Another place means that this PC has no compiler.
             raise

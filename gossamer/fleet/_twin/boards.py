@@ -32,7 +32,9 @@ from gossamer.fleet._twin.outputs import shares_outputs
 from gossamer.fleet._twin.radio.espnow import RadioModel, loses_packet
 from gossamer.fleet._twin.radio.traffic import Work, is_data_broadcast, is_on_air
 from gossamer.link.lines import NodeLog
-from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, core_sources, executable, fleet_sources
+from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, executable, fleet_sources
+from gossamer.native._build import core_with_fast_digests
+from gossamer.native._units import tuning_flags
 from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
@@ -83,20 +85,24 @@ def app_flags(app: Path, kind: BoardKind | None) -> list[str]:
 
 
 def build_board(
-    app: Path, rules: Sequence[Path] = (), takes_releases: bool = False, kind: BoardKind | None = None
+    app: Path,
+    rules: Sequence[Path] = (),
+    takes_releases: bool = False,
+    kind: BoardKind | None = None,
+    image: bytes | None = None,
 ) -> Path:
     """Build a board's program from an application (a .c file or a folder of them) and generated C files.
 
     `rules` are those of custom rules and of a backbone. A program that `takes_releases` needs Mbed TLS.
     The `kind` of board gives the application its pins; the default is the XIAO ESP32S3 Sense.
+    With the `image` that the boards will run, only its kinds of layers are optimized, which saves time.
     Raises RunError, BuildError.
     """
     own = app_sources(app)
     parts = [*fleet_sources(), *(FIRMWARE / "port/pc").glob("*.c")]
-    parts.append(FIRMWARE / "port/pc/digests/gs_digests.c")
-    core = [source for source in core_sources() if source.name not in ("gs_crc.c", "gs_sha256.c")]
-    sources = [*core, *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
-    flags = [*FAST, *app_flags(app, kind), *LINE_TABLES]
+    sources = [*core_with_fast_digests(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c"]
+    sources += own
+    flags = [*FAST, *app_flags(app, kind), *LINE_TABLES, *(() if image is None else tuning_flags(image))]
     if any(_THREAD_LOCAL.search(file.read_bytes()) for file in (*own, *own[0].parent.glob("*.h"))):
         sources.append(FIRMWARE / "port/pc/threads/gs_threads.c")
     if takes_releases:

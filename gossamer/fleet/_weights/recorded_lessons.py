@@ -74,7 +74,7 @@ def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> Counter[Row]:
         fix = "add a label column or NAME.told.txt to its traces, or remove the folder from fleet.lessons"
         raise RunError("has no labels, so it teaches nothing", str(folder), fix)
     end_ms = max(int(trace.ms[trace.said != NOBODY][-1]) for trace in traces) + _SETTLE_MS
-    program = build_board(IDLE_APP, front_sources(fleet.own.front))
+    program = build_board(IDLE_APP, front_sources(fleet.own.front), image=image)
     with tempfile.TemporaryDirectory(prefix="gossamer-") as scratch:
         with Air(program, image, _KEY, traces, Path(scratch)) as air:
             air.idle_step_ms = SLOW_STEP_MS if fleet.own.front.definition.is_slow else 0
