@@ -31,11 +31,13 @@ bool readSensor(float *channels) {
   isReady = Wire.endTransmission(false) == 0 && Wire.requestFrom(address, sizeof bytes) == sizeof bytes;
   if (!isReady) return false;
   Wire.readBytes(bytes, sizeof bytes);
+  const uint8_t zeros[sizeof bytes] = {};  // After losing its power, it sleeps and answers with these.
+  isReady = memcmp(bytes, zeros, sizeof bytes) != 0;
   for (int i = 0; i < 3; i++) {
     channels[i] = int16_t(bytes[2 * i] << 8 | bytes[2 * i + 1]) / 2048.0f;
     channels[3 + i] = int16_t(bytes[2 * i + 8] << 8 | bytes[2 * i + 9]) / 16.4f;
   }
-  return true;
+  return isReady;
 }
 
 const char *const NAMES[] = {"ax", "ay", "az", "gx", "gy", "gz"};

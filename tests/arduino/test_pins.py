@@ -100,6 +100,23 @@ def test_the_gesture_example_has_the_channels_and_the_unit_of_the_recordings(roo
     board.wait_for("9.81 -19.62 0.00 7", 1)
 
 
+@pytest.mark.parametrize(
+    ("name", "reading"),
+    [("record", "ax:5.000,ay:-2.000,az:0.000,gx:0.000,gy:0.000,gz:0.000"), ("three axes", "49.05 -19.62 0.00 7")],
+)
+def test_an_mpu_that_lost_its_power_is_set_up_again(room, program_for, name, reading):
+    """The reading is beyond the range that the sensor has after a power-up."""
+    board = room.plug(program_for("ESP32S3"), mpu_rate_hz=50)
+    board.play([[5, -2, 0, 0, 0, 0]])
+    board.type([name])
+    board.wait_for(reading, 1)
+    board.chip.mpu_lost_power = True
+    room.run(0.2)
+    readings = [line for line in board.answers if "sensor" not in line]
+    assert not board.chip.mpu_lost_power and board.answers[-1].endswith(reading)
+    assert all(line.endswith(reading) for line in readings)
+
+
 @pytest.mark.parametrize(("channels", "magnitude"), [(6, 2048), (6, 0), (4, 1)])
 def test_recordings_of_another_sensor_get_the_button_but_no_mpu(tmp_path, channels, magnitude):
     sketch = sketch_of(MOVES.format(channels, magnitude), tmp_path)

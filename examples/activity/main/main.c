@@ -1,5 +1,7 @@
 /* Learns what somebody who wears it is doing. BOOT button, pressed once to four times: that was standing, running, walking,
    badminton. */
+#include <string.h>
+
 #include "driver/gpio.h"
 #include "driver/i2c_master.h"
 #include "esp_log.h"
@@ -41,6 +43,10 @@ static bool read_sensor(void *ctx, int16_t *channels)
     const uint8_t first = 0x3b; /* acceleration, temperature, turning */
     uint8_t raw[14];
     if (i2c_master_transmit_receive(mpu6050, &first, 1, raw, sizeof raw, 10) != ESP_OK) {
+        return false;
+    }
+    if (memcmp(raw, (uint8_t[sizeof raw]){0}, sizeof raw) == 0) { /* After losing its power, it sleeps and reads 0. */
+        (void)open_sensor(ctx);
         return false;
     }
     for (int i = 0; i < CHANNELS; ++i) {

@@ -22,6 +22,7 @@ typedef struct {
     int64_t is_pressed; /* the BOOT button */
     int64_t signal_began_us;
     int64_t mpu_rate_hz;     /* of the signal that an MPU-6050 on the I2C bus measures; 0: there is none */
+    int64_t mpu_lost_power;  /* It is as after a power-up at the next transfer, which clears this. */
     int64_t gives_rows_once; /* The sensor refuses to be read until it has a new row. */
     int64_t cut_in;          /* The power fails at this write or erase, counted from now. 0: never */
     int64_t cut_percent;     /* the part of that operation that is still done */

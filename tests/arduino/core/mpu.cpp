@@ -33,6 +33,11 @@ static void measure(const float *axes, uint8_t first_register, float counts_per_
 
 void TwoWire::beginTransmission(uint8_t address)
 {
+    if (chip->mpu_lost_power) {
+        memset(registers, 0, sizeof registers);
+        is_awake = false;
+        chip->mpu_lost_power = false;
+    }
     is_addressed = address == ADDRESS && chip->mpu_rate_hz;
     sent.clear();
 }

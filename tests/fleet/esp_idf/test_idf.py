@@ -59,7 +59,7 @@ def run_checks(name: str, folder: Path, changes: dict[str, str], *sources: str) 
     subprocess.run([folder / "checks"], check=True, timeout=60)
 
 
-def test_the_activity_example_tolerates_classes_that_it_has_no_name_for(tmp_path: Path) -> None:
+def test_the_activity_example_tolerates_unnamed_classes_and_a_sensor_that_lost_its_power(tmp_path: Path) -> None:
     run_checks("activity_names.c", tmp_path, {})
 
 
