@@ -7,6 +7,7 @@
 #include "gs_crc.h"
 #include "gs_fleet_internal.h"
 #include "gs_os.h"
+#include "gs_polling.h"
 #include "gs_row.h"
 #include "gs_switching.h"
 #include "gs_uses.h"
@@ -121,22 +122,31 @@ static void drain(void)
 static void poll_sensor(void)
 {
     const uint32_t rate_hz = fleet.fleet.rate_hz;
-    int16_t narrow[GS_FLEET_CHANNELS_MAX] = {0};
+    int16_t narrow[2 * GS_FLEET_CHANNELS_MAX] = {0};
     int16_t *const wide = gs_sense_wide_reading(&fleet.sense);
     int16_t *const channels = wide ? wide : narrow;
     gossamer_guess_t guess;
     uint64_t start_us = gs_os_now_us();
+    gs_polling_t polling = {.app = app,
+                            .fleet = &fleet,
+                            .on_repeat = board.on_repeat,
+                            .newest = channels + fleet.fleet.channels,
+                            .due_us = start_us};
+    const gossamer_app_t bridged = {.ctx = &polling, .read = app->read ? gs_polling_read : NULL};
     gs_os_pace_t pace = {.last_us = start_us, .tolerated_us = gs_os_tolerated_us(&fleet.fleet)};
     for (uint64_t number = 1;; ++number) {
-        if (gs_fleet_sense(&fleet, gs_os_read(app, channels) ? channels : NULL, &guess)) {
+        if (gs_fleet_sense(&fleet, gs_os_read(&bridged, channels) ? channels : NULL, &guess)) {
             on_window(&guess);
         }
-        gs_os_sleep_until_us(start_us + number * 1000000u / rate_hz);
+        polling.due_us = start_us + number * 1000000u / rate_hz;
+        gs_os_sleep_until_us(polling.due_us);
         const uint64_t since_us = gs_os_now_us() - pace.last_us;
         pace.last_us += since_us;
         if (app->read && gs_os_has_slept(&pace, since_us, rate_hz)) { /* A port's recording misses no reading. */
             gs_fleet_wake(&fleet, (uint32_t)(since_us / 1000));
+            gs_polling_wake(&polling, (uint32_t)(since_us / 1000) - 1000 / rate_hz);
             start_us = pace.last_us;
+            polling.due_us = start_us;
             number = 0;
         }
     }

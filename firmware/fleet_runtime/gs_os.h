@@ -43,6 +43,7 @@ typedef struct {
     const char *lacks_ram;         /* The port may replace this message by one with better advice. */
     /* If gs_os_memory has failed: gs_parts_allocate in the port's heap. May be NULL. */
     bool (*allocate_parts)(gs_fleet_parts_t *parts, size_t later_bytes);
+    void (*on_repeat)(void); /* The `read` that gs_os_read has called repeats the previous reading; may be NULL. */
 } gs_os_board_t;
 
 /* For a port whose application cannot feed sound while it waits: gossamer_flush, by gs_fleet_check_queue. */
@@ -86,7 +87,8 @@ bool gs_os_receive(gs_os_item_t *item);
 /* The frame that came last is true; for ports that learn from it who is where. */
 void gs_os_trust(void);
 
-/* The sensor: the application's, or what stands for it. */
+/* The sensor: the application's, or what stands for it. gs_os_read gets only a `read` and its `ctx`, which bridge short gaps
+   (gs_polling.h). */
 bool gs_os_has_sensor(const gossamer_app_t *app);
 bool gs_os_open_sensor(const gossamer_app_t *app);
 bool gs_os_read(const gossamer_app_t *app, int16_t *channels);

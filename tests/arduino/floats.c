@@ -23,6 +23,7 @@ int main(void)
     float reading[2];
     int16_t counts[2];
     while (scanf("%u %f %f", &ms, &reading[0], &reading[1]) == 3) {
+        gs_sketch_check_rate(&signal, ms);
         if (gs_sketch_convert(&signal, &checks, reading, ms, counts)) {
             printf("%d %d\n", counts[0], counts[1]);
         } else {

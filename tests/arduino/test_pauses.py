@@ -64,8 +64,8 @@ def count_found(board, trace, erase_every_ms=0):
 @pytest.mark.parametrize("gives_rows_once", [False, True], ids=["any reading", "only new readings"])
 @pytest.mark.parametrize("period_ms", [0, 1000])
 def test_the_sketchs_erases_cost_no_gesture(room, trace, program, period_ms, gives_rows_once):
-    # After one boot time in 17, the polls stay at the edge between two rows. A fifth then fails, and the board warns.
-    board = room.plug(program, gives_rows_once=gives_rows_once, boot_us=304_000)
+    # After this boot time, the polls stay at the edge between two rows.
+    board = room.plug(program, gives_rows_once=gives_rows_once, boot_us=305_500)
     assert count_found(board, trace, period_ms) >= 60
     assert board.chip.erases > 100 or not period_ms
     assert board.said.count("Gossamer: ") == 1
@@ -75,7 +75,7 @@ def test_the_sketchs_erases_cost_no_gesture(room, trace, program, period_ms, giv
 def test_a_c3_is_fast_enough(room, wand, trace, gives_rows_once):
     board = room.plug(build(wand, HERE / "Gestures.ino", "ESP32C3"), gives_rows_once=gives_rows_once, **C3)
     assert count_found(board, trace) >= 57
-    assert "supply them at that rate" not in board.said
+    assert "the fleet expects" not in board.said
 
 
 @pytest.mark.parametrize("period_ms", [2000, 1000])
@@ -88,9 +88,8 @@ def test_a_board_that_loses_many_windows_says_why(room, trace, program, period_m
 def test_a_gap_is_reported_by_its_cause_and_again_after_a_good_time(room, tmp_path):
     library = write_light_library(tmp_path)
     sketch = """bool read(int16_t *level) {
-      static int calls;
       *level = 1;
-      return digitalRead(BOOT_PIN) == HIGH || ++calls % 4;
+      return digitalRead(BOOT_PIN) == HIGH || millis() / 20 % 20 >= 8;
     }
     void setup() { pinMode(BOOT_PIN, INPUT_PULLUP), Gossamer.begin(read); }
     void loop() {}"""
@@ -99,7 +98,9 @@ def test_a_gap_is_reported_by_its_cause_and_again_after_a_good_time(room, tmp_pa
         board.chip.is_pressed = is_pressed
         room.run(100)
         assert board.said.count("often returns false") == board.said.count("are lost") == warnings
-    assert re.search(r"(49|50) % of the signal", board.said)  # Every fourth reading spoils two windows.
+    assert re.search(
+        r"(39|40) % of the signal", board.said
+    )  # Of eight missing in 20, one is bridged, and one more spoiled.
 
 
 def test_a_silent_sensor_is_still_blamed_on_its_wiring(room, program):

@@ -32,7 +32,7 @@ static bool read_sensor(void *ctx, int16_t *xyz)
     const uint8_t first = 0x3b;
     uint8_t raw[6];
     if (i2c_master_transmit_receive(mpu6050, &first, 1, raw, sizeof raw, 10) != ESP_OK) {
-        return false; /* windows with a gap are not used */
+        return false; /* Windows with a long gap are not used. */
     }
     if (memcmp(raw, (uint8_t[sizeof raw]){0}, sizeof raw) == 0) { /* After losing its power, it sleeps and reads 0. */
         (void)open_sensor(ctx);

@@ -47,8 +47,9 @@ typedef struct {
     void *ctx; /* passed to every callback */
     /* Switch the sensor on. It is called repeatedly until it returns true. */
     bool (*open)(void *ctx);
-    /* Take one reading, with one value per channel. It is called at the fleet file's rate. Return false if there is no
-       reading; a window with a gap is not used. */
+    /* Take one reading, with one value per channel. It is called at the fleet file's rate. Return false if there is no new
+       reading; it may then be called again half a period later. Up to three missing readings in a row, but never a whole
+       window, are replaced by the previous one. A window with a longer gap is not used. */
     bool (*read)(void *ctx, int16_t *channels);
     /* Called with the prediction for each full window. Can be NULL. */
     void (*on_window)(void *ctx, const gossamer_guess_t *guess);

@@ -15,11 +15,12 @@ static size_t past_windows(const gs_fleet_config_t *form)
     return form->mean_of > 1 ? form->mean_of : 0;
 }
 
-/* The ring is followed by room for one reading, if that is too wide for a task's stack. */
+/* The ring is followed by room for a reading and its predecessor, if they are too wide for a task's stack. */
 static uint32_t all_rows(const gs_fleet_config_t *form, const gs_front_plan_t *plan)
 {
     const bool is_wide = !plan->look && form->channels > GS_FLEET_CHANNELS_MAX;
-    return ring_rows(form, plan) + (is_wide ? 1u : 0u);
+    const uint32_t spare_rows = form->window > 1 ? 2 : 1;
+    return ring_rows(form, plan) + (is_wide ? spare_rows : 0u);
 }
 
 int16_t *gs_sense_wide_reading(const gs_sense_t *sense)

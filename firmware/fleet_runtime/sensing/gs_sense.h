@@ -36,7 +36,8 @@ size_t gs_sense_bytes(const gs_fleet_config_t *form);
 /* `memory` is zeros, aligned to 4; `form` stays in place. */
 void gs_sense_open(gs_sense_t *sense, const gs_fleet_config_t *form, void *memory);
 
-/* Room for the sensor's task to read one reading into, if it has over GS_FLEET_CHANNELS_MAX channels; otherwise NULL. */
+/* Room for the sensor's task to read one reading into, if it has over GS_FLEET_CHANNELS_MAX channels; otherwise NULL.
+   Unless a window has only one reading, there is room for a second. */
 int16_t *gs_sense_wide_reading(const gs_sense_t *sense);
 
 /* Readings are missing: no window will span this point. */

@@ -20,7 +20,8 @@ static struct {
 
 static uint64_t read_began_us = UINT64_MAX; /* It has this value outside the application's `read`. */
 static bool spans_gap;
-static bool has_run; /* The last block had readings. */
+static bool is_repeated; /* The current call of `read` has given no new reading. */
+static bool has_run;     /* The last block had readings. */
 static uint64_t frame_taken_us;
 static uint64_t picture_taken_us; /* This is the time of the frame behind the last picture that was delivered. */
 
@@ -132,13 +133,19 @@ void gs_delivery_spend_until_us(uint64_t us)
     }
 }
 
+void gs_devices_note_repeat(void)
+{
+    is_repeated = true;
+}
+
 bool gs_devices_read(const gossamer_app_t *app, int16_t *values)
 {
+    is_repeated = false;
     read_began_us = gs_port_now_us();
     gs_os_block_t block = {.readings = app->read(app->ctx, values) ? values : NULL, .count = 1};
     read_began_us = UINT64_MAX;
     gs_port_let_others_catch_up();
-    return gs_devices_deliver(&block) && block.readings;
+    return (is_repeated && !spans_gap) || (gs_devices_deliver(&block) && block.readings);
 }
 
 void gs_devices_await_picture(void)

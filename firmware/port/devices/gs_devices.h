@@ -66,6 +66,9 @@ bool gs_devices_open_sensor(const gossamer_app_t *app);
    one. Returns false if the board is to ignore the block. */
 bool gs_devices_deliver(gs_os_block_t *block);
 
+/* The `on_repeat` of gs_os_board_t. A repeated reading is not reported, so the twin sees the driver's true rate. */
+void gs_devices_note_repeat(void);
+
 /* Call the application's `read`, and pass its result through gs_devices_deliver. */
 bool gs_devices_read(const gossamer_app_t *app, int16_t *channels);
 

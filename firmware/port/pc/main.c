@@ -506,6 +506,7 @@ bool gs_os_open(gs_os_board_t *board)
     board->has_trace = gs_device.kind == GS_DEVICE_NONE;
     board->play = board->has_trace && (plan.is_sound || plan.look) ? play : NULL;
     board->on_block = on_block;
+    board->on_repeat = gs_devices_note_repeat;
     board->after_window = gs_watchdog_leave;
     board->on_forget = tells_calls ? gs_line_send_call_forget : NULL;
     board->on_undo = on_undo;

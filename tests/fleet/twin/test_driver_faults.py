@@ -30,7 +30,18 @@ ROOT = Path(__file__).parents[3]
 STARTS = ROOT / "examples/start"
 SWITCH = """#include <stdlib.h>
 #include <string.h>
+#include "esp_timer.h"
 #define FAULT(name) (getenv("FAULT") && strcmp(getenv("FAULT"), name) == 0)
+#ifndef SENSOR_HZ
+#define SENSOR_HZ (getenv("SENSOR_HZ") ? atoi(getenv("SENSOR_HZ")) : 50)
+static inline int has_new_reading(void)
+{
+    static int64_t given = -1;
+    const int64_t previous = given;
+    given = esp_timer_get_time() * SENSOR_HZ / 1000000;
+    return given != previous;
+}
+#endif
 """
 
 # For each mistake: the code with the right expression between two @, the wrong expression, and the message.
@@ -69,6 +80,11 @@ FAULTS: dict[str, dict[str, tuple[str, str, str]]] = {
         "axes": ("xyz[@i@]", "2 - i", "another order"),
         "register": ("first = @0x3b@", "0x3d", "register 0x3d"),
         "pin": ("@BOARD_SENSOR_SDA@", "10", "SDA on GPIO 10.*8"),
+        "slow": (
+            "    }\n    return @true@;",
+            "has_new_reading()",
+            r"(49\.\d|50(\.\d)?) readings per second.*needs 100",
+        ),
     },
 }
 CASES = [(kind, fault) for kind in FAULTS for fault in FAULTS[kind]]
@@ -138,6 +154,14 @@ def test_a_sound_driver_passes(
     code, junit = try_fleet(project(kind), tmp_path, "--logs")
     assert "W i2c.master" not in capsys.readouterr().out
     assert code == 0 and junit.find(".//testcase[@name='driver']") is not None and junit.find(".//skipped") is None
+
+
+def test_a_driver_may_give_only_new_readings(
+    project: Projects, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FAULT", "slow")
+    monkeypatch.setenv("SENSOR_HZ", "99")
+    assert try_fleet(project("sensor"), tmp_path)[0] == 0
 
 
 @pytest.mark.parametrize(("kind", "fault"), CASES)

@@ -30,7 +30,6 @@ namespace
 
 constexpr uint32_t START_MS = 30000; // Repairing a damaged store erases all of it.
 constexpr uint32_t POLL_MS = 2;
-constexpr uint32_t REPEATS_MAX = 3;
 constexpr uint16_t NUMBER_MAX = 65533;
 
 const gs_sketch_fleet_t &fleet = gs_sketch_fleet;
@@ -217,31 +216,10 @@ bool convert(const float *reading, int16_t *counts)
     return true;
 }
 
-// A sensor's clock differs from the board's, so it sometimes has nothing new. A gap would then discard the whole window.
-// It has nothing new either for the calls that catch up after a pause, and those count as readings.
 bool read_and_convert(int16_t *counts)
 {
-    static int16_t newest[GS_SKETCH_CHANNELS_MAX];
-    static uint32_t repeats_left;
-    static float newest_floats[GS_SKETCH_CHANNELS_MAX];
-    static uint32_t newest_ms;
     float reading[GS_SKETCH_CHANNELS_MAX] = {};
-    if (gs_sketch_skip_sleep(&fleet.signal, &checks, millis())) {
-        repeats_left = 0;
-    }
-    if (read_floats(reading) && convert(reading, newest)) {
-        repeats_left = REPEATS_MAX;
-        newest_ms = millis();
-        memcpy(newest_floats, reading, sizeof reading);
-    } else if (repeats_left > 0 && millis() - newest_ms < 750 / fleet.signal.rate_hz) {
-        (void)convert(newest_floats, newest);
-    } else if (repeats_left > 0) {
-        --repeats_left;
-    } else {
-        return false;
-    }
-    memcpy(counts, newest, fleet.signal.channels * sizeof *counts);
-    return true;
+    return read_floats(reading) && convert(reading, counts);
 }
 
 // --- the start -------------------------------------------------------------------------------------------------------
@@ -446,6 +424,7 @@ bool GossamerClass::feedFloats(const float *readings, size_t count)
     bool are_taken = true;
     for (size_t i = 0; i < count; ++i) {
         int16_t counts[GS_SKETCH_CHANNELS_MAX];
+        gs_sketch_check_rate(&fleet.signal, millis());
         are_taken &= convert(readings + i * fleet.signal.channels, counts) && feed(counts, 1);
     }
     return are_taken;

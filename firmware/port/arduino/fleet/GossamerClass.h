@@ -62,7 +62,8 @@ class GossamerClass
 
     // Do the same in a fleet that reads a sensor. Another task calls `read` at the fleet file's rate. It writes one
     // value per channel, and returns false if there is no reading. That task has only 4 kB of stack, half of loop()'s.
-    // The readings that a light sleep of over two seconds has missed are left out.
+    // Up to three missing readings in a row are replaced by the previous one, and a sensor that is too slow gets one
+    // warning. The readings that a light sleep of over two seconds has missed are left out.
     bool begin(bool (*read)(int16_t *channels));
 
     // Do the same with floats in the units of the recordings. Another unit or rate gets one warning. The calls for floats

@@ -3,33 +3,24 @@
 #include <math.h>
 
 #include "gs_sketch.h"
+#include "sensing/gs_reading_rate.h"
 
 #define PERIOD_MS 3000u
 #define PERIOD_READINGS_MIN 20u
-#define SLEEP_MS 1000u /* as GS_OS_SLEEP_US */
-#define RATE_RATIO_MAX 1.25f
-#define OFF_RATE_PERIODS 2u /* A single delay in the sketch is no wrong rate. */
 #define UNIT_RATIO_MAX 5.0f /* Shaking stays below this; g and m/s^2 differ by 9.8. */
 #define MOVING_RATIO 1.5f
 #define MOVING_PERIODS 3u
 /* Recordings peak below 16,384 counts, so radians in the place of degrees stay below 286. */
 #define FAINT_COUNTS 300.0f
 
-static void check_rate(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, uint32_t passed_ms)
+void gs_sketch_check_rate(const gs_sketch_signal_t *signal, uint32_t now_ms)
 {
-    const float rate_hz = 1000.0f * (float)checks->period.readings / (float)passed_ms;
-    const float ratio = rate_hz / (float)signal->rate_hz;
-    const bool is_off = ratio > RATE_RATIO_MAX || ratio < 1.0f / RATE_RATIO_MAX;
-    checks->off_rate_periods = is_off ? checks->off_rate_periods + 1 : 0;
-    const bool is_even = fabsf(rate_hz - checks->previous_hz) < 0.1f * rate_hz;
-    checks->previous_hz = rate_hz;
-    if (checks->off_rate_periods >= (is_even ? OFF_RATE_PERIODS : 2 * OFF_RATE_PERIODS) &&
-        !checks->has_warned_of_rate) {
-        checks->has_warned_of_rate = true;
+    static gs_reading_rate_t rate;
+    if (gs_reading_rate_count(&rate, signal->rate_hz, now_ms)) {
         gs_sketch_say(
             "readings arrive at a rate of %.0f Hz, but the fleet expects %u Hz; supply them at that rate, also "
             "at rest, or state the recordings' true rate with `gossamer new --rate`",
-            (double)rate_hz, (unsigned)signal->rate_hz);
+            (double)rate.found_hz, (unsigned)signal->rate_hz);
     }
 }
 
@@ -65,26 +56,12 @@ static void end_period_if_due(const gs_sketch_signal_t *signal, gs_sketch_checks
 {
     const uint32_t passed_ms = now_ms - checks->period.began_ms;
     if (checks->period.readings >= PERIOD_READINGS_MIN && passed_ms >= PERIOD_MS) {
-        check_rate(signal, checks, passed_ms);
         checks->has_warned_of_unit = checks->has_warned_of_unit || check_unit(signal, checks);
         checks->period.readings = 0;
     }
     if (checks->period.readings == 0) {
         checks->period = (gs_sketch_period_t){.began_ms = now_ms};
     }
-}
-
-bool gs_sketch_skip_sleep(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, uint32_t now_ms)
-{
-    const uint32_t since_ms = now_ms - checks->polled_ms;
-    const uint32_t period_ms = 1000u / signal->rate_hz;
-    const bool has_slept = since_ms > period_ms + SLEEP_MS;
-    checks->polled_ms = now_ms;
-    if (has_slept) {
-        const uint32_t passed_ms = now_ms - checks->period.began_ms;
-        checks->period.began_ms += passed_ms < since_ms ? passed_ms : since_ms - period_ms;
-    }
-    return has_slept;
 }
 
 bool gs_sketch_convert(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, const float *reading,

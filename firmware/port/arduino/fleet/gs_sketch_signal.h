@@ -34,19 +34,13 @@ typedef struct {
     gs_sketch_period_t period;
     float others_peak; /* The largest reading of the other channels so far, in counts. */
     uint32_t moving_periods;
-    uint32_t off_rate_periods; /* in a row */
-    float previous_hz;
-    uint32_t polled_ms;
     bool has_warned_of_unit;
-    bool has_warned_of_rate;
 } gs_sketch_checks_t;
 
-/* Call this before each poll of a sensor. Returns whether the chip has slept since the last, which then does not count
-   against the rate. */
-bool gs_sketch_skip_sleep(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, uint32_t now_ms);
+/* Count a reading that the sketch feeds. A wrong rate is reported once, through gs_sketch_say. */
+void gs_sketch_check_rate(const gs_sketch_signal_t *signal, uint32_t now_ms);
 
-/* Write the counts of one reading. Returns false if a value is not finite. A wrong unit and a wrong rate are each
-   reported once, through gs_sketch_say. */
+/* Write the counts of one reading. Returns false if a value is not finite. A wrong unit is reported likewise. */
 bool gs_sketch_convert(const gs_sketch_signal_t *signal, gs_sketch_checks_t *checks, const float *reading,
                        uint32_t now_ms, int16_t *counts);
 

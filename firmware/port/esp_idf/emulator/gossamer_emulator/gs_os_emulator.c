@@ -227,6 +227,7 @@ __attribute__((noinline)) static void start_trace(gs_os_board_t *board)
     const bool is_fed = plan.is_sound || plan.look;
     board->has_trace = gs_device.kind == GS_DEVICE_NONE;
     board->on_block = gs_devices_deliver;
+    board->on_repeat = gs_devices_note_repeat;
     awaits_player = is_fed && board->has_trace;
     board->play = awaits_player ? gs_player_next_block : NULL;
     gs_player_start(&form, is_fed && gs_config_block(&config, GS_BLOCK_ACTIONS, &len));
