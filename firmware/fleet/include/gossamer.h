@@ -181,7 +181,9 @@ gossamer_err_t gossamer_flush(void);
    none fits, the call only fetches, and logs the limit that it needs. It ends with the first step of learning after the
    limit at the latest. A deep sleep may follow at once. Do not call it in a callback.
    If your own Wi-Fi runs, it needs a station, and stays on with its mode and channel, so only boards on that channel are
-   found. The call takes ESP-NOW's callbacks. A stopped driver is used on the fleet's channel, and stopped again. */
+   found. The call takes ESP-NOW's callbacks. A stopped driver is used on the fleet's channel, and stopped again.
+   That start posts `WIFI_EVENT_STA_START`, so your handler must not call `esp_wifi_connect` during the sync, although
+   ESP-IDF's example does at this event. Otherwise the radio follows the access point's channel, and the log says so. */
 gossamer_sync_t gossamer_sync(uint32_t limit_ms);
 
 /* Predict the class of a row. The label is GOSSAMER_UNKNOWN after an error, until the board has learned something, and

@@ -1,7 +1,8 @@
 /* An application on a battery, on a board of the stubs for ESP-IDF. It takes lessons with the radio off, and then syncs again
    and again. With MAINS it stays on instead, and is taught nothing. With TROUBLES, it syncs once in each of several states of
-   its own Wi-Fi. */
+   its own Wi-Fi. With CONNECTS, it connects whenever the station starts, as ESP-IDF's example does. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "../../hil/idf/stubs/stub.h"
 #include "esp_heap_caps.h"
@@ -50,13 +51,49 @@ static void sync_in_troubles(void)
     (void)esp_wifi_init(&defaults);
     sync_and_report("stopped");
     (void)esp_wifi_start();
-    (void)esp_wifi_set_channel(11, WIFI_SECOND_CHAN_NONE);
+    (void)esp_wifi_set_channel(CONFIG_GOSSAMER_RADIO_CHANNEL, WIFI_SECOND_CHAN_NONE);
     sync_and_report("access point");
     (void)esp_wifi_set_mode(WIFI_MODE_APSTA);
     (void)esp_wifi_set_ps(WIFI_PS_MAX_MODEM);
     sync_and_report("both");
     (void)esp_wifi_set_mode(WIFI_MODE_STA);
     sync_and_report("station");
+    (void)esp_wifi_set_channel(11, WIFI_SECOND_CHAN_NONE);
+    sync_and_report("another channel");
+}
+
+static _Atomic bool connects = true;
+static _Atomic bool retries = true;
+
+/* A handler that comes late finds the fleet's channel set. */
+static void on_wifi(void *arg, esp_event_base_t base, int32_t id, void *data)
+{
+    wifi_second_chan_t second;
+    uint8_t channel = 0;
+    (void)arg;
+    (void)base;
+    (void)data;
+    while (id == WIFI_EVENT_STA_START && !getenv("STUB_PROMPT_EVENTS") && channel != CONFIG_GOSSAMER_RADIO_CHANNEL) {
+        vTaskDelay(1);
+        (void)esp_wifi_get_channel(&channel, &second);
+    }
+    if (connects && (id == WIFI_EVENT_STA_START || (retries && id == WIFI_EVENT_STA_DISCONNECTED))) {
+        (void)esp_wifi_connect();
+    }
+}
+
+static void sync_beside_a_handler(const char *how)
+{
+    const wifi_init_config_t defaults = WIFI_INIT_CONFIG_DEFAULT();
+    wifi_config_t config = {.sta = {.ssid = "a network", .scan_method = WIFI_ALL_CHANNEL_SCAN}};
+    retries = strcmp(how, "once") != 0; /* The first attempt always fails. */
+    (void)esp_wifi_init(&defaults);
+    (void)esp_event_handler_register(WIFI_EVENT, ESP_EVENT_ANY_ID, on_wifi, NULL);
+    (void)esp_wifi_set_mode(WIFI_MODE_STA);
+    (void)esp_wifi_set_config(WIFI_IF_STA, &config);
+    sync_and_report("connecting");
+    connects = false;
+    sync_and_report("as advised");
 }
 
 void app_main(void)
@@ -67,6 +104,10 @@ void app_main(void)
     stub_use_converter();
     if (getenv("TROUBLES")) {
         sync_in_troubles();
+        return;
+    }
+    if (getenv("CONNECTS")) {
+        sync_beside_a_handler(getenv("CONNECTS"));
         return;
     }
     for (unsigned i = 0; app.keeps_radio_off && i < 12; ++i) {

@@ -1,5 +1,6 @@
 /* ESP-NOW: the air is a folder, STUB_AIR, with a datagram socket for every radio. Whoever is broadcast to loses every
-   seventh message; whoever is spoken to by address gets all, as a real radio repeats them. */
+   seventh message; whoever is spoken to by address gets all, as a real radio repeats them. Only radios on the same channel
+   hear each other. */
 #include <dirent.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -15,10 +16,12 @@
 #include "stub.h"
 
 #define LOST_EVERY 7u
+#define HEAD_BYTES 13
 
 typedef struct {
     uint8_t src[6];
     uint8_t dst[6];
+    uint8_t channel;
     uint8_t data[250];
 } in_the_air_t;
 
@@ -38,6 +41,13 @@ static void name(const uint8_t *mac, struct sockaddr_un *address)
                    stub_environment("STUB_AIR"), mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
 }
 
+static uint8_t present_channel(void)
+{
+    uint8_t channel;
+    wifi_second_chan_t second;
+    return esp_wifi_get_channel(&channel, &second) == ESP_OK ? channel : 0;
+}
+
 static void *listen_to_air(void *arg)
 {
     (void)arg;
@@ -45,9 +55,9 @@ static void *listen_to_air(void *arg)
         in_the_air_t message;
         const ssize_t got = recv(radio, &message, sizeof message, 0);
         const esp_now_recv_cb_t receive = on_receive;
-        if (got > 12 && receive && stub_has_radio()) {
+        if (got > HEAD_BYTES && receive && stub_has_radio() && message.channel == present_channel()) {
             esp_now_recv_info_t info = {.src_addr = message.src, .des_addr = message.dst};
-            receive(&info, message.data, (int)(got - 12));
+            receive(&info, message.data, (int)(got - HEAD_BYTES));
         }
     }
     return NULL;
@@ -149,7 +159,7 @@ esp_err_t esp_now_del_peer(const uint8_t *peer_addr)
 
 static void put(const struct sockaddr_un *address, const in_the_air_t *message, size_t len)
 {
-    (void)sendto(radio, message, 12 + len, 0, (const struct sockaddr *)address, sizeof *address);
+    (void)sendto(radio, message, HEAD_BYTES + len, 0, (const struct sockaddr *)address, sizeof *address);
 }
 
 static void put_to_all(const in_the_air_t *message, size_t len)
@@ -201,6 +211,7 @@ esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len
     }
     memcpy(message.src, own, 6);
     memcpy(message.dst, peer_addr, 6);
+    message.channel = present_channel();
     memcpy(message.data, data, len);
     if (memcmp(peer_addr, everybody, 6) == 0) {
         put_to_all(&message, len);

@@ -1,7 +1,9 @@
-/* The event loop, Wi-Fi and Ethernet: whoever joins has an address at once, but Wi-Fi fails the first time. */
+/* The event loop, Wi-Fi and Ethernet: whoever joins has an address at once, but Wi-Fi fails the first time. The access
+   point is on STUB_ROUTER_CHANNEL, or on channel 1. With STUB_PROMPT_EVENTS, the event loop outranks who starts Wi-Fi. */
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "esp_eth.h"
 #include "esp_event.h"
@@ -13,9 +15,10 @@ esp_event_base_t const IP_EVENT = "IP_EVENT";
 esp_event_base_t const WIFI_EVENT = "WIFI_EVENT";
 
 #define HANDLERS 8
+#define ATTEMPT_US 50000u /* that it takes to join or to fail */
 #define WIFI_BYTES 50000u /* that esp_wifi_init of ESP-IDF 5 allocates */
 
-static int is_password_wrong;
+static _Atomic int is_password_wrong;
 
 static struct {
     esp_event_base_t base;
@@ -98,9 +101,10 @@ esp_err_t esp_netif_attach(esp_netif_t *esp_netif, void *driver_handle)
 
 /* --- Wi-Fi ------------------------------------------------------------------------------------------------------ */
 
-static int attempts;
+static _Atomic uintptr_t attempts;
+static _Atomic uintptr_t connection; /* the attempt that is under way or has succeeded, or 0 */
 static bool has_driver;
-static uint8_t channel = 1;
+static _Atomic uint8_t channel = 1;
 static wifi_mode_t present_mode;
 static _Atomic wifi_ps_type_t saving;
 static wifi_config_t configured;
@@ -164,13 +168,19 @@ esp_err_t esp_wifi_start(void)
     if (!has_driver) {
         return ESP_ERR_WIFI_NOT_INIT;
     }
-    post_later(WIFI_EVENT, WIFI_EVENT_STA_START);
-    return stub_start_radio() ? ESP_OK : ESP_FAIL;
+    const bool is_undisturbed = stub_start_radio();
+    if (getenv("STUB_PROMPT_EVENTS")) {
+        stub_post(WIFI_EVENT, WIFI_EVENT_STA_START, NULL);
+    } else {
+        post_later(WIFI_EVENT, WIFI_EVENT_STA_START);
+    }
+    return is_undisturbed ? ESP_OK : ESP_FAIL;
 }
 
 esp_err_t esp_wifi_stop(void)
 {
     stub_stop_radio();
+    connection = 0;
     channel = 1;
     post_later(WIFI_EVENT, WIFI_EVENT_STA_STOP);
     return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
@@ -190,21 +200,40 @@ esp_err_t esp_wifi_get_channel(uint8_t *primary, wifi_second_chan_t *second)
 }
 
 /* The network has two access points, and the one on the lower channel is too weak to be joined. */
-esp_err_t esp_wifi_connect(void)
+static void *attempt(void *number)
 {
+    usleep(ATTEMPT_US);
+    if (connection != (uintptr_t)number) {
+        return NULL;
+    }
     const int is_strongest =
         configured.sta.scan_method == WIFI_ALL_CHANNEL_SCAN && configured.sta.sort_method == WIFI_CONNECT_AP_BY_SIGNAL;
     const char *ssid = getenv("STUB_SSID") ? getenv("STUB_SSID") : "a network";
     const char *password = getenv("STUB_WIFI_PASSWORD");
     is_password_wrong = password && strcmp((const char *)configured.sta.password, password) != 0;
     const bool is_awake_station = present_mode == WIFI_MODE_STA && saving == WIFI_PS_NONE;
-    const int joined = ++attempts > 1 && is_awake_station && is_strongest && !is_password_wrong &&
+    const int joined = (uintptr_t)number > 1 && is_awake_station && is_strongest && !is_password_wrong &&
                        strcmp((const char *)configured.sta.ssid, ssid) == 0;
     if (joined) {
         post_later(IP_EVENT, IP_EVENT_STA_GOT_IP);
     } else {
+        connection = 0;
         post_later(WIFI_EVENT, WIFI_EVENT_STA_DISCONNECTED);
     }
+    return NULL;
+}
+
+esp_err_t esp_wifi_connect(void)
+{
+    pthread_t thread;
+    if (!stub_has_radio()) {
+        return has_driver ? ESP_ERR_WIFI_NOT_STARTED : ESP_ERR_WIFI_NOT_INIT;
+    }
+    const uintptr_t number = ++attempts;
+    connection = number;
+    channel = (uint8_t)(getenv("STUB_ROUTER_CHANNEL") ? atoi(getenv("STUB_ROUTER_CHANNEL")) : 1);
+    pthread_create(&thread, NULL, attempt, (void *)number);
+    pthread_detach(thread);
     return ESP_OK;
 }
 
@@ -220,13 +249,20 @@ esp_err_t esp_wifi_get_ps(wifi_ps_type_t *type)
     return has_driver ? ESP_OK : ESP_ERR_WIFI_NOT_INIT;
 }
 
+/* esp_wifi.h forbids this while the station connects. The driver then returns ESP_FAIL, as it does once it is connected. */
 esp_err_t esp_wifi_set_channel(uint8_t primary, wifi_second_chan_t second)
 {
     if (!stub_has_radio()) {
         return ESP_ERR_WIFI_NOT_STARTED;
     }
+    if (primary < 1 || primary > 13 || second != WIFI_SECOND_CHAN_NONE) {
+        return ESP_ERR_INVALID_ARG;
+    }
+    if (connection) {
+        return ESP_FAIL;
+    }
     channel = primary;
-    return primary >= 1 && primary <= 13 && second == WIFI_SECOND_CHAN_NONE ? ESP_OK : ESP_FAIL;
+    return ESP_OK;
 }
 
 /* --- Ethernet --------------------------------------------------------------------------------------------------- */

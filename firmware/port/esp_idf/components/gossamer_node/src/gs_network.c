@@ -64,6 +64,8 @@ static void await_address(void)
 
 #ifndef CONFIG_GOSSAMER_NETWORK_OPENETH
 
+#define STOP_WIFI "stop Wi-Fi first, and let no event handler connect during the sync"
+
 /* The application's Wi-Fi, as gs_network_borrow has found it. */
 static struct {
     bool has_driver;
@@ -71,6 +73,12 @@ static struct {
     wifi_mode_t mode;
     wifi_ps_type_t saving;
 } found;
+
+/* A station that gs_network_borrow has started itself. */
+static struct {
+    uint8_t channel; /* The channel that it should be on, or 0 if there is no such station. */
+    bool was_refused;
+} borrowed;
 
 static bool install_driver(gs_failure_t *failure)
 {
@@ -95,17 +103,41 @@ static bool start_station(wifi_config_t *config, gs_failure_t *failure)
             gs_succeeds(esp_wifi_set_max_tx_power(4 * CONFIG_GOSSAMER_POWER_DBM), "Wi-Fi: transmit power", failure));
 }
 
-static bool listen_on(uint8_t channel, gs_failure_t *failure)
-{
-    return start_station(NULL, failure) &&
-           gs_succeeds(esp_wifi_set_channel(channel, WIFI_SECOND_CHAN_NONE), "Wi-Fi: channel", failure);
-}
-
 void gs_network_listen(uint8_t channel)
 {
     gs_failure_t failure;
-    if (!try_to_begin(&failure) || !install_driver(&failure) || !listen_on(channel, &failure)) {
+    if (!try_to_begin(&failure) || !install_driver(&failure) || !start_station(NULL, &failure)) {
         gs_refuse(failure.what, failure.mend);
+    }
+    gs_require(esp_wifi_set_channel(channel, WIFI_SECOND_CHAN_NONE), "Wi-Fi: channel");
+}
+
+/* Many applications connect at every WIFI_EVENT_STA_START, as ESP-IDF's example does, and the driver then refuses a channel
+   with ESP_FAIL. Disconnecting would only make their handler try again. So the sync goes on, since it still works if the
+   access point is on the fleet's channel. */
+static bool start_borrowed_station(uint8_t channel, gs_failure_t *failure)
+{
+    if (!start_station(NULL, failure)) {
+        return false;
+    }
+    const esp_err_t err = esp_wifi_set_channel(channel, WIFI_SECOND_CHAN_NONE);
+    borrowed.was_refused = err == ESP_FAIL;
+    borrowed.channel = err == ESP_OK || borrowed.was_refused ? channel : 0;
+    return borrowed.was_refused || gs_succeeds(err, "Wi-Fi: channel", failure);
+}
+
+/* The handler runs in another task, and may come after the channel was set. So this is checked when the sync ends. */
+static void warn_of_connection(void)
+{
+    uint8_t present;
+    wifi_second_chan_t second;
+    const bool has_moved = esp_wifi_get_channel(&present, &second) == ESP_OK && present != borrowed.channel;
+    if (borrowed.was_refused || has_moved ||
+        esp_wifi_set_channel(borrowed.channel, WIFI_SECOND_CHAN_NONE) == ESP_FAIL) {
+        ESP_LOGW("gossamer",
+                 "the application has connected the station that a sync started, which takes it off channel %u unless "
+                 "the access point is there; do not call esp_wifi_connect() at WIFI_EVENT_STA_START during a sync",
+                 borrowed.channel);
     }
 }
 
@@ -117,14 +149,14 @@ static bool share_station(uint8_t channel, gs_failure_t *failure)
     wifi_second_chan_t second;
     if (found.mode != WIFI_MODE_STA && found.mode != WIFI_MODE_APSTA) {
         *failure = (gs_failure_t){"the application's Wi-Fi runs without a station, which a sync needs",
-                                  "stop it first, or use WIFI_MODE_APSTA"};
+                                  "use WIFI_MODE_APSTA, or " STOP_WIFI};
         return false;
     }
     if (esp_wifi_get_channel(&present, &second) == ESP_OK && present != channel && present != reported) {
         reported = present;
         ESP_LOGW("gossamer",
-                 "the application's Wi-Fi is on channel %u, so a sync finds only boards on that channel; stop it "
-                 "first, or set GOSSAMER_RADIO_CHANNEL to %u on all boards",
+                 "the application's Wi-Fi is on channel %u, so a sync finds only boards on that channel; set "
+                 "GOSSAMER_RADIO_CHANNEL to %u on all boards, or " STOP_WIFI,
                  present, present);
     }
     return stay_awake(failure);
@@ -136,7 +168,7 @@ bool gs_network_borrow(uint8_t channel, gs_failure_t *failure)
     found.has_driver = esp_wifi_get_mode(&found.mode) == ESP_OK && esp_wifi_get_ps(&found.saving) == ESP_OK;
     found.runs = found.has_driver && esp_wifi_get_max_tx_power(&power) == ESP_OK; /* It fails in a stopped driver. */
     const bool is_ready = found.has_driver || (try_to_begin(failure) && install_driver(failure));
-    if (is_ready && (found.runs ? share_station(channel, failure) : listen_on(channel, failure))) {
+    if (is_ready && (found.runs ? share_station(channel, failure) : start_borrowed_station(channel, failure))) {
         return true;
     }
     gs_network_give_back();
@@ -148,6 +180,10 @@ void gs_network_give_back(void)
     wifi_mode_t mode;
     if (esp_wifi_get_mode(&mode) != ESP_OK) {
         return; /* There is no driver, which ESP-NOW would need even to end. */
+    }
+    if (borrowed.channel) {
+        warn_of_connection();
+        borrowed.channel = 0;
     }
     if (!found.runs) {
         (void)esp_now_deinit();

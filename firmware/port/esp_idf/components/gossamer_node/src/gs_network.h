@@ -15,7 +15,8 @@ void gs_network_listen(uint8_t channel);
    After a failure, all is as it was. */
 bool gs_network_borrow(uint8_t channel, gs_failure_t *failure);
 
-/* Leave Wi-Fi as gs_network_borrow has found it. ESP-NOW stays only beside the application's running Wi-Fi. */
+/* Leave Wi-Fi as gs_network_borrow has found it. ESP-NOW stays only beside the application's running Wi-Fi. This warns if the
+   application has connected a station that gs_network_borrow started. */
 void gs_network_give_back(void);
 
 #endif
