@@ -25,19 +25,17 @@ bool readSensor(float *channels) {
       if (Wire.endTransmission() != 0) return false;
     }
   }
-  uint8_t bytes[14];
+  uint8_t bytes[14], zeros[14] = {};  // After losing its power, the sensor sleeps and answers with zeros.
   Wire.beginTransmission(address);
   Wire.write(0x3B);
-  isReady = Wire.endTransmission(false) == 0 && Wire.requestFrom(address, sizeof bytes) == sizeof bytes;
+  isReady = Wire.endTransmission(false) == 0 && Wire.requestFrom(address, sizeof bytes) == sizeof bytes &&
+            Wire.readBytes(bytes, sizeof bytes) == sizeof bytes && memcmp(bytes, zeros, sizeof bytes) != 0;
   if (!isReady) return false;
-  Wire.readBytes(bytes, sizeof bytes);
-  const uint8_t zeros[sizeof bytes] = {};  // After losing its power, it sleeps and answers with these.
-  isReady = memcmp(bytes, zeros, sizeof bytes) != 0;
   for (int i = 0; i < 3; i++) {
     channels[i] = int16_t(bytes[2 * i] << 8 | bytes[2 * i + 1]) / 2048.0f;
     channels[3 + i] = int16_t(bytes[2 * i + 8] << 8 | bytes[2 * i + 9]) / 16.4f;
   }
-  return isReady;
+  return true;
 }
 
 const char *const NAMES[] = {"ax", "ay", "az", "gx", "gy", "gz"};

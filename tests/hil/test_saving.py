@@ -39,7 +39,10 @@ struct {
   void write(const uint8_t *bytes, size_t) { set[bytes[0]] = bytes[1]; }
   int endTransmission(bool = true) { return ++now < 30; }
   size_t requestFrom(uint8_t, size_t len) { return at == 59 && set[27] == 24 && set[28] == 24 ? len : 0; }
-  void readBytes(uint8_t *out, size_t len) { memcpy(out, "\\x08\\0\\xfc\\0\\x10\\0TT\\0\\xa4\\xff\\x5c\\0", len); }
+  size_t readBytes(uint8_t *out, size_t len) {
+    memcpy(out, "\\x08\\0\\xfc\\0\\x10\\0TT\\0\\xa4\\xff\\x5c\\0", len);
+    return len;
+  }
 } Wire;
 void setup(), loop();
 int main() { for (setup(); now < 60;) loop(); }
