@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "gs_polling.h"
+#include "sensing/gs_sense.c"
 
 static uint64_t clock_us;
 static uint64_t tick_us;
@@ -47,6 +48,36 @@ static void on_repeat(void)
     ++repeats;
 }
 
+static gs_front_plan_t plan_nothing(const gs_fleet_config_t *form)
+{
+    (void)form;
+    return (gs_front_plan_t){0};
+}
+
+const gs_front_t *gs_front_get(uint32_t number)
+{
+    static const gs_front_t front = {.plan = plan_nothing};
+    (void)number;
+    return &front;
+}
+
+float gs_front_read(const gs_fleet_config_t *form, const int16_t *readings, uint32_t oldest, float *room,
+                    uint8_t *features)
+{
+    (void)form, (void)readings, (void)oldest, (void)room, (void)features;
+    abort();
+}
+
+/* Return how many readings of 100 channels fit between the ring and the features. */
+static long count_spare_rows(uint32_t window)
+{
+    static float memory[1000];
+    const gs_fleet_config_t form = {.channels = 100, .window = window};
+    gs_sense_t sense;
+    gs_sense_open(&sense, &form, memory);
+    return ((int16_t *)(void *)sense.features - gs_sense_wide_reading(&sense)) / 100;
+}
+
 int main(int count, char **words)
 {
     static gs_fleet_t fleet;
@@ -55,7 +86,7 @@ int main(int count, char **words)
     int16_t newest[2];
     const gossamer_app_t app = {.ctx = &given, .read = read_sensor};
     gs_polling_t polling = {.app = &app, .fleet = &fleet, .on_repeat = on_repeat, .newest = newest};
-    if (count != 7) {
+    if (count != 7 || count_spare_rows(1) != 1 || count_spare_rows(2) != 2) {
         return 2;
     }
     const uint32_t rate_hz = (uint32_t)atoi(words[1]);
