@@ -24,7 +24,7 @@ def with_file_groups(raw: Raw, data: DataSection) -> Raw:
     return replace(raw, groups=[names[file] for file in raw.file_numbers.tolist()])
 
 
-def with_newest_held_out(raw: Raw, data: DataSection, findings: Findings, heeds_classes: bool) -> Raw:
+def with_newest_held_out(raw: Raw, data: DataSection, findings: Findings, heeds_classes: bool = False) -> Raw:
     """Mark the last part of each file, and of each group within it, as the test set, and as many rows before it."""
     if raw.parts is not None or not len(raw.x) or (raw.groups is not None and len(raw.groups) != len(raw.x)):
         return raw

@@ -6,7 +6,7 @@ import ast
 import importlib
 import inspect
 import re
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 from functools import cache
 from itertools import islice
@@ -30,6 +30,15 @@ TWO_ORDERS = {
     Settings: {"target": Target.ESP32S3, "keep_all": True},
     Call: {"reads_past": 16, "state": ("tensor",)},
 }
+# Modules only imported these private helpers, whose calls had changed by 0.18.0, before any test compared them.
+FIRST_WITH_ALL_HELPERS = "fe2259a3"
+CHANGED_HELPERS = frozenset(
+    """
+    Cluster Exchange Findings FrugalNodes Given Listing LoggedRound MessageLog Predictor Privacy Raw Remedies Usage
+    Verdict Workload build_node fitted_words labelled module_advice privacy_of program_cmake quantize_on read_boxes
+    read_cifar
+    """.split()
+)
 
 
 @cache
@@ -75,6 +84,12 @@ class Release:
             within = f"gossamer.{module.removeprefix('gossamer.')}."
             names += [name for name, (source, _) in imported(tree.body).items() if f"{source}.".startswith(within)]
         return [name for name in names if not name.startswith("_")]
+
+    def passed_on(self, module: str) -> list[str]:
+        """List what a module imports from any of our packages. A program could take those names from it too."""
+        sources = all_imported(tree_of(self.sources[module]))
+        ours = [name for name, (source, _) in sources.items() if (source or "").partition(".")[0] in PACKAGES]
+        return [name for name in ours if not name.startswith("_")]
 
     def constructor(self, module: str, kind: ast.ClassDef) -> ast.arguments | None:
         """Return the parameters that a dataclass or a named tuple gets from its fields; None for another class."""
@@ -124,12 +139,16 @@ class Release:
                     found += self.lineage(module, member)
         return tuple(found)
 
-    def breaks(self, module: str, now: object, known: dict[object, list[str]]) -> Iterator[str]:
+    def breaks(
+        self, module: str, now: object, known: dict[object, list[str]], excused: Container[str] = ()
+    ) -> Iterator[str]:
         """Yield what is gone from a module, or cannot be called as it was.
 
+        A module may stop importing a name. While it has the name, the former calls must work, unless it is `excused`.
         `known` collects the results for each definition, so that a release costs only what it has changed.
         """
-        for name in self.offered(module):
+        kept = [name for name in self.passed_on(module) if name not in excused and hasattr(now, name)]
+        for name in dict.fromkeys([*self.offered(module), *kept]):
             home, then = self.find(module, name)
             key = (module, name, self.lineage(home, then))
             if key not in known:
@@ -245,6 +264,9 @@ POINT = "@dataclass\nclass Point:\n    x: int\n    y: int = 0\n"
         ("from gossamer.part._inner import fit", "def fit(file): ...", "fit takes other arguments"),
         ("from gossamer.part._inner import fit", "def fit(data, fast=False): ...", None),
         ("from gossamer.job import Job", "", None),
+        ("__all__ = []\nfrom gossamer.part._inner import fit", "", None),
+        ("__all__ = []\nfrom gossamer.part._inner import fit", "def fit(data, more): ...", "fit takes other arguments"),
+        ("if TYPE_CHECKING:\n    from gossamer.part._inner import fit", "def fit(): ...", "fit takes other arguments"),
         ("LIMIT = 3", "", "LIMIT is gone"),
         ("class Kind:\n    RED = 1", "class Kind: ...", "Kind.RED is gone"),
         (POINT, POINT + "    z: int = 0", None),
@@ -269,6 +291,13 @@ def test_a_break_in_a_package_is_noticed(then: str, now: str, found: str | None)
     exec(now, names)
     breaks = list(release.breaks("gossamer.part", SimpleNamespace(**names), {}))
     assert breaks == ([f"gossamer.part.{found}"] if found else [])
+
+
+def test_a_break_in_what_a_module_imports_from_another_package_is_noticed() -> None:
+    sources = {"gossamer/a.py": b"from gossamer.b._inner import fit", "gossamer/b/_inner.py": b"def fit(data): ..."}
+    now = SimpleNamespace(fit=lambda data, more: None)
+    assert list(Release(sources).breaks("gossamer.a", now, {})) == ["gossamer.a.fit takes other arguments"]
+    assert not list(Release(sources).breaks("gossamer.a", now, {}, excused={"fit"}))
 
 
 def test_an_unchanged_class_is_checked_again_if_its_parent_has_changed() -> None:
@@ -307,10 +336,11 @@ def known() -> dict[object, list[str]]:
 @pytest.mark.parametrize("commit", RELEASED)
 def test_what_was_released_can_be_called_as_it_was(commit: str, known: dict[object, list[str]]) -> None:
     release = Release.of(commit)
+    excused = CHANGED_HELPERS if RELEASED.index(commit) < RELEASED.index(FIRST_WITH_ALL_HELPERS) else ()
     found = []
     for name in [name for name in release.sources if "._" not in name]:
         try:
-            found += release.breaks(name, importlib.import_module(name), known)
+            found += release.breaks(name, importlib.import_module(name), known, excused)
         except ModuleNotFoundError as error:
             if error.name.partition(".")[0] in PACKAGES:  # Otherwise an extra is not installed.
                 found.append(f"{name} is gone")

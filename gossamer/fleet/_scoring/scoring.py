@@ -151,7 +151,7 @@ def judge_boards(
     return scores
 
 
-def explain_troubles(fleet: Fleet, troubles: int, radio: RadioReport | None) -> tuple[str, ...]:
+def explain_troubles(fleet: Fleet, troubles: int, radio: RadioReport | None = None) -> tuple[str, ...]:
     """Return a note for each trouble that lowers a board's score. Its line in the log has long scrolled away."""
     unmerged = "; bring the teachers into reach"
     if radio is not None and radio.is_jammed:

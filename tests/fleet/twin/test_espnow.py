@@ -87,6 +87,7 @@ def test_unmerged_weights_are_blamed_on_the_range_only_if_the_buffers_had_room(t
     assert mentions(note, "buffers were full", "smaller model") and "reach" not in note
     for radio in None, replace(free, lost={INBOX: 0}), replace(jammed, options=replace(jammed.options, is_on=False)):
         assert mentions(explain_troubles(fleet, Trouble.UNMERGED, radio), "into reach")
+    assert mentions(explain_troubles(fleet, Trouble.UNMERGED), "into reach")
 
 
 def test_the_journal_keeps_up_with_the_radio_if_the_inbox_bridges_an_erase() -> None:
