@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from pathlib import Path
 
 import numpy as np
@@ -10,7 +11,13 @@ import pytest
 from gossamer.experiment import load_fleet
 from gossamer.fleet._image.memory import board_parts, board_sizes
 from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.fetch import Fetcher
+from gossamer.fleet.image import build_fleet_image, data_key, scaling_of
+from gossamer.spec.constants import Note
+from gossamer.spec.image import parse_image
 from tests.compatibility.releases import RELEASED
+from tests.fleet.runtime.test_mixed_firmware import Mixed, build_released
+from tests.fleet.sensors import APP, KEY, notes_of, write_fleet
 
 pytestmark = pytest.mark.long
 
@@ -47,22 +54,71 @@ FLEETS = {
     "signal examples": (signal(400, 'kind = "examples"'), {"13c47dc": 64_064, "5272d93a": 65_648}),
     "anomaly": (signal(600, 'kind = "anomaly"', '["normal", "odd"]'), {"13c47dc": 70_976, "5272d93a": 71_136}),
 }
+# These came close to an S3's block of 180,000 bytes, so their releases gave them no momentum.
+FULL_FLEETS = {
+    "0.9.0": (signal(263, "layers = [96, 64, 3]\nbursts = true"), 179_904),
+    "0.11.0": (rows(200, 4, 79), 179_936),
+    "0.11.0, with room to spare": (rows(200, 4, 42), 171_936),
+    "0.14.0": (rows(16, 3, 700, "layers = [16, 96, 48, 3]\nbursts = true"), 180_000),
+    "0.19.0": (rows(16, 3, 607, "layers = [16, 96, 48, 3]\nbursts = true"), 180_000),
+}
+
+
+def image_for(text: str, folder: Path) -> bytes:
+    (folder / "k.toml").write_text(f'name = "k"\n{text}\n')
+    return image_of(load_fleet(folder / "k.toml"), {}, np.ones((2, 96), np.float32) if "front" in text else None)
+
+
+def parts_outside(image: bytes, block_bytes: int) -> list[int]:
+    parts = board_parts(image)
+    assert sum(parts) == board_sizes(image)[0] > 0
+    outside = []
+    for part in sorted(parts, reverse=True):
+        if part <= block_bytes:
+            block_bytes -= part
+        else:
+            outside.append(part)
+    return outside
 
 
 @pytest.mark.parametrize("name", FLEETS)
 def test_what_a_released_fleet_has_gained_fits_beside_its_block(name: str, tmp_path: Path) -> None:
     text, released = FLEETS[name]
-    (tmp_path / "k.toml").write_text(f'name = "k"\n{text}\n')
-    image = image_of(load_fleet(tmp_path / "k.toml"), {}, np.ones((2, 96), np.float32) if "front" in text else None)
-    parts = board_parts(image)
-    assert sum(parts) == board_sizes(image)[0] > 0
+    image = image_for(text, tmp_path)
     for commit, block_bytes in released.items():
         has_sketches = RELEASED.index(commit) >= RELEASED.index(FIRST_WITH_SKETCHES)
         all_bytes, piece_bytes = CLASSIC_BYTES if has_sketches else S3_BYTES
-        outside = []
-        for part in sorted(parts, reverse=True):
-            if part <= block_bytes:
-                block_bytes -= part
-            else:
-                outside.append(part)
+        outside = parts_outside(image, block_bytes)
         assert sum(outside) <= all_bytes and max(outside, default=0) <= piece_bytes, (commit, outside)
+
+
+@pytest.mark.parametrize("name", FULL_FLEETS)
+def test_a_fleet_that_filled_an_s3_gains_no_momentum(name: str, tmp_path: Path) -> None:
+    text, block_bytes = FULL_FLEETS[name]
+    image = image_for(text, tmp_path)
+    outside = parts_outside(image, block_bytes)
+    assert parse_image(image).config["merge_momentum"] == 0
+    assert sum(outside) <= S3_BYTES[0] and max(outside, default=0) <= S3_BYTES[1], outside
+
+
+def test_a_board_that_had_momentum_with_0_23_keeps_its_weights_and_samples_without_it(tmp_path: Path) -> None:
+    released = build_released("52be21fd", tmp_path, APP)
+    file = write_fleet(tmp_path / "fleet", 40, (0, 1), lessons=4)
+    with Mixed(released, {0, 1}, file, tmp_path / "run", "model.bursts=true") as air:
+        air.step_ms = 100
+        air.wait(100)
+        assert parse_image(air.image).config["merge_momentum"] > 0 and air.merged(0) > 0
+        before, (weights_crc,) = air.heres[0], air.solutions()
+        plain = load_fleet(file, ["model.bursts=true", "policy.merge_momentum=0"])
+        air.stop(air.boards[1])  # It could return the weights.
+        air.old.clear()
+        (air.boards[0].folder / "journal.bin").unlink()
+        air.restart(0, image=(image := build_fleet_image(plain, scaling=scaling_of(air.image))))
+        fetcher = Fetcher(data_key(image, KEY), {0})
+        air.owner = fetcher.hear
+        for _ in range(2):
+            air.wait(1)
+            air.boards[0].coming += [frame for _, frame in fetcher.tick(air.ms)]
+        air.wait(1)
+    assert zlib.crc32(fetcher.answers[0].weights.tobytes()) == weights_crc
+    assert len(notes_of(air.boards[0].folder, Note.SAMPLE)) >= before.samples > 0

@@ -87,7 +87,21 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     has_same_features = has_same_scaling and has_same_front(fleet, before.image)
     has_weights = fleet.learner.trains or before.fleet.kind is not fleet.kind
     options = _changed_options(before.fleet, fleet, old, new)
-    only_grows = has_same_features and _only_gains_classes(before, fleet, old, new, options)
+    gains_classes = has_same_features and _only_gains_classes(before, fleet, old, new, options)
+    # Boards find their former classes by the size of a checkpoint, which also depends on the momentum.
+    momentum = old.config["merge_momentum"]
+    only_grows = gains_classes and momentum == new.config["merge_momentum"]
+    notes = list(_notes(before.fleet, fleet, old, new, only_grows))
+    if gains_classes and not only_grows:
+        notes.append(
+            "the weights are lost only because the momentum changes together with the classes; to keep them, write "
+            f"merge_momentum = {momentum:g} under [policy]"
+        )
+    elif fleet.has_default_momentum and momentum and not new.config["merge_momentum"]:
+        notes.append(
+            "boards no longer use momentum, so that they need less memory; if they have room for it, write "
+            f"merge_momentum = {momentum:g} under [policy]"
+        )
     lost_samples = list(_lost_samples(before.fleet, fleet, has_same_features))
     changes = Changes(
         options=options,
@@ -99,7 +113,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         ],
         keeps_weights=has_weights and (is_same_model or only_grows),
         keeps_samples=not lost_samples,
-        notes=list(_notes(before.fleet, fleet, old, new, only_grows)),
+        notes=notes,
     )
     if Block.CLASSES in old.blocks:
         return changes
@@ -129,7 +143,7 @@ def check_feature_order(before: FleetFolder, fleet: Fleet, image: bytes) -> None
 
 
 def _only_gains_classes(before: FleetFolder, fleet: Fleet, old: Image, new: Image, options: list[str]) -> bool:
-    """Tell whether boards in bursts carry their weights over to the new classes (SPEC.md 16.12)."""
+    """Tell whether boards in bursts carry their weights over to the new classes, at one momentum (SPEC.md 16.12)."""
     if not fleet.bursts or fleet.bursts.has_means:
         return False
     if fleet.rules.model.weights is not None:
@@ -139,8 +153,7 @@ def _only_gains_classes(before: FleetFolder, fleet: Fleet, old: Image, new: Imag
     layers, earlier = fleet.rules.model.layers or (), before.fleet.rules.model.layers or ()
     return (
         set(before.fleet.own.classes) < set(fleet.own.classes)
-        and set(options) <= {"fleet.classes", "model.layers", "model.samples"}
-        and old.config["merge_momentum"] == new.config["merge_momentum"]
+        and set(options) <= {"fleet.classes", "model.layers", "model.samples", "policy.merge_momentum"}
         and layers[:-1] == earlier[:-1]
         and fleet.rules.network.layers[-1].kind is LayerKind.DENSE
     )

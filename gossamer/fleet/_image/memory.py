@@ -38,6 +38,8 @@ from gossamer.spec.image import parse_image
 _PLACE_SECTORS: Final = CHECKPOINT_PARTITION_BYTES // CHECKPOINT_PLACES_MIN // SECTOR_BYTES
 _CHECKPOINT_BYTES_MAX: Final = _PLACE_SECTORS * SECTOR_BYTES - CHECKPOINT_HEAD_BYTES
 _LEAST_PSRAM_BYTES: Final = 1_500_000  # of the smallest PSRAM, 2 MiB, beside a camera's frames
+# Boards need up to this much more RAM than with earlier releases. tests/compatibility/test_released_ram.py checks that.
+_GROWTH_BYTES_MAX: Final = 32_000
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 _CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"
 _DECLARATIONS: Final = """
@@ -112,7 +114,8 @@ def check_backbone(fleet: Fleet) -> tuple[int, int]:
 def fits_as_well(fleet: Fleet, image: bytes, smaller: bytes) -> bool:
     """Tell whether an image stays within each limit of RAM and flash that a smaller one stays within.
 
-    Without a C compiler, that is unknown, and the answer is no.
+    That includes the limits that the smaller one may have met with an earlier release, since its boards still run if
+    they grow no further. Without a C compiler, the sizes are unknown, and the answer is no.
     """
     try:
         heap_bytes, checkpoint_bytes = board_sizes(image)
@@ -125,7 +128,7 @@ def fits_as_well(fleet: Fleet, image: bytes, smaller: bytes) -> bool:
         limits += [BLOCK_BYTES_WITH_CAMERA, _LEAST_PSRAM_BYTES]
     if less_checkpoint_bytes <= _CHECKPOINT_BYTES_MAX < checkpoint_bytes:
         return False
-    return not any(less_heap_bytes <= limit - arena_bytes < heap_bytes for limit in limits)
+    return not any(less_heap_bytes - _GROWTH_BYTES_MAX <= limit - arena_bytes < heap_bytes for limit in limits)
 
 
 def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOCK_BYTES_WITH_WIFI) -> Fit:

@@ -7,6 +7,8 @@ import pytest
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, load_fleet
+from gossamer.fleet._folder.changes import compare
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.bursts import burst_cautions
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.image import build_fleet_image, fleet_words
@@ -49,6 +51,42 @@ def test_hidden_layers_get_merge_momentum_where_it_fits(load):
         if momentum(hidden, "policy.merge_momentum=0.4")[1] > BLOCK_BYTES_WITH_WIFI
     )
     assert momentum(tight)[0] == 0 and momentum(tight)[1] <= BLOCK_BYTES_WITH_WIFI
+
+
+def image_of_rows(tmp_path, keep, classes="abcd", policy=""):
+    text = f"[fleet]\nclasses = {list(classes)}\nfeatures = 200\nranges = [[0, 1]]\nkeep = {keep}\n[policy]\n{policy}"
+    (tmp_path / "k.toml").write_text(f'name = "k"\n{text}')
+    fleet = load_fleet(tmp_path / "k.toml")
+    return fleet, build_fleet_image(fleet)
+
+
+def test_momentum_returns_only_where_no_release_could_have_fitted_the_block(tmp_path):
+    plain_bytes = {}
+    for keep in range(40, 240, 10):
+        has_momentum = parse_image(image_of_rows(tmp_path, keep)[1]).config["merge_momentum"] > 0
+        size_bytes = board_sizes(image_of_rows(tmp_path, keep, policy="merge_momentum = 0")[1])[0]
+        plain_bytes.setdefault(has_momentum, []).append(size_bytes)
+    assert 209_000 < max(plain_bytes[False]) <= 212_000 < min(plain_bytes[True]) < 215_000
+
+
+@pytest.mark.parametrize("momentum", [0, 0.4])
+def test_a_class_that_comes_with_another_momentum_names_the_way_to_keep_the_weights(tmp_path, momentum):
+    keep = 79 if momentum else 5
+    stated = f"merge_momentum = {momentum}"
+    before = FleetFolder.write(tmp_path, *image_of_rows(tmp_path, keep, policy=stated), 2)
+    other = "" if momentum else "merge_momentum = 0.4"
+    same_classes = compare(before, *image_of_rows(tmp_path, keep, policy=other))
+    assert same_classes.keeps_weights and same_classes.keeps_samples and not same_classes.costs
+    assert mentions(same_classes.notes, "no longer", stated) == bool(momentum)
+    both = compare(before, *image_of_rows(tmp_path, keep, "abcde", other))
+    assert not both.keeps_weights and mentions(both.notes, f"{stated} under [policy]")
+    advised = compare(before, *image_of_rows(tmp_path, keep, "abcde", stated))
+    assert advised.keeps_weights and not mentions(advised.notes, "momentum")
+
+
+def test_stating_that_a_full_fleet_has_no_momentum_keeps_its_weights_beside_a_new_class(tmp_path):
+    before = FleetFolder.write(tmp_path, *image_of_rows(tmp_path, 79), 2)
+    assert compare(before, *image_of_rows(tmp_path, 79, "abcde", "merge_momentum = 0")).keeps_weights
 
 
 def test_named_tables_have_the_defaults_of_an_experiment(load):
