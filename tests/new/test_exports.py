@@ -62,7 +62,7 @@ def test_sensors_are_never_persons_or_classes_and_the_advice_works(layout, senso
             record(layout.format(kind=kind, sensor=sensor), kind)
     for arguments in ["in"], ["in", "--as=rows"], list(map(str, Path("in").rglob("*.csv"))):
         said = said_by_new(capsys, *arguments)
-        assert all(part in said for part in (*sensors, pattern))
+        assert all(part in said for part in (*sensors, pattern, "--label"))
     assert [one.label.partition("_")[0] for one in signals_in(pattern).recordings] == ["poke", "wave"]
 
 
@@ -74,6 +74,45 @@ def test_one_sensor_may_be_named(names):
     for name, kind in zip(names, ["poke", "wave", "lift"], strict=False):
         record(f"gyro/{name}.csv", kind)
     assert len(signals_in("gyro").recordings) == len(names)
+
+
+def test_a_label_overrules_the_guess_at_sensors_with_a_note():
+    classes = "barometer", "microphone", "thermometer"
+    for name, kind in zip(classes, ["poke", "wave", "lift"], strict=True):
+        record(f"in/{name}.csv", kind)
+    signals = read_signals([Path("in")], Request(label="filename"), print)
+    samples = read_tables([Path("in")], "filename")
+    assert tuple(one.label for one in signals.recordings) == samples.classes == classes
+    assert all(mentions(notes, "different sensors", "barometer.csv") for notes in (signals.notes, samples.notes))
+
+
+@pytest.mark.parametrize(
+    ("names", "header", "label"),
+    [
+        (["acc", "mag", "gravity"], "a,b,kind", "kind"),
+        (["x", "y", "z"], "a,b,kind", "kind"),
+        (["x", "y"], "a,b,kind", None),
+        (["x-axis", "y-axis", "z-axis"], "a,b", "filename"),
+        (["x", "y"], "", "filename"),
+    ],
+)
+def test_no_table_is_taken_for_a_sensor_or_for_labels_against_its_columns_or_the_option(names, header, label):
+    for place, name in enumerate(names):
+        rows = [
+            f"{n * 7 % 11 + place}.5,{n * 5 % 13}.5" + (f",{'pq'[n % 2]}" if "kind" in header else "")
+            for n in range(20)
+        ]
+        Path(f"{name}.csv").write_text("\n".join([header, *rows]).lstrip())
+    samples = read_tables([Path()], label)
+    assert samples.x.shape == (20 * len(names), 2)
+    assert samples.classes == (("p", "q") if "kind" in header else tuple(names))
+
+
+def test_a_label_in_a_table_wins_over_a_file_of_labels_beside_it():
+    Path("x_train.csv").write_text("a,Kind\n" + "".join(f"{n * 7 % 11}.5,{'pq'[n % 2]}\n" for n in range(20)))
+    Path("y_train.csv").write_text("other\n" + "u\nv\nw\nw\n" * 5)
+    assert read_tables([Path("x_train.csv")], "kind").classes == ("p", "q")
+    assert read_tables([Path("x_train.csv")], "other").classes == ("u", "v", "w")
 
 
 def test_traces_skip_the_same_files_and_name_their_option():

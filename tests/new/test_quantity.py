@@ -106,6 +106,61 @@ def test_numbered_classes_stay_classes_unless_the_option_says_otherwise(labels, 
     assert read(list(labels), "number").target == "level"
 
 
+ROOMS = np.array([100 * floor + room for floor in (1, 2, 3) for room in range(1, 7)])
+
+
+def repeated(points, values, times=4, noise=1.0):
+    """Read a table that has several noisy rows for each point and its value."""
+    random = np.random.RandomState(1)
+    order = random.permutation(np.repeat(np.arange(len(values)), times))
+    x = points[order] + noise * random.randn(len(order), points.shape[1])
+    return read_tables([write("t.csv", [*"abcdef"[: x.shape[1]], "level"], x.round(2), values[order])], "level")
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("values", "times", "shows_floor"), [(ROOMS, 4, False), (ROOMS, 2, False), (ROOMS * 10, 3, False), (ROOMS, 4, True)]
+)
+def test_scattered_numbers_that_only_name_something_are_classes(values, times, shows_floor):
+    points = np.random.RandomState(2).uniform(0, 100, (18, 3))
+    if shows_floor:
+        points[:, 0] = 30 * (ROOMS // 100)
+    samples = repeated(points, values, times)
+    assert samples.classes == tuple(map(str, values)) and mentions(samples.notes, "18 classes", "--as number")
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("values", "response"),
+    [
+        (np.arange(18) * 50, lambda values: values),
+        (np.arange(18) * 50, lambda values: np.hypot(values - 400, 100) * np.sign(values - 400)),
+        (np.r_[20:30, 80:90], lambda values: 30 * values),
+        (np.geomspace(10, 10_000, 20).astype(int), lambda values: 100 * np.log(values)),
+    ],
+    ids=["linear", "curved", "two series", "logarithmic"],
+)
+def test_a_calibration_at_a_few_levels_is_a_quantity(values, response):
+    """A classifier recognizes these levels too."""
+    points = np.column_stack([response(values), np.random.RandomState(2).uniform(0, 100, len(values))])
+    assert repeated(points, values).target == "level"
+
+
+@pytest.mark.long
+def test_a_sum_of_several_features_is_a_quantity():
+    points = np.random.RandomState(2).uniform(0, 1000, (18, 6))
+    assert repeated(points, (points @ [1, -1, 1, -1, 1, -1] + 3000).astype(int)).target == "level"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("times", [2, 4])
+def test_real_measurements_with_few_rows_per_value_are_a_quantity(times):
+    x, y = load_diabetes(return_X_y=True)
+    held, counts = np.unique(y, return_counts=True)
+    rows = np.concatenate([np.flatnonzero(y == value)[:times] for value in held[counts >= times]])
+    assert read_tables([write("t.csv", [*"abcdefghij", "level"], x[rows], y[rows].astype(int))], None).target == "level"
+
+
 def test_the_option_keeps_scattered_classes_and_names_the_way_out_for_fractions():
     assert len(read(np.arange(75) * 13, "classes").classes) == 75
     with pytest.raises(GossamerError, match="--as number"):
@@ -247,7 +302,8 @@ def test_a_threshold_for_classes_is_refused_before_the_trial(project, capfd):
 def test_the_advice_for_clipped_rows_says_that_weights_keep_their_scaling(project, capfd):
     write(project / "data/board_3.csv", ["temp", "pres", "lux"], X[:2] * [5, 1], Y[:2])
     assert main(["fleet", "try", "p/fleet.toml"]) == 0
-    assert mentions(capfd.readouterr().out, "clipped in 'temp'", "set fleet.ranges and remove model.weights")
+    said = capfd.readouterr().out
+    assert mentions(said, "clipped in 'temp'", "gossamer new") and "fleet.ranges" not in said
 
 
 @pytest.mark.long

@@ -54,7 +54,8 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
     if request.kind == "rows":
         return None
     notes: list[str] = []
-    sizes = {Path(os.path.normpath(file.absolute())): size for file, size in find_files(given, notes).items()}
+    found = find_files(given, request.label, notes)
+    sizes = {Path(os.path.normpath(file.absolute())): size for file, size in found.items()}
     files = [file for file in sizes if split_name(file)[1] in EXPORTS or kind_of_all((file.name,)) in ("csv", None)]
     if request.kind or request.rate_hz or any(split_name(file)[1] in EXPORTS for file in files):
         if not files:
@@ -70,7 +71,8 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
             if _are_signals(signals := _read_whole(files, sizes, request, notes)):
                 return signals
     except RunError as error:
-        if not (isinstance(error, NotRecordingsError) or labels_beside(largest)) and _is_recording(largest, request):
+        is_table = isinstance(error, NotRecordingsError) or labels_beside(largest, request.label)
+        if not is_table and _is_recording(largest, request):
             raise RunError(error.what, error.where, f"{error.mend}; if each row is a sample, add --as rows") from error
         if headers.names_motion(first_cells(largest)):
             say(f"note: each row is taken for a sample, because the files do not read as recordings: {error}")

@@ -19,6 +19,8 @@ from gossamer.models.files import (
     check_size,
     files_below,
     find_data,
+    first_cells,
+    folded,
     layouts,
     refuse_sensors,
     without_projects,
@@ -29,10 +31,10 @@ _DEPTH_MAX: Final = 4
 _FIX: Final = "name CSV files, or their folder"
 
 
-def find_files(given: Sequence[Path], notes: list[str], is_shallow: bool = False) -> dict[Path, int]:
+def find_files(given: Sequence[Path], label: str | None, notes: list[str], is_shallow: bool = False) -> dict[Path, int]:
     """Return the data files among files, patterns and folders, with their sizes. Raises RunError, OSError.
 
-    With `is_shallow`, a folder gives only the highest of its levels that has any.
+    `label` is the option --label. With `is_shallow`, a folder gives only the highest of its levels that has any.
     """
     files: list[Path] = []
     deeper: list[Path] = []
@@ -59,7 +61,7 @@ def find_files(given: Sequence[Path], notes: list[str], is_shallow: bool = False
         files = find_data(files, unread, _is_file_of_labels, are_named=True) or files
     if not files:
         raise RunError("has no tables or recordings", str(given[0]), _FIX)
-    refuse_sensors([*files, *deeper])
+    _check_sensors([*files, *deeper], label, notes)
     say_once(unread, lambda note: notes.append(note.removeprefix("note: ")), "note")
     if names := [file.as_posix() for file in deeper if file not in files]:
         notes.append(f"left out the tables in deeper folders: {listed(names)}; to use them, name them too")
@@ -67,10 +69,21 @@ def find_files(given: Sequence[Path], notes: list[str], is_shallow: bool = False
     return {file: os.path.getsize(file) if split_name(file)[1] in EXPORTS else check_size(file) for file in files}
 
 
-def find_tables(given: Sequence[Path], notes: list[str]) -> tuple[list[Path], list[Path]]:
+def _check_sensors(files: Sequence[Path], label: str | None, notes: list[str]) -> None:
+    """Raise RunError if files are named like different sensors. That is a guess, so with a `label` it is only noted."""
+    try:
+        refuse_sensors(files)
+    except RunError as error:
+        if not label:
+            fix = f"{error.mend}; if those are classes or persons, name the classes with --label"
+            raise RunError(error.what, error.where, fix) from error
+        notes.append(f"the files are named like different sensors, but are read as one; if they differ, {error.mend}")
+
+
+def find_tables(given: Sequence[Path], label: str | None, notes: list[str]) -> tuple[list[Path], list[Path]]:
     """Return the tables to teach and those to test on, without files of labels. Raises RunError, OSError."""
-    files = find_files(given, notes, is_shallow=True)
-    label_files = set(map(labels_beside, files))
+    files = find_files(given, label, notes, is_shallow=True)
+    label_files = {labels_beside(file, label) for file in files}
     found = [file for file in files if file not in label_files]
     marks = layouts.are_tests([file.absolute() for file in found], is_table=True)
     if tests := [file for file, is_test in zip(found, marks, strict=True) if is_test]:
@@ -78,8 +91,17 @@ def find_tables(given: Sequence[Path], notes: list[str]) -> tuple[list[Path], li
     return [file for file in found if file not in tests], tests
 
 
-def labels_beside(file: Path, letters: str = "xy") -> Path | None:
-    """Return y_train.csv for x_train.csv, if there is such a file."""
+def labels_beside(file: Path, label: str | None) -> Path | None:
+    """Return y_train.csv for x_train.csv, unless `label` or the columns show that it is a table like the other."""
+    if (partner := _namesake(file, "xy")) is None or layouts.PATH_LABEL.fullmatch(label or ""):
+        return None
+    names = [name for name in first_cells(file) if not name.startswith("column_")]  # Those are made up.
+    has_label = label is not None and folded(label) in map(folded, names)
+    return None if has_label or (names and names == list(first_cells(partner))) else partner
+
+
+def _namesake(file: Path, letters: str) -> Path | None:
+    """Return the file whose name begins with the second of two letters in place of the first, if there is one."""
     if re.match(rf"(?i){letters[0]}(?![a-z])", file.name):
         partners = (file.with_name(letter + file.name[1:]) for letter in (letters[1], letters[1].upper()))
         return next(filter(Path.is_file, partners), None)
@@ -87,4 +109,4 @@ def labels_beside(file: Path, letters: str = "xy") -> Path | None:
 
 
 def _is_file_of_labels(file: Path) -> bool:
-    return labels_beside(file, "yx") is not None
+    return _namesake(file, "yx") is not None
