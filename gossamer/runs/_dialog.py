@@ -15,6 +15,12 @@ from rich.progress import BarColumn, Progress, TaskID, TaskProgressColumn
 from gossamer.errors import RunError
 
 
+def answers_yes(question: str) -> bool:
+    """Ask a question on the terminal. Anything but a yes, including the end of the input, is a no."""
+    print(f"{question} [y/N] ", end="", flush=True)
+    return sys.stdin.readline().strip().lower() in ("y", "yes")
+
+
 class TerminalDialog:
     """The `Dialog` of a command. Bars appear only on a terminal, and give way to the next line."""
 
@@ -60,10 +66,8 @@ class TerminalDialog:
         if not self._agrees and not self.can_ask:
             raise RunError("\n".join([*concerns, "Nothing was written. Add --yes to go ahead."]))
         print(*concerns, sep="\n")
-        if not self._agrees:
-            print("Go ahead? [y/N] ", end="", flush=True)
-            if sys.stdin.readline().strip().lower() not in ("y", "yes"):
-                raise RunError("nothing was written", None, "choose the boards with --port")
+        if not self._agrees and not answers_yes("Go ahead?"):
+            raise RunError("nothing was written", None, "choose the boards with --port")
 
     def ask_secret(self, what: str, variable: str) -> str:
         """Return a password that is typed without an echo. Raises RunError without a terminal."""
