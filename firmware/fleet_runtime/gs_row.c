@@ -10,6 +10,9 @@
 #define ROWS_HELD_STEPS 128.0f /* A byte holds so many to either side. */
 #define ROWS_SPREAD_STEPS 32.0f
 #define ROWS_QUIET_MS 10000u /* A loop over a table must not fill the log with one complaint. */
+#define ROWS_CLIPPED_TEXT \
+    "the @ value of a row is far outside the scaling, and is clipped; use the units and the order of the fleet's " \
+    "tables, or "
 
 typedef enum { ROWS_LENGTH, ROWS_NOT_FINITE, ROWS_FAR, ROWS_LESSON, ROWS_FULL, ROWS_COMPLAINTS } rows_complaint_t;
 
@@ -61,11 +64,11 @@ static void rows_report_clipping(gs_fleet_t *fleet, const float *row, uint32_t c
     const gs_fleet_config_t *form = &fleet->fleet;
     for (uint32_t i = 0; i < count; ++i) {
         if (gs_absf(rows_steps(form, i, row[i])) > (form->has_quantity ? ROWS_HELD_STEPS : ROWS_FAR_STEPS)) {
-            rows_complain(
-                fleet, ROWS_FAR,
-                "the @ value of a row is far outside the scaling, and is clipped; use the units and the order of the "
-                "fleet's tables, or set fleet.ranges",
-                i + 1, 0);
+            rows_complain(fleet, ROWS_FAR,
+                          fleet->config->init == GS_INIT_GIVEN /* Such weights bring their own scaling. */
+                              ? ROWS_CLIPPED_TEXT "run `gossamer new` on such rows"
+                              : ROWS_CLIPPED_TEXT "set fleet.ranges",
+                          i + 1, 0);
             return;
         }
     }

@@ -107,12 +107,13 @@ class FleetSection(LearnerOptions):
     the tables. Without `[model]`, such a fleet trains one hidden layer in bursts."""
     ranges: tuple[tuple[float, float], ...] = ()
     """The least and the greatest usual value of each of the `features`, such as `[[0, 40], [900, 1100]]`, or one pair
-    for all. They replace the scaling that is measured on tables."""
+    for all. They replace the scaling that is measured on tables, but not that of `model.weights`."""
     target: Annotated[str, Field(min_length=1)] | None = None
     """In place of `classes`, for a fleet with `features`: the name of the number that boards learn to answer with,
     which is its column in the tables."""
     target_range: tuple[float, float] | None = None
-    """The least and the greatest usual value of the `target`. By default, its scale is measured on the tables."""
+    """The least and the greatest usual value of the `target`. By default, its scale is measured on the tables. It has
+    no effect beside `model.weights`."""
     scaling: Annotated[str, Field(min_length=1)] = "traces"
     """Folder of traces, or of the tables for `features`, relative to the fleet file. The first build computes the
     feature scaling from them, unless the speech model brings its own."""

@@ -16,7 +16,9 @@ from gossamer.fleet._folder.sample_privacy import sample_cautions
 from gossamer.fleet._image.actions import action_warnings
 from gossamer.fleet._image.bursts import burst_cautions
 from gossamer.fleet._image.given_examples import describe_commands
+from gossamer.fleet._image.image import scaling_of
 from gossamer.fleet._image.learned_rows import disclosure_warnings
+from gossamer.fleet._image.row_tables import range_warnings
 from gossamer.fleet._image.wear import wear_warnings
 from gossamer.fleet._weights.protection import protection_warnings
 from gossamer.spec.constants import HEADER_BYTES, REGION_BYTES, SEAL_BYTES, SIGNATURE_SIDE_MIN, TAG_BYTES
@@ -54,6 +56,7 @@ def cautions(fleet: Fleet, image: bytes, boards: int, untaught: int = 0) -> Iter
     yield from receiver_notes(fleet, boards - untaught)
     yield from protection_warnings(fleet, image)
     yield from sample_cautions(fleet, image)
+    yield from range_warnings(fleet, scaling_of(image))
     yield from _region_cautions(fleet)
     yield from disclosure_warnings(fleet)
     yield from action_warnings(fleet, boards)

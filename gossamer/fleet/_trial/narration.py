@@ -61,9 +61,8 @@ class Narrator:
         names = [repr(features[at - 1]) if isinstance(features, tuple) else f"value {at}" for at in positions]
         values = ", ".join(names[:_NAMED_VALUES]) + (" and others" if len(names) > _NAMED_VALUES else "")
         where = f"{'board' if len(boards) == 1 else 'boards'} {ranges(boards)}"
-        fix = "use the units and the order of the fleet's tables, or set fleet.ranges"
-        if fleet.rules.model.weights is not None:
-            fix += " and remove model.weights, which bring their own scaling"
+        widening = "set fleet.ranges" if fleet.rules.model.weights is None else "run `gossamer new` on such rows"
+        fix = f"use the units and the order of the fleet's tables, or {widening}"
         return [f"on {where}, some rows were far outside the scaling, and were clipped in {values}; {fix}"]
 
     def _count_text(self, event: Event) -> int:

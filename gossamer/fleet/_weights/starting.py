@@ -23,6 +23,7 @@ from gossamer.fleet._image.image import build_fleet_image, scaling_of
 from gossamer.fleet._image.outlines import outlines_in
 from gossamer.fleet._image.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
 from gossamer.fleet._image.regression import of_regression
+from gossamer.fleet._image.row_tables import overruled_ranges
 from gossamer.fleet._image.samples_file import read_samples
 from gossamer.fleet._image.trained_on import U8, TrainedOn, choose_samples, samples_that_fit
 from gossamer.fleet._image.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of
@@ -62,10 +63,25 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
     # The test traces of a project from recordings are mostly rest, which says nothing about the scaling.
     has_traces = (fleet.path.parent / fleet.own.scaling).exists() and fleet.own.traces.scored_from_s is None
     if given.front is None or has_traces:
-        measured = measure_scaling(fleet, read)
+        measured = _measured_scaling(fleet, given, read)
         _check_columns(fleet, given)
-        scaling = _checked_scaling(fleet, given, measured)
+        if measured is not None:
+            scaling = _checked_scaling(fleet, given, measured)
     return image_with_given(fleet, replace(given, scaling=scaling), say)
+
+
+def _measured_scaling(fleet: Fleet, given: Given, read: Mapping[Path, Trace]) -> tuple[F32, F32] | None:
+    """Return the scaling of the fleet's own data, or None if its rows need no comparison with that of the weights.
+
+    Stated ranges are no data. If they are those of the weights, the owner has accepted these for the tables.
+    """
+    own = fleet.own
+    if own.features:
+        is_accepted = own.ranges and "fleet.ranges" not in overruled_ranges(fleet, given.scaling)
+        if is_accepted or not (fleet.path.parent / own.scaling).exists():
+            return None
+        fleet = replace(fleet, own=own.model_copy(update={"ranges": ()}))
+    return measure_scaling(fleet, read)
 
 
 def image_with_given(fleet: Fleet, given: Given, say: Say = lambda note: None) -> bytes:
