@@ -134,12 +134,16 @@ def _without_data(kinds: dict[Path, str]) -> Iterator[tuple[Path, str]]:
             yield from ((file, "it is short and has other columns than the data, as metadata do") for file in files)
 
 
-def refuse_sensors(files: Sequence[PurePath], option: str | None = None) -> None:
-    """Raise RunError if files hold different sensors, as a phone's do. `option` takes a pattern for files' names."""
+def refuse_sensors(files: Sequence[PurePath], option: str | None = None, classes: Iterable[str] = ()) -> None:
+    """Raise RunError if files hold different sensors, as a phone's do. The names of known `classes` are no sensors.
+
+    `option` takes a pattern for files' names.
+    """
+    stated = {word.casefold() for name in classes for word in _SENSOR.findall(name)}
     common = len(os.path.commonprefix([file.parts[:-1] for file in files]))
     sensors = defaultdict(list)
     for file in files:
-        if words := _SENSOR.findall("/".join(file.parts[common:])):
+        if words := [word for word in _SENSOR.findall("/".join(file.parts[common:])) if word.casefold() not in stated]:
             sensors[words[-1].casefold()].append((words[-1], file))
     first = min(sensors, key=lambda word: (not word.startswith("acc"), word), default="")
     are_all_motion = sum(map(len, sensors.values())) == len(files) and first.startswith("acc")

@@ -151,6 +151,21 @@ def test_a_fleet_of_rows_skips_them_too():
     assert mentions("\n".join(said), "empty.csv", "no rows", "main.cpp", "source code", "50 rows teach")
 
 
+def test_the_classes_of_a_fleet_file_are_no_sensors():
+    for name, kind in ("Barometer", "poke"), ("microphone", "wave"):
+        for take in range(6):
+            record(f"in/{name}_{take}.csv", kind, 300 + take)
+        Path("data").mkdir(exist_ok=True)
+        Path(f"data/{name}.csv").write_text("a,label\n" + "".join(f"{n * 7 % 11}.5,{name}\n" for n in range(20)))
+    head = 'name = "f"\n[model]\nkind = "examples"\n[fleet]\nclasses = ["Barometer", "microphone"]\n'
+    Path("rows.toml").write_text(f'{head}features = 1\nscaling = "data"\n')
+    assert len(read_recordings(load_fleet("rows.toml"), None, print)) > 1
+    assert len(list_recordings(Path("in"), ("Barometer", "microphone"), None).files) == 12
+    front = '{ kind = "motion", channels = 3, rate_hz = 100, window = 64, step = 16 }'
+    Path("f.toml").write_text(f"{head}front = {front}\n[fleet.traces]\ncounts_per_unit = 1000\n")
+    assert main(["fleet", "traces", "in", "-o", "out", "--fleet", "f.toml"]) == 0
+
+
 def test_importing_refuses_a_phones_sensors(capsys):
     for name in "poke/Accelerometer", "poke/Gyroscope", "wave/Accelerometer", "wave/Gyroscope":
         record(f"in/{name}.csv", name[:4])

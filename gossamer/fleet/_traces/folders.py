@@ -54,7 +54,7 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
         raise RunError("is a file" if folder.exists() else "does not exist", str(folder), f"name a folder: {_KINDS}")
     listing = Listing()
     try:
-        listing.files = _files(folder, pattern, listing)
+        listing.files = _files(folder, classes, pattern, listing)
         if not pattern:
             _review_beside_plain(folder, listing)
         inner = _folders(folder)
@@ -72,7 +72,8 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
             for part in parts:
                 _list_part(part, classes, pattern, listing)
         elif pattern and all(find_class(one.name, classes) is None for one in inner):
-            listing.files = [path for one in inner for path in _files(one, pattern, listing)]  # an export per board
+            # Each folder is the export of one board.
+            listing.files = [path for one in inner for path in _files(one, classes, pattern, listing)]
         else:
             _list_classes(folder, classes, pattern, listing)
     except (OSError, EOFError) as error:
@@ -102,7 +103,7 @@ def _folders(folder: Path) -> list[Path]:
     return in_order(path for path in folder.iterdir() if path.is_dir())
 
 
-def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
+def _files(folder: Path, classes: Sequence[str], pattern: str | None, listing: Listing) -> list[Path]:
     """Return the recordings that are directly in a folder."""
     files = files_below(folder, 1)
     if pattern:
@@ -111,25 +112,26 @@ def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
     others = [path for path in files if split_name(path)[1] not in _NO_TRACES]
     has_tables = any(split_name(path)[1] in TABLES for path in others)
     # Source code and workbooks get a note beside tables. Elsewhere they must not hide the traces in deeper folders.
-    found = data_files([path for path in others if has_tables or split_name(path)[1] in _TEXTS], listing.notes)
+    candidates = [path for path in others if has_tables or split_name(path)[1] in _TEXTS]
+    found = data_files(candidates, classes, listing.notes)
     return found or [path for path in files if split_name(path)[1] == ".json"]
 
 
-def data_files(files: Sequence[Path], notes: list[tuple[Path, str]]) -> list[Path]:
+def data_files(files: Sequence[Path], classes: Sequence[str], notes: list[tuple[Path, str]]) -> list[Path]:
     """Choose the data among a folder's files. Plain tables and serial logs are always traces. Raises RunError."""
 
     def is_trace(path: Path) -> object:
         return plain_layout(path) or (split_name(path)[1] in CAPTURES and not re.match("(?i)readme|licen", path.name))
 
     found = find_data(files, notes, is_trace)
-    refuse_sensors([] if _are_plain(found) else found, "fleet.traces.files")
+    refuse_sensors([] if _are_plain(found) else found, "fleet.traces.files", classes)
     return found
 
 
-def _below(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
+def _below(folder: Path, classes: Sequence[str], pattern: str | None, listing: Listing) -> list[Path]:
     """Return the recordings in a folder, or else those in its folders."""
-    return _files(folder, pattern, listing) or [
-        path for inner in _folders(folder) for path in _files(inner, pattern, listing)
+    return _files(folder, classes, pattern, listing) or [
+        path for inner in _folders(folder) for path in _files(inner, classes, pattern, listing)
     ]
 
 
@@ -143,14 +145,14 @@ def _list_classes(folder: Path, classes: Sequence[str], pattern: str | None, lis
     listing.notes += [(one, "is not read, as it is not in fleet.classes") for one in others]
     for one, place in inner.items():
         if place is not None:
-            found = _below(one, pattern, listing)
+            found = _below(one, classes, pattern, listing)
             listing.files += found
             listing.classes |= dict.fromkeys(found, place)
 
 
 def _list_part(part: Path, classes: Sequence[str], pattern: str | None, listing: Listing) -> None:
     own = Listing(notes=listing.notes)
-    own.files = _files(part, pattern, own)
+    own.files = _files(part, classes, pattern, own)
     if own.files:
         _label_by_name(part, classes, own, is_sure=True)
     else:

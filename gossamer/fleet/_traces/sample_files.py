@@ -103,7 +103,7 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     """Read the tables without scaling them. Raises RunError."""
     options = fleet.own.traces
     option, channels = wanted_columns(fleet)
-    named = {key: _found(folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
+    named = {key: _found(fleet, folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
     others = {path for paths in named.values() for path in paths}
     notes: list[str] = []
 
@@ -113,7 +113,7 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     if only_tests := _has_only_tests(fleet, folder):
         files = named.pop("test_file")
     else:
-        files = _found(folder, options.files, "files", others, notes)
+        files = _found(fleet, folder, options.files, "files", others, notes)
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
     given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
@@ -137,7 +137,7 @@ def _has_only_tests(fleet: Fleet, folder: Path) -> bool:
     options = fleet.own.traces
     if not (fleet.own.features and options.test_file) or options.files or options.labels_file:
         return False
-    return set(_found(folder, None, "files")) <= set(_found(folder, options.test_file, "test_file"))
+    return set(_found(fleet, folder, None, "files")) <= set(_found(fleet, folder, options.test_file, "test_file"))
 
 
 def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset, names: tuple[str, ...]) -> SampleFiles:
@@ -165,7 +165,12 @@ def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset,
 
 
 def _found(
-    folder: Path, pattern: str | None, option: str, others: Container[Path] = (), notes: list[str] | None = None
+    fleet: Fleet,
+    folder: Path,
+    pattern: str | None,
+    option: str,
+    others: Container[Path] = (),
+    notes: list[str] | None = None,
 ) -> list[Path]:
     """Return the files that match in a folder, or else in its folders. Without a pattern, all tables match."""
     unread: list[tuple[Path, str]] = []
@@ -173,7 +178,7 @@ def _found(
     def within(depth: int) -> list[Path]:
         paths = [path for path in files_below(folder, depth) if path not in others]
         if pattern is None:
-            return data_files([path for path in paths if is_table_name(path.name)], unread)
+            return data_files([path for path in paths if is_table_name(path.name)], fleet.own.classes, unread)
         return [path for path in paths if fnmatchcase(path.name.casefold(), pattern.casefold())]
 
     try:

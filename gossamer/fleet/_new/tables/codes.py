@@ -60,5 +60,7 @@ def _series_means(held: _Floats) -> _Floats:
     floor of a room without saying anything about the rest of its number.
     """
     gaps = np.diff(held)
-    ends = np.flatnonzero(gaps > _JUMP) + 1 if np.median(gaps) == 1 else []
+    if np.median(gaps) > 1:
+        return np.full(len(held), held.mean())
+    ends = np.flatnonzero(gaps > _JUMP) + 1
     return np.concatenate([np.full(len(series), series.mean()) for series in np.split(held, ends)])

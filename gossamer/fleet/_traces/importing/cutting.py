@@ -85,7 +85,7 @@ class Cutter:
         shelves: dict[object, list[tuple[Found, Found | None]]] = defaultdict(list)
         chosen = self._recordings(files)
         if self._target.sense is Sense.READINGS:
-            refuse_sensors([one.entry.path for one in chosen], "fleet.traces.files")
+            refuse_sensors([one.entry.path for one in chosen], "fleet.traces.files", self._target.classes)
         self._held_out = self._namer.held_out(chosen)
         self.changes += [
             (str(path), "is set aside for testing; to teach it, rename its path") for path in sorted(self._held_out)
