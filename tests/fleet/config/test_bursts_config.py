@@ -9,6 +9,7 @@ from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, load_fleet
 from gossamer.fleet._folder.changes import compare
 from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image import memory
 from gossamer.fleet._image.bursts import burst_cautions
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet.image import build_fleet_image, fleet_words
@@ -87,6 +88,15 @@ def test_a_class_that_comes_with_another_momentum_names_the_way_to_keep_the_weig
 def test_stating_that_a_full_fleet_has_no_momentum_keeps_its_weights_beside_a_new_class(tmp_path):
     before = FleetFolder.write(tmp_path, *image_of_rows(tmp_path, 79), 2)
     assert compare(before, *image_of_rows(tmp_path, 79, "abcde", "merge_momentum = 0")).keeps_weights
+    assert not compare(before, *image_of_rows(tmp_path, 79)).notes
+
+
+def test_a_backbone_takes_the_room_of_the_momentum(tmp_path, monkeypatch):
+    for arena_bytes, has_momentum in (0, True), (150_000, False):
+        monkeypatch.setattr(memory, "check_backbone", lambda fleet, size_bytes=arena_bytes: (size_bytes, 0))
+        (tmp_path / "fleet.toml").write_text(LEARNERS["network"])
+        image = image_of(load_fleet(tmp_path / "fleet.toml", [BURSTS, "model.layers=[12, 40, 4]"]))
+        assert bool(parse_image(image).config["merge_momentum"]) == has_momentum
 
 
 def test_named_tables_have_the_defaults_of_an_experiment(load):

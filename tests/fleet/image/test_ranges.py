@@ -12,6 +12,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
 from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._image.recordings import read_recordings
+from gossamer.fleet._image.row_tables import overruled_ranges
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._traces.playing import idle_trace
@@ -74,6 +75,11 @@ def test_beside_weights_other_ranges_are_accepted_with_a_warning(has_tables, ove
 
 def test_ranges_that_apply_get_no_warning():
     assert without_effect(RANGES, TARGET_RANGE) == []
+
+
+def test_a_narrow_range_far_from_zero_may_be_rounded_to_seven_digits():
+    scaling = np.float32([[1_000_000.25, 106, 6, 6], [32, 16, 1, 1]])
+    assert not overruled_ranges(load_fleet("fleet.toml", ["fleet.ranges=[[999997, 1000003], [100, 112]]"]), scaling)
 
 
 def test_tables_that_are_clipped_are_refused_unless_the_ranges_of_the_weights_are_stated():
