@@ -9,8 +9,6 @@ from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
-from scipy.sparse import csr_matrix
-from scipy.sparse.csgraph import dijkstra
 
 from gossamer.fleet._traces.trace import NOBODY
 
@@ -27,6 +25,9 @@ def spread_labels(x: U8, y: U8) -> U8:
     without a label; one that no path reaches keeps that mark.
     Source: J. B. Tenenbaum, V. de Silva and J. C. Langford, Science 290, 2000, for the distance.
     """
+    from scipy.sparse import csr_matrix  # These imports are slow.
+    from scipy.sparse.csgraph import dijkstra
+
     labelled, count = np.flatnonzero(y != NOBODY), len(y)
     if len(labelled) in (0, count):
         return y.copy()

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
-from scipy.special import stdtr, stdtrit  # Student's t; scipy.stats takes over a second to import
 
 CONFIDENCE = 0.95
 
@@ -40,6 +39,8 @@ def interval(values: NDArray[np.float64], axis: int = 0) -> tuple[NDArray[np.flo
 
     NaN counts as not measured.
     """
+    from scipy.special import stdtrit  # SciPy is slow to import, and its module `stats` even more so.
+
     count = (~np.isnan(values)).sum(axis=axis)
     known = np.where(np.isnan(values), 0.0, values)
     with np.errstate(invalid="ignore", divide="ignore"):
@@ -76,6 +77,8 @@ def rank(cases: dict[str, Sequence[float]], *, most_is_best: bool = True) -> lis
 
 def paired_p(a: NDArray[np.float64], b: NDArray[np.float64]) -> float:
     """Return the p-value of the paired t-test; NaN for fewer than two pairs, 1 where no pair differs."""
+    from scipy.special import stdtr
+
     differences = (a - b)[~np.isnan(a - b)]
     if len(differences) < 2:
         return float("nan")

@@ -1,4 +1,4 @@
-"""A run without a fleet loads none, and the contracts in pyproject.toml notice an import against the layers."""
+"""A plain run loads no fleet and no slow package, and the contracts in pyproject.toml notice a wrong import."""
 
 import os
 import shutil
@@ -17,6 +17,16 @@ settings = {{"experiment.nodes": 5, "experiment.rounds": 1}}
 gs.run({file!r}, set=settings, engine="numpy", out="run", show=False)
 print(*sys.modules)
 """
+COMMANDS = """
+import importlib, pkgutil, sys
+import gossamer.cli
+
+for module in pkgutil.walk_packages(gossamer.cli.__path__, "gossamer.cli."):
+    if module.name != "gossamer.cli.__main__":
+        importlib.import_module(module.name)
+print(*sys.modules)
+"""
+SLOW_PACKAGES = {"scipy", "sklearn", "matplotlib", "pandas", "pyarrow"}
 # A file, an import that it must not have, and the contract that says so.
 PLANTED = [
     ("runs/running.py", "gossamer.fleet._config.fleet", "The core imports no fleet, and neither imports the commands"),
@@ -27,11 +37,19 @@ PLANTED = [
 ]
 
 
-def test_a_plain_run_loads_no_fleet(tmp_path):
+def test_a_plain_run_loads_no_fleet_and_no_slow_package(tmp_path):
     program = RUN.format(file=str(ROOT / "examples/digits_gist.toml"))
     loaded = subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True).split()
     assert "gossamer.runs.running" in loaded
     assert [name for name in loaded if name.startswith(("gossamer.fleet", "gossamer._extras"))] == []
+    assert not SLOW_PACKAGES.intersection(loaded)
+
+
+@pytest.mark.long
+def test_no_command_loads_a_slow_package_before_it_needs_one():
+    loaded = subprocess.check_output([sys.executable, "-c", COMMANDS], text=True).split()
+    assert {"gossamer.cli._fit", "gossamer.cli._new_signals"} <= set(loaded)
+    assert not SLOW_PACKAGES.intersection(loaded)
 
 
 @pytest.mark.long
