@@ -50,7 +50,9 @@ class Motion(FrontEnd):
 
     def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
         tables = Tables.of(self.window)
-        channels = [readings[:, :, channel].astype(np.float32) for channel in range(self.channels)]
+        # In memory, the windows are the last axis. Sums over time and the Fourier transform then need no copies.
+        by_channel = np.ascontiguousarray(readings.T[: self.channels]).astype(np.float32)
+        channels = [values.T for values in by_channel]
         centred, energies = zip(*map(remove_mean, channels), strict=True)
         lively = row_sums(np.stack(energies, axis=1))
         columns: list[F32] = []
@@ -97,9 +99,12 @@ def power_spectrum(windowed: F32, tables: Tables) -> F32:
         (re_i, re_j), (im_i, im_j) = (
             part.reshape(count // 2 // half, 2, half, columns).swapaxes(0, 1) for part in (re, im)
         )
-        x = c * re_j - s * im_j
-        y = c * im_j + s * re_j
-        re_j[:], im_j[:] = re_i - x, im_i - y
+        x = c * re_j
+        x -= s * im_j
+        y = c * im_j
+        y += s * re_j
+        np.subtract(re_i, x, out=re_j)
+        np.subtract(im_i, y, out=im_j)
         re_i += x
         im_i += y
     re, im = re[: count // 2 + 1], im[: count // 2 + 1]
@@ -128,4 +133,5 @@ def _shape(centred: Sequence[F32], lively: F32) -> list[F32]:
     """Return the mean of each channel in each part of the window, relative to the spread of all channels."""
     wide = centred[0].shape[1] // _PARTS
     factor = _UNIT / (fmath.sqrt(lively / np.float32(len(centred)) + np.float32(1)) * np.float32(wide))
-    return [row_sums(values[:, at * wide : (at + 1) * wide]) * factor for values in centred for at in range(_PARTS)]
+    sums = (row_sums(values.T.reshape(_PARTS, wide, len(values)).swapaxes(1, 2)) for values in centred)
+    return [column for parts in sums for column in parts * factor]

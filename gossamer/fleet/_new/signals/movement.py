@@ -8,6 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.fleet._new.signals.planning import Plan
+from gossamer.fleet._new.signals.sensor import channel_medians
 from gossamer.models.files import F64
 
 _Shape = tuple[int, int, int]  # movements, channels and readings
@@ -106,7 +107,7 @@ def _filtered(moving: F64, rng: np.random.Generator) -> F64:
 
 def _faint(event: F64, length: int, rng: np.random.Generator) -> F64:
     """Return a hint [channels, length] of a gesture. The features of a shape ignore its size, so a twitch has them."""
-    padded = np.pad((event - np.median(event, axis=0)).T, ((0, 0), (length, length)))
+    padded = np.pad((event - channel_medians(event)).T, ((0, 0), (length, length)))
     first = length // 2 + int(rng.integers(len(event)))
     faint: F64 = padded[:, first : first + length] * _log_uniform(_FAINT, 1, rng)[0]
     return faint

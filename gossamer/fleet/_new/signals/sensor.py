@@ -60,7 +60,7 @@ class Sensor:
 
     def any_pose(self, rng: np.random.Generator) -> F64:
         """Return a reading at rest, in a random orientation."""
-        pose = self.centre + rng.normal(0, _BIAS * self.spread)
+        pose = self.centre + _BIAS * self.spread * rng.standard_normal(len(self.spread))
         if len(self.steady) == 3:
             direction = rng.normal(size=3)
             pose[self.steady] = self.magnitude * direction / np.linalg.norm(direction)
@@ -69,7 +69,7 @@ class Sensor:
     def pose_near(self, readings: F64) -> F64:
         """Return a reading at rest, in the orientation of some readings."""
         pose = self.centre.copy()
-        pose[self.steady] = np.median(readings, axis=0)[self.steady]
+        pose[self.steady] = channel_medians(readings)[self.steady]
         return pose
 
     def rest(self, pose: F64, count: int, rng: np.random.Generator) -> F64:
@@ -92,6 +92,13 @@ def _grid(knots: int, count: int) -> tuple[NDArray[np.intp], NDArray[np.intp], F
     times = np.linspace(0, knots - 1, count)
     before = times.astype(np.intp)
     return before, np.minimum(before + 1, knots - 1), times - before
+
+
+def channel_medians(readings: F64) -> F64:
+    """Return each channel's median. For one gesture's few readings, this is several times faster than `np.median`."""
+    ordered = np.sort(readings, axis=0)
+    medians: F64 = (ordered[(len(ordered) - 1) // 2] + ordered[len(ordered) // 2]) / 2
+    return medians
 
 
 def eased(rest: F64, start: F64, count: int) -> F64:

@@ -17,6 +17,7 @@ from gossamer.fleet._image.recordings import scaling_for_spread
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import BYTES_PER_UNIT, Given
 from gossamer.fleet._new.signals.movement import movements
+from gossamer.fleet._new.signals.perceptron import Perceptron
 from gossamer.fleet._new.signals.planning import Plan
 from gossamer.fleet._new.signals.sizing import front_of
 from gossamer.fleet._new.signals.windows import recorded_windows, resting_windows
@@ -99,11 +100,14 @@ def train_events(fleet: Fleet, samples: Samples, seed: int) -> Given:
     network = _Network(fleet, names, _EVENT_RATE, _EVENT_DECAY, seed)
     # Drawing noise takes as long as training, so each epoch shifts the same noise by one row.
     noise = _event_noise(fleet, len(names) + _EPOCHS, rng)
+    noisy = np.empty_like(noise[: len(names)])
     difficulty = np.zeros(len(moving))
     for epoch in network.epochs():
         odds = difficulty + DIFFICULTY_MIN
         drawn = rng.choice(moving, _MOVEMENTS_PER_EPOCH, p=odds / odds.sum())
-        network.learn(np.concatenate([inputs, drawn]) + noise[epoch : epoch + len(names)])
+        np.concatenate([inputs, drawn], out=noisy)
+        noisy += noise[epoch : epoch + len(names)]
+        network.learn(noisy)
         difficulty = _MEMORY * difficulty + (1 - _MEMORY) * (1 - network.probability(moving, rest))
     return network.given(samples)
 
@@ -118,17 +122,14 @@ def _event_noise(fleet: Fleet, count: int, rng: np.random.Generator) -> F32:
 
 
 class _Network:
-    """A fleet's network in scikit-learn, for inputs whose classes are `names` in every epoch."""
+    """A fleet's network during training, for inputs whose classes are `names` in every epoch."""
 
     def __init__(self, fleet: Fleet, names: list[str], rate: float, decay: float, seed: int) -> None:
-        from sklearn.neural_network import MLPClassifier  # This import takes a second.
-
         self._layers = fleet.rules.values()["model"]["layers"]
-        state = np.random.RandomState(seed)
         self._fleet = fleet
         self._trained_on = TrainedOn.counting(names)
         self._labels = np.array([fleet.own.classes.index(name) for name in names])
-        self._model = MLPClassifier(self._layers[1:-1], alpha=decay, learning_rate_init=rate, random_state=state)
+        self._model = Perceptron([*self._layers[:-1], len(fleet.own.classes)], rate, decay, seed)
         self._history: list[F32] = []
 
     def epochs(self) -> Iterator[int]:
@@ -137,12 +138,11 @@ class _Network:
             yield from with_progress(range(_EPOCHS), "trained", f"epochs of the network {self._layers}")
 
     def learn(self, inputs: F32) -> None:
-        self._model.partial_fit(inputs, self._labels, classes=np.arange(len(self._fleet.own.classes)))
-        self._history.append(flat_weights(self._model.coefs_, self._model.intercepts_))
+        self._model.train_epoch(inputs, self._labels)
+        self._history.append(flat_weights(self._model.matrices, self._model.biases))
 
     def probability(self, inputs: F32, name: str) -> F32:
-        probability: F32 = self._model.predict_proba(inputs)[:, self._fleet.own.classes.index(name)]
-        return probability
+        return self._model.probabilities(inputs)[:, self._fleet.own.classes.index(name)]
 
     def given(self, samples: Samples) -> Given:
         # The mean of the last epochs has less noise than any one of them.
@@ -176,10 +176,10 @@ def inputs_of(samples: NDArray[np.uint8]) -> F32:
 
 
 def flat_weights(matrices: list[F32], biases: list[F32]) -> F32:
-    """Put scikit-learn's layers into a board's order."""
+    """Put the layers of a `Perceptron` or of scikit-learn into a board's order."""
     parts = []
     for matrix, bias in zip(matrices, biases, strict=True):
-        # For two classes, scikit-learn has one logit, which is the difference of a board's two.
+        # For two classes, they have one logit, which is the difference of a board's two.
         shares = np.array([-0.5, 0.5] if len(bias) == 1 else [1], np.float32)
         parts += [(matrix * shares).T.ravel(), bias * shares]
     return np.concatenate(parts)

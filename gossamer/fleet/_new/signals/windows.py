@@ -15,7 +15,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from gossamer._util.progress import with_progress
 from gossamer.fleet._new.signals.logs import Passage, training_passages
 from gossamer.fleet._new.signals.planning import Plan
-from gossamer.fleet._new.signals.sensor import eased
+from gossamer.fleet._new.signals.sensor import channel_medians, eased
 from gossamer.fleet._new.signals.spacing import movement_in, spacing_of
 from gossamer.fleet._new.signals.splitting import is_long_rest
 from gossamer.models.files import F64, Recording, by_class
@@ -67,7 +67,7 @@ def _some_pose(plan: Plan, readings: F64, edge: int, rng: np.random.Generator) -
         return plan.sensor.pose_near(readings)
     if choice == 2:
         return plan.sensor.any_pose(rng)
-    pose: F64 = np.median(readings, axis=0) if choice == 3 else readings[edge]
+    pose: F64 = channel_medians(readings) if choice == 3 else readings[edge]
     return pose
 
 
