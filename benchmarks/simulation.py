@@ -1,11 +1,11 @@
-"""Time the simulator on whole-model exchange beside other simulators, and beside what the arithmetic alone takes.
+"""Time the simulator on whole-model exchange, beside batched JAX and PyTorch, other simulators and bare arithmetic.
 
-W1: digits, MLP 64-32-10, batch 16, 5 local steps, 30 rounds. W2: 5,000 of MNIST, MLP 784-12-10, batch 50, 9 local
-steps, 10 rounds. Both: 100 nodes, IID shards, a 4-regular graph, every node sends its model to all its neighbours.
-Everything is measured in turns in one run, each time in a process of its own; the best turn counts, so that ratios
-hold on a busy machine.
+Run: python benchmarks/simulation.py [--rivals [NAME ...]] [--python PYTHON] [--turns 3] [--big]
 
-Run: python benchmarks/simulation.py [--big] [--rivals] [--turns 3] [--torch torch==2.13.0+cpu]
+In each workload, 100 nodes with IID shards send their model to their four neighbours. docs/results/speed.md describes
+the workloads and has the results. All programs take turns on one core, each in a process of its own. A turn's result is
+the CPU time of its median round, and the best turn counts. The benchmark fails if a batched program does not reach
+Gossamer's accuracy.
 """
 
 from __future__ import annotations
@@ -14,10 +14,13 @@ import argparse
 import json
 import os
 import resource
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -35,7 +38,9 @@ from gossamer.spec.settings import Settings
 HERE = Path(__file__).parent
 EXPERIMENT = HERE / "simulation.toml"
 FLOOR_TIMES, FLOOR_TRIES = 1_000_000, 50
-TIMES = {"native": 30}  # as many rounds as the workload says, so that they take a second; the others take one anyway
+NUMPY_ROUNDS = 5  # The numpy engine is slow, and has the native engine's bits, so its accuracy is not needed.
+ACCURACY_TOLERANCE = 0.005
+CONVOLUTION = '{{kind="conv",filters={},kernel=3,padding="same",activation="relu"}},{{kind="max_pool",size=2}}'
 
 
 @dataclass(frozen=True)
@@ -63,16 +68,25 @@ WORKS = {
             "experiment.eval_every=10",
         ),
     ),
+    "CNN": Work(
+        "digits, two convolutions and a dense layer",
+        (
+            "model.input=[8,8,1]",
+            f'model.layers=[{CONVOLUTION.format(8)},{CONVOLUTION.format(16)},{{kind="dense",width=10}}]',
+            "model.init=he",
+        ),
+    ),
 }
 
 
 def operations(job: Job) -> int:
     """Count the floating-point operations of a node's local steps: products, their sums, and the descent."""
     settings = Settings.from_words(job.config)
-    width, each_sample = settings.model.input.numbers, 0
-    for number, layer in enumerate(settings.model.layers):
-        each_sample += (4 if number == 0 else 6) * width * layer.outputs  # nobody needs the gradient by the features
-        width = layer.outputs
+    each_sample = 0
+    for block in settings.model.blocks:
+        output = settings.model.shapes[block.layer + 1]
+        products = block.weights * output.height * output.width
+        each_sample += (4 if block.layer == 0 else 6) * products  # The gradient by the features is not needed.
     return settings.local_steps * (settings.batch * each_sample + 2 * settings.model.parameters)
 
 
@@ -88,21 +102,30 @@ def arithmetic_rate() -> float:
     return float(library.floor_operations(FLOOR_TIMES)) / min(seconds)
 
 
-def measure(job: Job, engine: str) -> dict[str, float]:
-    """Run a job; return node-rounds a second and a CPU second, seconds, peak memory in MiB and the mean accuracy."""
+def measure(job: Job, engine: str, threads: int | None = None) -> dict[str, float]:
+    """Run a job. Return its node-rounds per second, seconds, peak memory in MiB and mean accuracy.
+
+    `cpu_rate` is the node-rounds per CPU second of the median round.
+    """
     head = job.experiment.experiment
-    with tempfile.TemporaryDirectory() as folder, twin_sim.open_place(job, "sim", engine, Path(folder)) as place:
+    cpu_s = []
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        twin_sim.open_place(job, "sim", engine, Path(folder), threads) as place,
+    ):
         place.start(0)
-        begun, used = time.perf_counter(), time.process_time()
+        begun = time.perf_counter()
         for number in range(head.rounds):
+            used_s = time.process_time()
             rows = place.round(number)
-        seconds, cpu_s = time.perf_counter() - begun, time.process_time() - used
+            cpu_s.append(time.process_time() - used_s)
+        seconds = time.perf_counter() - begun
     right = sum(row["test_correct"] / row["test_count"] for row in rows) / head.nodes
     peak_mib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     done = head.nodes * head.rounds
     return {
         "rate": done / seconds,
-        "cpu_rate": done / cpu_s,
+        "cpu_rate": head.nodes / statistics.median(cpu_s),
         "seconds": seconds,
         "peak_mib": peak_mib,
         "accuracy": right,
@@ -112,8 +135,8 @@ def measure(job: Job, engine: str) -> dict[str, float]:
 def child(work: str, engine: str, nodes: str, rounds: str) -> dict[str, float]:
     """Measure a workload, or, given nodes and rounds, the like of it with made-up samples."""
     if work in WORKS and nodes == "-":
-        count = WORKS[work].job().experiment.experiment.rounds * TIMES.get(engine, 1)
-        return measure(WORKS[work].job(f"experiment.rounds={count}", f"experiment.eval_every={count}"), engine)
+        shorter = [f"experiment.{key}={NUMPY_ROUNDS}" for key in ("rounds", "eval_every")] if engine == "numpy" else []
+        return measure(WORKS[work].job(*shorter), engine, threads=1)
     if work in WORKS:
         tests = (f"experiment.eval_every={rounds}",)
         return measure(engines.job_of(int(nodes), int(rounds), EXPERIMENT, tests), engine)
@@ -128,45 +151,70 @@ def in_process(work: str, engine: str, nodes: int | None = None, rounds: int | N
     return result
 
 
-def best(found: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return the fastest turn."""
-    return max(found, key=lambda one: float(one["rate"]))
+def rate_of(result: dict[str, Any]) -> float:
+    """Return node-rounds per CPU second, or per second for a simulator that reports nothing else."""
+    return float(result["cpu_rate"] if "cpu_rate" in result else result["rate"])
 
 
-def compare(turns: int, others: dict[str, Path]) -> None:
-    """Print the table of both workloads; `others` are the interpreters of other simulators."""
-    cores = os.cpu_count() or 1
+@contextmanager
+def one_core() -> Iterator[None]:
+    """Keep this process and its children on one core, where the system allows that. JAX has no setting for it."""
+    if not hasattr(os, "sched_setaffinity"):
+        print("warning: this system cannot pin processes, so the CPU time of JAX includes its waiting threads")
+        yield
+        return
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {max(cores)})
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, cores)
+
+
+def best_turns(name: str, job: Job, turns: int, others: dict[str, Path]) -> dict[str, dict[str, Any]]:
+    """Return each program's best turn. A batched program tries all its forms in the first turn only."""
+    best: dict[str, dict[str, Any]] = {}
+    with tempfile.TemporaryDirectory() as folder:
+        plain, batched = Path(folder, "plain.npz"), Path(folder, "batched.npz")
+        rivals.write_work(job, plain)
+        rivals.write_batched_work(job, batched)
+        for _ in range(turns):
+            turn: dict[str, dict[str, Any] | None] = {"floor": {"cpu_rate": arithmetic_rate() / operations(job)}}
+            turn |= {engine: in_process(name, engine) for engine in ("numpy", "native")}
+            for other, python in others.items():
+                if other in rivals.BATCHED:
+                    turn[other] = rivals.measure(other, python, batched, best.get(other, {}).get("form"))
+                elif Settings.from_words(job.config).model.is_perceptron:
+                    turn[other] = rivals.measure(other, python, plain)
+            for label, result in turn.items():
+                if result and (label not in best or rate_of(result) > rate_of(best[label])):
+                    best[label] = result
+    return best
+
+
+def compare(turns: int, others: dict[str, Path]) -> list[str]:
+    """Print a table for each workload, and return where accuracies differ. `others` are the rivals' interpreters."""
+    differences = []
     for name, work in WORKS.items():
         try:
             job = work.job()
         except GossamerError as error:  # of data that are not installed
             print(f"\n{name}: {work.name}: left out: {error}")
             continue
-        runs: dict[str, list[dict[str, Any]]] = {"native": [], "numpy": [], **{other: [] for other in others}}
-        rates = []
-        with tempfile.TemporaryDirectory() as folder:
-            written = Path(folder) / "work.npz"
-            rivals.write_work(job, written)
-            for _ in range(turns):
-                rates.append(arithmetic_rate())
-                for label, results in runs.items():
-                    if label in others:
-                        found = rivals.measure(label, others[label], written)
-                        results += [found] if found else []
-                    else:
-                        results.append(in_process(name, label))
-        floor = max(rates) * cores / operations(job)
-        print(f"\n{name}: {work.name}; arithmetic alone: {max(rates) / 1e9:.1f} GFLOP/s a core, {cores} cores")
-        print(f"{'':24}{'node-rounds/s':>14}{'floor / it':>12}{'native / it':>12}{'accuracy':>10}")
-        print(f"{'floor':24}{floor:14,.0f}")
-        native = best(runs["native"])["rate"]
-        for label, results in runs.items():
-            if not results:
-                continue
-            result = best(results)
-            rate = result["rate"]
-            accuracy = "" if label in others else f"{100 * result['accuracy']:.1f} %"
-            print(f"{label:24}{rate:14,.0f}{floor / rate:12.1f}{native / rate:12.1f}{accuracy:>10}", flush=True)
+        best = best_turns(name, job, turns, others)
+        native = best["native"]
+        print(f"\n{name}: {work.name}")
+        print(f"{'':18}{'node-rounds/s':>14}{'native / it':>13}{'accuracy':>10}")
+        for label, result in best.items():
+            line = f"{label:18}{rate_of(result):14,.0f}{rate_of(native) / rate_of(result):13.2f}"
+            if label == "native" or label in rivals.BATCHED:
+                line += f"{result['accuracy']:10.2%}"
+            if label in rivals.BATCHED:
+                line += f"  version {result['version']}; {result['form']}"
+                if abs(result["accuracy"] - native["accuracy"]) > ACCURACY_TOLERANCE:
+                    differences.append(f"{label} on {name}")
+            print(line, flush=True)
+    return differences
 
 
 def scale() -> None:
@@ -175,7 +223,8 @@ def scale() -> None:
         print(f"\n{work + ' by nodes':24}{'node-rounds/s':>14}{'time, x 100':>12}{'peak MiB':>10}")
         first = None
         for nodes in (100, 300, 1000, 3000, 5000):
-            found = best([in_process(work, "native", nodes, max(60, 60_000 // nodes)) for _ in range(3)])
+            turns = [in_process(work, "native", nodes, max(60, 60_000 // nodes)) for _ in range(3)]
+            found = max(turns, key=lambda turn: turn["rate"])
             first = first or found["rate"]
             print(f"{nodes:24}{found['rate']:14,.0f}{first / found['rate']:12.2f}{found['peak_mib']:10.0f}", flush=True)
     found = in_process("gist", "native", 1000, 200)
@@ -186,7 +235,10 @@ def main() -> None:
     """Print the tables."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--turns", type=int, default=3)
-    parser.add_argument("--rivals", action="store_true", help="install and run other simulators, too: 2 GB")
+    parser.add_argument(
+        "--rivals", nargs="*", choices=list(rivals.PACKAGES), help="also install and run these, or all of them: 4 GB"
+    )
+    parser.add_argument("--python", type=Path, help="an interpreter that has the rivals, so that none is installed")
     parser.add_argument("--torch", default="torch", help="PyTorch as pip wants it, such as torch==2.13.0+cpu")
     parser.add_argument("--big", action="store_true", help="up to 5,000 nodes, too, and 1,000 nodes for 200 rounds")
     parser.add_argument("--child", nargs=4, help=argparse.SUPPRESS)
@@ -194,11 +246,14 @@ def main() -> None:
     if arguments.child:
         print(json.dumps(child(*arguments.child)))
         return
-    wanted = rivals.PACKAGES if arguments.rivals else ()
-    pythons = {name: rivals.install(name, arguments.torch) for name in wanted}
-    compare(arguments.turns, {name: python for name, python in pythons.items() if python is not None})
+    wanted = [] if arguments.rivals is None else arguments.rivals or list(rivals.PACKAGES)
+    pythons = {name: arguments.python or rivals.install(name, arguments.torch) for name in wanted}
+    with one_core():
+        differences = compare(arguments.turns, {name: python for name, python in pythons.items() if python})
     if arguments.big:
         scale()
+    if differences:
+        raise SystemExit(f"the accuracy of {', '.join(differences)} is not Gossamer's, so the rates cannot be compared")
 
 
 if __name__ == "__main__":
