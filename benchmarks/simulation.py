@@ -236,7 +236,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--turns", type=int, default=3)
     parser.add_argument(
-        "--rivals", nargs="*", choices=list(rivals.PACKAGES), help="also install and run these, or all of them: 4 GB"
+        "--rivals", nargs="*", choices=list(rivals.PACKAGES), help="also install and run these, or all: 1 GB each"
     )
     parser.add_argument("--python", type=Path, help="an interpreter that has the rivals, so that none is installed")
     parser.add_argument("--torch", default="torch", help="PyTorch as pip wants it, such as torch==2.13.0+cpu")
