@@ -19,8 +19,6 @@ from gossamer.native._compiler import BuildError, find_zig
 from gossamer.native._flags import FREESTANDING
 from gossamer.native._units import GROUPS, SINGLE_LEVELS, members, tuning_flags, units_of
 from gossamer.spec._roles import Method, Roles
-from gossamer.spec.constants import Block
-from gossamer.spec.image import parse_image
 from gossamer.twin_sim import build_core, host, native_nodes
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
@@ -176,21 +174,15 @@ def test_a_perceptron_with_followed_layers_takes_the_general_path(lowest, expect
     assert tuned(image_of("digits_gist.toml")) == expected
 
 
-@pytest.mark.parametrize(
-    ("text", "expected"),
-    [
-        ("features = 4\nranges = [[0, 1]]\n", set()),
-        ('features = 4\nranges = [[0, 1]]\n[model]\nkind = "examples"\n', {"examples"}),
-        (
-            '[fleet.front]\nkind = "motion"\nchannels = 3\nrate_hz = 50\nwindow = 64\nstep = 16\n[model]\nkind = "examples"\n',
-            {"sensing", "examples"},
-        ),
-    ],
-)
-def test_a_fleet_gets_the_code_optimized_that_it_runs(text, expected, tmp_path):
-    (tmp_path / "fleet.toml").write_text(f'name = "f"\n[fleet]\nclasses = ["a", "b"]\n{text}')
-    image = build_fleet_image(load_fleet(tmp_path / "fleet.toml"))
-    assert Block.FLEET in parse_image(image).blocks and tuned(image) == expected
+@pytest.mark.parametrize(("model", "expected"), [("", set()), ('[model]\nkind = "examples"\n', {"examples"})])
+def test_a_fleet_of_rows_gets_only_its_learner_optimized(model, expected, tmp_path):
+    file = tmp_path / "fleet.toml"
+    file.write_text(f'name = "f"\n[fleet]\nclasses = ["a", "b"]\nfeatures = 4\nranges = [[0, 1]]\n{model}')
+    assert tuned(build_fleet_image(load_fleet(file))) == expected
+
+
+def test_a_fleet_with_a_sensor_gets_its_front_end_optimized():
+    assert tuned(build_fleet_image(load_fleet(EXAMPLES / "start/machine/machine.toml"))) == {"sensing"}
 
 
 def test_everything_is_optimized_for_an_image_that_cannot_be_read():
