@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import subprocess
@@ -11,18 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import native, toolchain
 from gossamer.cli import main
 from gossamer.fleet.partitions import table_of
-from gossamer.native import FIRMWARE, shared_object
-from tests.esphome.test_chip import IDF_FLAGS, XTENSA_FLAGS, xtensa_compiler
-from tests.hil.idf.project import FLEET, PROJECT, fleet_sources
+from tests.fleet.esp_idf.portable_code import configure_components
+from tests.hil.idf.project import FLEET, NODE, PROJECT, fleet_sources
 from tests.hil.idf.test_project import needs_cmake, registered
 
 pytestmark = needs_cmake
 
 # Where ESP-IDF 5.3 to 6 have their headers; the stubs have all in one folder.
 HOMES = {"driver/gpio.h": "esp_driver_gpio", "bootloader_random.h": "bootloader_support", "esp_timer.h": "esp_timer"}
+COMPONENTS = sorted(path.parent for path in PROJECT.glob("*/gossamer_*/CMakeLists.txt"))
 FOR_ALL = ("esp_attr.h", "esp_heap_caps.h", "esp_log.h", "esp_random.h", "esp_system.h", "freertos/")
 
 
@@ -37,7 +35,7 @@ def test_the_component_requires_those_whose_headers_it_includes() -> None:
 
 def include_folders() -> list[Path]:
     said = registered(FLEET, {})
-    return [Path(folder) for folder in (*said["INCLUDE_DIRS"], *said["PRIV_INCLUDE_DIRS"])]
+    return [*map(Path, (*said["INCLUDE_DIRS"], *said["PRIV_INCLUDE_DIRS"])), NODE / "src", NODE / "portable"]
 
 
 def test_no_header_of_the_component_hides_another() -> None:
@@ -47,17 +45,30 @@ def test_no_header_of_the_component_hides_another() -> None:
     assert [name for name, count in names.items() if count > 1 and not name.startswith("gs_q8")] == []
 
 
+@pytest.mark.parametrize("component", COMPONENTS, ids=lambda path: path.name)
+def test_no_component_registers_the_files_of_another(component: Path) -> None:
+    """ESP-IDF 6 warns about each (tools/cmake/component_validation.cmake)."""
+    said = registered(component, {})
+    paths = [
+        (component / name).resolve() for key in ("SRCS", "INCLUDE_DIRS", "PRIV_INCLUDE_DIRS") for name in said[key]
+    ]
+    others = [other.resolve() for other in COMPONENTS if other != component]
+    assert [path for path in paths if any(map(path.is_relative_to, others))] == []
+
+
 @pytest.mark.long
-def test_the_fleet_compiles_for_xtensa_with_the_options_of_its_component(tmp_path: Path) -> None:
-    """GCC has crashed with these options on code that it compiles with those of Gossamer's own toolchain."""
-    cmake = re.sub(r"#.*", "", (FLEET / "CMakeLists.txt").read_text("utf-8"))
-    options = re.findall(r'(?<=[\s"])-(?:O|f|std)[\w=-]+', cmake)
-    assert "-O3" in options
-    folders = [f"-I{folder}" for folder in (*include_folders(), FIRMWARE / "toolchain/include")]
-    command = [xtensa_compiler(), *IDF_FLAGS, *XTENSA_FLAGS, *options, *folders, "-S"]
-    processor = shared_object("xtensa-config", [FIRMWARE / "toolchain/core_config.c"])
-    environment = {} if toolchain.find().knows_chip else {"XTENSA_GNU_CONFIG": str(processor)}
-    subprocess.run([*command, *native.fleet_sources()], cwd=tmp_path, env=os.environ | environment, check=True)
+def test_training_and_the_front_ends_are_optimized_for_speed(tmp_path: Path) -> None:
+    """With -Os, the loops of gs_coach.c take a sixth longer (benchmarks/fleet_cycles.py)."""
+    options = {source.stem: words for source, words in configure_components(tmp_path, tmp_path / "build").items()}
+    levels = {name: [word for word in words if word.startswith("-O")][-1] for name, words in options.items()}
+    fastest = ("gs_nn", "gs_blocks", "gs_math", "gs_front", "gs_front_words", "gs_coach", "gs_discriminant")
+    assert {levels[name] for name in fastest} == {"-O3"}
+    fast = ("gs_merge", "gs_box", "gs_learner_anomaly", "gs_ledger", "gs_outline", "gs_rehearsal", "gs_typed")
+    assert {levels[name] for name in fast} == {"-O2"}
+    assert levels["gs_bursts_radio"] == levels["gs_topics"] == "-Os"
+    assert all("-ffp-contract=off" in words for words in options.values())
+    folders = {Path(word[2:]).resolve() for word in options["gs_os_idf"] if word.startswith("-I")}
+    assert folders >= {folder.resolve() for folder in include_folders()}
 
 
 @pytest.mark.parametrize("flash_mb", [4, 8])

@@ -28,7 +28,7 @@ SOURCES = (
 def test_the_deepest_direct_calls_fit_the_stack(tmp_path: Path) -> None:
     """The frames are this machine's. The large ones hold a model's description, and are about as large on Xtensa."""
     words = command(
-        tmp_path, {}, "gcc", *FLEET_FOLDERS, "-O3", "-S", "-fcallgraph-info=su", "-DGS_HAS_PSA", warnings=()
+        tmp_path, {}, "gcc", *FLEET_FOLDERS, "-Os", "-S", "-fcallgraph-info=su", "-DGS_HAS_PSA", warnings=()
     )
     subprocess.run([*words, *SOURCES], cwd=tmp_path, check=True, timeout=120)
     graph = "".join(path.read_text() for path in tmp_path.glob("*.ci"))

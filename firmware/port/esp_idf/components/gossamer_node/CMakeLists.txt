@@ -45,9 +45,13 @@ idf_component_register(
 
 # Every result is decided by SPEC.md, to the bit: no contraction to fused products, none of -ffast-math.
 target_compile_options(${COMPONENT_LIB} PRIVATE
-    -O3 -ffp-contract=off -fno-fast-math -fno-math-errno -fno-trapping-math -Wall -Wextra)
+    -O2 -ffp-contract=off -fno-fast-math -fno-math-errno -fno-trapping-math -Wall -Wextra)
 # The core is strict C11: names that GNU C has built in are its own there.
 set_source_files_properties(${GOSSAMER_NODE_SOURCES} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")
+# -O3 makes training faster. Elsewhere it mostly takes flash, which a fleet needs for its backbone.
+set(training ${GOSSAMER_NODE_SOURCES})
+list(FILTER training INCLUDE REGEX "/node/(nn/.+|base/gs_math|base/gs_rng|gs_round)[.]c$")
+set_property(SOURCE ${training} ${rules} APPEND PROPERTY COMPILE_OPTIONS -O3)
 if(CONFIG_IDF_TARGET_ESP32S3)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WIDE_LOADS) # training with ee.ldf.128 and ee.stf.128
 endif()

@@ -8,10 +8,11 @@ idf_component_register(
         gs_watchdogs.c "${firmware}/port/pc/gs_console.c"
     PRIV_INCLUDE_DIRS
         ${GOSSAMER_NODE_FOLDERS} "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
-        "${firmware}/port/esp_idf/components/gossamer_node/src"
-        "${firmware}/port/esp_idf/components/gossamer_node/portable"
     PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer nvs_flash
     WHOLE_ARCHIVE)
+# ESP-IDF 6 warns if a component registers the folders of another.
+set(node "${firmware}/port/esp_idf/components/gossamer_node")
+target_include_directories(${COMPONENT_LIB} PRIVATE "${node}/src" "${node}/portable")
 target_compile_options(${COMPONENT_LIB} PRIVATE -ffp-contract=off -Wall -Wextra -Wno-unused-parameter)
 
 set(devices "${firmware}/port/devices")
