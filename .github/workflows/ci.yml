@@ -87,7 +87,7 @@ jobs:
       matrix:
         version: [v5.3.4, v5.5.4, v6.0.2] # the oldest, the recommended and the newest
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 40
     container: espressif/idf:${{ matrix.version }}
     steps:
       - uses: actions/checkout@v4
@@ -101,7 +101,7 @@ jobs:
           /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - name: Find ESP-IDF and its emulator, without which the tests would skip
         run: /tmp/venv/bin/python -c 'from gossamer.fleet._hardware.emulated.project import find_chip_tools; find_chip_tools()'
-      - name: Link every starter, a test build, a fleet at a broker and an experiment's node
+      - name: Link every starter, a test build, fleets at a broker and an experiment's node
         run: /tmp/venv/bin/python -m pytest tests/fleet/esp_idf/test_idf_builds.py
       - name: Boot a starter in Espressif's QEMU
         run: /tmp/venv/bin/python -m pytest tests/fleet/hardware/test_chip_real.py

@@ -17,10 +17,9 @@ NodeLink = Literal["a serial line", "MQTT", "MQTT with TLS"]
 FREE_RAM_BYTES: Final = 300_000
 FREE_RAM_BYTES_WITH_WIFI: Final = 211_000  # with Wi-Fi, MQTT and TLS
 
-# The largest free block after esp_wifi_init plus the backbone's static arena, and the size of the program without the
-# backbone's constants. Measured with ESP-IDF 5.5.4 and gcc 13.3, on an emulator of the whole chip.
+# The largest free block after esp_wifi_init plus the backbone's static arena. Measured with ESP-IDF 5.5.4 and gcc 13.3,
+# on an emulator of the whole chip.
 _STARTER_RAM_BYTES: Final = {"words": 184_096, "machine": 204_800, "camera": 139_104}
-_STARTER_PROGRAM_BYTES: Final = 1_164_960  # the largest: `camera` with Wi-Fi, MQTT and TLS
 _SMALL_BLOCKS_BYTES: Final = 40_000  # of the free RAM that lie outside the largest block
 
 
@@ -111,5 +110,15 @@ def fleet_room(
 
 
 _APP_BYTES: Final = 0x180000  # of the program's partition, in every table
-FREE_FLASH_BYTES: Final = _APP_BYTES - 300_000  # an estimate for ESP-IDF and a fleet alone
-FREE_FLASH_BYTES_WITH_WIFI: Final = _rounded_down(_APP_BYTES - _STARTER_PROGRAM_BYTES)
+
+# The flash for a backbone's constants. tests/fleet/esp_idf/test_program_size.py keeps these figures true.
+FREE_FLASH_BYTES: Final = _APP_BYTES - 300_000  # No program leaves more, since our portable code alone takes that.
+FREE_FLASH_BYTES_WITH_WIFI: Final = 300_000  # at a broker, on the board that needs the most drivers
+_CAMERA_FLASH_BYTES: Final = 65_000  # that a camera's drivers take beyond those
+_BROKER_FLASH_BYTES: Final = 125_000  # that MQTT, TLS and their network stack take beyond ESP-NOW
+
+
+def backbone_room_bytes(*, at_broker: bool, has_camera: bool) -> int:
+    """Return the flash that a starter's program leaves for a backbone's constants on any of its boards."""
+    room_bytes = FREE_FLASH_BYTES_WITH_WIFI - (_CAMERA_FLASH_BYTES if has_camera else 0)
+    return room_bytes if at_broker else room_bytes + _BROKER_FLASH_BYTES

@@ -65,6 +65,11 @@ def enables_psram(project: Path) -> bool:
     return _read_settings(project).get("SPIRAM", ("n",))[0] == "y"
 
 
+def is_at_broker(project: Path) -> bool:
+    """Tell whether a folder has an ESP-IDF project that does not use ESP-NOW."""
+    return (project / "CMakeLists.txt").is_file() and _read_settings(project).get(RADIO, ("n",))[0] != "y"
+
+
 def _project_of(app: Path) -> Path:
     folder = app if app.is_dir() else app.parent
     return folder.parent if folder.name == "main" else folder

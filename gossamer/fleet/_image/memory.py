@@ -19,14 +19,14 @@ from gossamer.experiment import (
     BLOCK_BYTES_WITH_CAMERA,
     BLOCK_BYTES_WITH_WIFI,
     FREE_FLASH_BYTES,
-    FREE_FLASH_BYTES_WITH_WIFI,
     FREE_RAM_BYTES,
+    backbone_room_bytes,
     describe_choices,
     describe_untrained,
     fleet_room,
 )
 from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._esp_idf.sdkconfig import enables_psram
+from gossamer.fleet._esp_idf.sdkconfig import enables_psram, is_at_broker
 from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.fleet._image.profiles import Finding, Needs, check_group
 from gossamer.hil._idf.partition_tables import image_room_bytes
@@ -105,8 +105,8 @@ def check_backbone(fleet: Fleet) -> tuple[int, int]:
     if exported.arena_bytes > FREE_RAM_BYTES:
         what = f"needs {exported.arena_bytes:,} bytes of RAM, but an ESP32-S3 has at most {FREE_RAM_BYTES:,} free"
         raise RunError(what, str(backbone.path), _CUT)
-    if exported.constant_bytes > (room := FREE_FLASH_BYTES):
-        what = f"needs {exported.constant_bytes:,} bytes of flash, but the program's partition has about {room:,} free"
+    if exported.constant_bytes > FREE_FLASH_BYTES:
+        what = f"needs {exported.constant_bytes:,} bytes of flash, but no program leaves more than {FREE_FLASH_BYTES:,}"
         raise RunError(what, str(backbone.path), _CUT)
     return exported.arena_bytes, exported.constant_bytes
 
@@ -143,11 +143,21 @@ def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOC
     findings = list(_check_groups(fleet, image, arena_bytes, count, room_bytes))
     if not arena_bytes:
         return Fit(findings)
+    return Fit([*findings, _check_backbone_flash(fleet, arena_bytes, flash_bytes)])
+
+
+def _check_backbone_flash(fleet: Fleet, arena_bytes: int, flash_bytes: int) -> Finding:
+    """Compare a backbone's constants with what the fleet's program leaves of its partition."""
     what = f"the backbone takes {arena_bytes:,} bytes of that RAM, and {flash_bytes:,} bytes of flash without its code"
-    if flash_bytes <= FREE_FLASH_BYTES_WITH_WIFI:
-        return Fit([*findings, Finding(what)])
-    what += f"; with Wi-Fi the program's partition has only about {FREE_FLASH_BYTES_WITH_WIFI:,} free"
-    return Fit([*findings, Finding(what, _CUT, warns=True, excess=("flash", flash_bytes, FREE_FLASH_BYTES_WITH_WIFI))])
+    at_broker = is_at_broker(fleet.path.parent)
+    has_camera = fleet.own.sense == "camera"
+    if flash_bytes > (room_bytes := backbone_room_bytes(at_broker=at_broker, has_camera=has_camera)):
+        link = "at a broker" if at_broker else "over ESP-NOW"
+        what += f"; {link} the program's partition has only about {room_bytes:,} free"
+        return Finding(what, _CUT, warns=True, excess=("flash", flash_bytes, room_bytes))
+    if flash_bytes > (room_bytes := backbone_room_bytes(at_broker=True, has_camera=has_camera)):
+        what += f"; that fits over ESP-NOW, but a program at a broker leaves only about {room_bytes:,}"
+    return Finding(what)
 
 
 def _check_groups(fleet: Fleet, image: bytes, arena_bytes: int, count: int, room_bytes: int) -> Iterator[Finding]:

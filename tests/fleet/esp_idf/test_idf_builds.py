@@ -1,4 +1,4 @@
-"""Every starter, a test build, a fleet at a broker and an experiment's node link, wherever ESP-IDF is installed."""
+"""Every starter, a test build, fleets at a broker and an experiment's node link, wherever ESP-IDF is installed."""
 
 from __future__ import annotations
 
@@ -47,25 +47,33 @@ def test_a_starter_links_and_leaves_room_for_its_fleet(kind: str, board: str | N
         check_codec(board, project / "managed_components/espressif__esp_codec_dev")
 
 
-def sensor_project(folder: Path) -> Path:
-    """Create the starter `sensor` and build its fleet."""
+def built_project(folder: Path, kind: str, *options: str) -> Path:
+    """Create a starter and build its fleet."""
     project = folder / "mine"
-    assert main(["new", str(project), "--from", "sensor"]) == 0
-    assert main(["fleet", "build", str(project / "door.toml"), "--out", str(project / "out")]) == 0
+    assert main(["new", str(project), "--from", kind, *options]) == 0
+    assert main(["fleet", "build", str(project / STARTS[kind].file), "--out", str(project / "out")]) == 0
     return project
 
 
-def test_a_fleet_at_a_broker_links(idf: Idf, tmp_path: Path) -> None:
-    project = sensor_project(tmp_path)
+@pytest.mark.parametrize(
+    ("kind", "board"),
+    [("sensor", "esp32-s3-devkitc-1"), ("words", "m5stack-atom-echos3r"), ("words", "home-assistant-voice-pe")],
+)
+def test_a_fleet_at_a_broker_links(kind: str, board: str, idf: Idf, tmp_path: Path) -> None:
+    """`words` is the largest program. One of its boards has a codec, and the other needs the most drivers."""
+    project = built_project(tmp_path, kind, "--board", board)
     defaults = project / "sdkconfig.defaults"
     defaults.write_text(defaults.read_text().replace("CONFIG_GOSSAMER_RADIO=y", "CONFIG_GOSSAMER_RADIO=n"))
     variant = Variant(project, project / "out")
     program = variant.build(idf, lambda done, total: None)
-    assert variant.settings()["GOSSAMER_RADIO"] == "n" and program.flash_bytes < program.room_bytes
+    assert variant.settings()["GOSSAMER_RADIO"] == "n"
+    # The room for the owner was calculated for the recommended version. With others, the program only has to link.
+    owner_bytes = 30_000 if idf.version[:2] == (5, 5) else 0
+    assert program.flash_bytes + owner_bytes <= program.room_bytes
 
 
 def test_the_program_for_tests_on_boards_links(idf: Idf, tmp_path: Path) -> None:
-    project = sensor_project(tmp_path)
+    project = built_project(tmp_path, "sensor")
     image = (project / "out/experiment.bin").read_bytes()
     variants = hooked_variants("hil", load_fleet(project / "door.toml"), project / "main", image, [None])
     [built] = build_hooked(idf, variants, print)

@@ -19,7 +19,7 @@ from gossamer.codegen.ir import DType, FusedOptions, Options, Padding, PoolOptio
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.memory import board_sizes, check_fit
+from gossamer.fleet._image.memory import Fit, board_sizes, check_fit
 from gossamer.fleet._trial.on_emulator import EmulatedAir
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
@@ -133,11 +133,26 @@ def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) ->
     assert "PSRAM" not in fit(pooling(200)) and "warning" not in (said := fit(pooling(220)))
     assert mentions(said, "135,000", "PSRAM")
     assert mentions(fit(pooling(264), "boards.module=n8r8"), "warning", "backbone", "180,000")
-    assert mentions(fit(dense((1, 32, 32, 3), 140)), "warning", "flash", "405,000")  # 430,080 bytes of weights
+    assert mentions(fit(dense((1, 32, 32, 3), 140)), "warning", "flash", "360,000")  # 430,080 bytes of weights
     with pytest.raises(RunError, match="300,000.*smaller backbone"):
         fit(pooling(294), "fleet.keep=1024")
     with pytest.raises(RunError, match=r"net.tflite.*1,3\d\d,\d+ bytes of flash"):
         fit(dense((1, 32, 32, 3), 430))
+
+
+@pytest.mark.long
+def test_the_flash_for_a_backbone_depends_on_the_link_of_the_project(tmp_path: Path) -> None:
+    def fit(outputs: int) -> Fit:
+        fleet = fleet_of(tmp_path, MODEL, dense((1, 32, 32, 3), outputs))  # 3,072 bytes of weights per output
+        return check_fit(fleet, image_of(fleet))
+
+    (tmp_path / "CMakeLists.txt").touch()
+    (tmp_path / "sdkconfig.defaults").write_text("CONFIG_GOSSAMER_RADIO=y\n")
+    assert not (found := fit(100)).obstacles() and "warning" not in found.report()
+    assert mentions(found.report(), "fits over ESP-NOW", "broker", "235,000")
+    (tmp_path / "sdkconfig").write_text("# CONFIG_GOSSAMER_RADIO is not set\n")
+    assert mentions((found := fit(100)).report(), "warning", "at a broker", "235,000") and found.obstacles()
+    assert "broker" not in fit(70).report()
 
 
 @pytest.mark.long

@@ -1,0 +1,141 @@
+"""Every starter fits its partition at a broker, and the room that is promised to a backbone exists.
+
+CI has no ESP-IDF. So a program's size is that of our portable code, compiled here, plus measured shares for the rest.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from gossamer._starters import STARTS, begin
+from gossamer.cli import main
+from gossamer.experiment import FREE_FLASH_BYTES, backbone_room_bytes, load_fleet
+from gossamer.fleet._config.board import CODECS, BoardKind, Sense
+from gossamer.fleet._config.named_boards import missing_part, named_boards
+from gossamer.fleet._image.memory import check_backbone
+from gossamer.native import FIRMWARE
+from tests.esphome.test_chip import xtensa_compiler
+from tests.fleet.esp_idf.portable_code import compile_sources, configure_components, linked_bytes, portable
+from tests.hil.idf.test_project import needs_cmake
+
+pytestmark = [pytest.mark.long, needs_cmake]
+
+PARTITION_BYTES = 1_572_864
+OWNER_BYTES = 30_000
+SLACK_BYTES = 15_000  # A stated figure may be this much too cautious.
+
+# ESP-IDF, our port and the application. These are real programs of 0.23.0, built with ESP-IDF 5.5.4 and gcc 13.3, less
+# what `linked_bytes` gave for the same sources and options. As a check, most of the fleet's runtime was then compiled
+# with -Os. The real program shrank by 59,696 bytes, and `linked_bytes` by 59,760.
+WORDS_AT_BROKER_BYTES = 1_577_968 - 674_102  # on a XIAO, which has neither a bus nor addressable LEDs
+WORDS_OVER_ESP_NOW_BYTES = 1_452_848 - 674_102
+SENSOR_AT_BROKER_BYTES = 1_317_952 - 387_203  # on a DevKitC, with the drivers for I2C and its LED
+
+# Each driver was compiled with the same tools and linked alone, with the functions that the starters call.
+I2S_BYTES = 13_300
+I2C_BYTES = 17_000
+STRIP_BYTES = 17_600  # led_strip 3.0.3 and the RMT driver
+CODEC_BYTES = 6_500  # esp_codec_dev 1.5.2, for the ES8311; the ES7210 needs less
+CAMERA_BYTES = 73_600  # esp32-camera, with its default sensors
+PSRAM_BYTES = 15_000  # This one is an estimate.
+
+FLEETS = [kind for kind, start in STARTS.items() if "flash" in start.commands[-1]]
+
+
+@dataclass(frozen=True)
+class Starter:
+    sense: Sense
+    portable_bytes: int  # with the backbone
+    constant_bytes: int  # of the backbone
+
+    def program_bytes(self) -> dict[str, int]:
+        """Return the size of the program at a broker, for each board that has the starter's sensor."""
+        boards = {name: kind for name, kind in named_boards().items() if not missing_part(kind, self.sense)}
+        return {name: self.portable_bytes + other_bytes(self.sense, kind) for name, kind in boards.items()}
+
+
+def other_bytes(sense: Sense, board: BoardKind) -> int:
+    """Return what a program at a broker needs besides the portable code."""
+    if sense == "sensor":
+        return SENSOR_AT_BROKER_BYTES
+    total = WORDS_AT_BROKER_BYTES
+    if board.light is not None and board.light.kind == "ws2812":
+        total += STRIP_BYTES
+    if sense == "camera":
+        return total - I2S_BYTES + I2C_BYTES + CAMERA_BYTES + PSRAM_BYTES
+    if board.bus is not None:
+        total += I2C_BYTES
+    if board.microphone is not None and board.microphone.kind in CODECS:
+        total += CODEC_BYTES
+    return total
+
+
+@pytest.fixture(scope="module")
+def starters(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Starter]:
+    """Link the portable code of every starter. It also shows that GCC, which has crashed on it before, compiles it."""
+    xtensa_compiler()
+    objects: dict[tuple[Path, str], Path] = {}
+    found = {}
+    for kind in FLEETS:
+        folder = tmp_path_factory.mktemp(kind)
+        begin(folder / "mine", kind)
+        file, out = folder / "mine" / STARTS[kind].file, folder / "out"
+        assert main(["fleet", "build", str(file), "--out", str(out)]) == 0
+        options = portable(configure_components(out, folder / "build"))
+        # The starters share the objects of all sources that cannot tell them apart.
+        keys = {source: (source, _options_that_matter(source, words)) for source, words in options.items()}
+        missing = {source: words for source, words in options.items() if keys[source] not in objects}
+        objects |= zip(map(keys.get, missing), compile_sources(missing, folder), strict=True)
+        application = (folder / "mine/main").glob("*.c")
+        size_bytes = linked_bytes([objects[key] for key in keys.values()], application, folder / "portable.elf")
+        fleet = load_fleet(file)
+        found[kind] = Starter(fleet.own.sense, size_bytes, check_backbone(fleet)[1])
+    return found
+
+
+def _options_that_matter(source: Path, words: list[str]) -> str:
+    is_asked = "GS_HAS_BACKBONE" in source.read_text("utf-8")
+    return " ".join(word for word in words if is_asked or word != "-DGS_HAS_BACKBONE")
+
+
+def check_partition(starters: dict[str, Starter]) -> None:
+    sizes = {(kind, board): size for kind, one in starters.items() for board, size in one.program_bytes().items()}
+    assert {("words", "esp32-s3-box-3"), ("camera", "m5stack-cores3"), ("meter", "xiao-esp32s3")} <= sizes.keys()
+    left = {program: PARTITION_BYTES - size for program, size in sizes.items()}
+    assert {program: size for program, size in left.items() if size < OWNER_BYTES} == {}
+
+
+def check_backbone_room(starters: dict[str, Starter]) -> None:
+    for has_camera in False, True:
+        chosen = [one for one in starters.values() if (one.sense == "camera") == has_camera]
+        largest = max(max(one.program_bytes().values()) - one.constant_bytes for one in chosen)
+        for at_broker, saved in (True, 0), (False, WORDS_AT_BROKER_BYTES - WORDS_OVER_ESP_NOW_BYTES):
+            room = PARTITION_BYTES - largest + saved
+            assert room - SLACK_BYTES <= backbone_room_bytes(at_broker=at_broker, has_camera=has_camera) <= room
+
+
+def check_refusal(starters: dict[str, Starter]) -> None:
+    """No backbone that could link is refused, even if the rest of the program took nothing."""
+    room = PARTITION_BYTES - min(one.portable_bytes - one.constant_bytes for one in starters.values())
+    assert room <= FREE_FLASH_BYTES <= room + 2 * SLACK_BYTES
+
+
+def test_the_starters_leave_room_for_the_owner_and_for_a_backbone(starters: dict[str, Starter]) -> None:
+    """The checks are one test, so that only one of pytest's workers compiles the firmware."""
+    check_partition(starters)
+    check_backbone_room(starters)
+    check_refusal(starters)
+
+
+def test_the_manual_states_the_room_that_the_build_checks() -> None:
+    page = (FIRMWARE.parent / "docs/hardware/profiles.md").read_text("utf-8")
+    rows = re.findall(r"^\| (?:a microphone or sensor|a camera) \| ([\d,]+) \| ([\d,]+) \|$", page, re.MULTILINE)
+    assert rows == [
+        tuple(f"{backbone_room_bytes(at_broker=at_broker, has_camera=has_camera):,}" for at_broker in (False, True))
+        for has_camera in (False, True)
+    ]
+    assert f"{FREE_FLASH_BYTES:,}" in page and f"{PARTITION_BYTES - FREE_FLASH_BYTES:,}" in page
