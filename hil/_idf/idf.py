@@ -54,6 +54,10 @@ class StaleBuildError(RunError):
     """Raised if a build folder was made in another place, or with another ESP-IDF, compiler or Python."""
 
 
+class ProgramTooLargeError(RunError):
+    """Raised if a program does not fit its partition."""
+
+
 @dataclass(frozen=True)
 class Idf:
     """Hold an installation and the script that activates it, which is None if the shell has done so.
@@ -140,8 +144,8 @@ class Idf:
         if any("too small for binary" in line for line in said):
             sizes = re.search(r"overflow (0x[0-9a-f]+)", "\n".join(said))
             excess = f"{int(sizes[1], 16):,} bytes " if sizes else ""
-            mend = "choose a smaller backbone, or set CONFIG_COMPILER_OPTIMIZATION_SIZE=y"
-            return RunError(f"the program is {excess}too large for its partition", str(project), mend)
+            mend = "set CONFIG_COMPILER_OPTIMIZATION_SIZE=y in sdkconfig.defaults and delete sdkconfig"
+            return ProgramTooLargeError(f"the program is {excess}too large for its partition", str(project), mend)
         first = next((at for at, line in enumerate(said) if _CAUSE.search(line)), max(len(said) - _LINES_SHOWN, 0))
         what = f"the build with {self} failed, and no board was changed:"
         return RunError("\n  ".join([what, *said[first : first + _LINES_SHOWN]]), str(project))

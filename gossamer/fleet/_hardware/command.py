@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
@@ -14,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import NodeBuffers
 from gossamer.fleet._config.board import BoardKind
 from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._config.front import SPEECH_MODELS
 from gossamer.fleet._config.named_boards import missing_controls
 from gossamer.fleet._esp_idf.board_notes import check_application
 from gossamer.fleet._esp_idf.cmake import link_project, linked_folder
@@ -28,12 +29,12 @@ from gossamer.fleet._hardware.broker_name import flashed_name, save_name
 from gossamer.fleet._hardware.console import await_start
 from gossamer.fleet._hardware.kinds import Kinds, named_kind
 from gossamer.fleet._hardware.plan import Marks, Placement, place_boards
-from gossamer.fleet._hardware.program import Variant, check_ram, leave_radio
+from gossamer.fleet._hardware.program import Variant, check_ram, leaving_radio, uses_radio
 from gossamer.fleet._hardware.writing import check_layout, clearing, installing
 from gossamer.hil import Port
 from gossamer.hil._idf.contents import Board, Tag, connected, read_board
 from gossamer.hil._idf.dialog import Dialog
-from gossamer.hil._idf.idf import Idf, find_idf
+from gossamer.hil._idf.idf import Idf, ProgramTooLargeError, find_idf
 from gossamer.hil._idf.network import AskSecret, Network, changed_network
 from gossamer.hil._idf.program import Parts, Program
 from gossamer.hil.flash import side_by_side, write_in_order
@@ -110,8 +111,14 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
             dialog.say(line)
         link_project(fleet.path, out)
         result.placements = _with_losses(out, result.placements)  # now with the release that was just built
-        _settle_network(request, network, register, result.placements, dialog)
-        _build_programs(request, idf, network, result, dialog)
+        _warn_about_network(request, network, register, result.placements, dialog)
+        switches = _switches_to_broker(request)
+        with leaving_radio(project) if switches else nullcontext():
+            _build_programs(request, idf, network, result, dialog)
+            if network is not None:
+                _save_network(out, network)
+        if switches:
+            dialog.say(f"set {_describe_switch(project)}")
         _write(request, register, network, result, dialog)
         placed = {placement.board.port: placement for placement in result.placements}
 
@@ -140,7 +147,9 @@ def _rehearse(request: FlashRequest, dialog: Dialog) -> FlashResult:
     if result.placements:
         for line in _build_folder(request, register, result.placements):
             dialog.say(line)
-        _settle_network(request, network, register, result.placements, dialog)
+        _warn_about_network(request, network, register, result.placements, dialog)
+        if _switches_to_broker(request):
+            dialog.say(f"would set {_describe_switch(request.fleet.path.parent)}")
     try:
         result.idf = find_idf()
         dialog.say(f"would build the program with {result.idf}")
@@ -259,22 +268,28 @@ def _build_folder(request: FlashRequest, register: Register, placements: Sequenc
     )
 
 
-def _settle_network(
+def _switches_to_broker(request: FlashRequest) -> bool:
+    return request.broker is not None and uses_radio(request.fleet.path.parent)
+
+
+def _describe_switch(project: Path) -> str:
+    return f"CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}: boards on ESP-NOW need flashing again"
+
+
+def _save_network(out: Path, network: Network) -> None:
+    if (name := flashed_name(out)) is not None:  # The old name holds until a board has got the new one.
+        save_name(out, name)
+    network.save(out)
+
+
+def _warn_about_network(
     request: FlashRequest, network: Network | None, register: Register, placements: Sequence[Placement], dialog: Dialog
 ) -> None:
-    project = request.fleet.path.parent
     name = flashed_name(request.out)
     absent = sorted(register.macs.keys() - {placement.number for placement in placements})
     if network is not None and name not in (None, network.run) and absent:
         boards = _listed(absent)
         dialog.say(f"warning: until you flash them too, these boards keep the name {name} at the broker: {boards}")
-    if network is not None and not request.dry_run:
-        if name is not None:  # it holds until a board has got the new one
-            save_name(request.out, name)
-        network.save(request.out)
-    if request.broker is not None and leave_radio(project, dry_run=request.dry_run):
-        change = f"{'would set' if request.dry_run else 'set'} CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}"
-        dialog.say(f"{change}: boards on ESP-NOW need flashing again")
     unset = [one for one in placements if not one.keeps or one.board.has_lost_settings]
     alone = [one.number for one in unset if _variant(request, one).settings().get(RADIO) != "y"]
     if network is None and alone:
@@ -285,6 +300,17 @@ def _settle_network(
 
 def _listed(numbers: Sequence[int]) -> str:
     return ", ".join(map(str, numbers))
+
+
+def _build(variant: Variant, fleet: Fleet, idf: Idf, dialog: Dialog) -> Program:
+    """Build one program. If it is too large, the error advises a smaller backbone only where the owner chose one."""
+    try:
+        return variant.build(idf, partial(dialog.progress, "building"))
+    except ProgramTooLargeError as error:
+        backbone = fleet.own.front.file
+        if backbone is None or backbone.name in SPEECH_MODELS:  # The speech models all have the same size.
+            raise
+        raise RunError(error.what, error.where, f"choose a smaller backbone, or {error.mend}") from error
 
 
 def _build_programs(
@@ -301,7 +327,7 @@ def _build_programs(
             for line in missing_controls(variant.kind) if variant.kind else ():
                 dialog.say(line)
             dialog.say(f"building the program{f' for {variant}' if str(variant) else ''} with {idf}")
-            built[variant.configured] = variant.build(idf, partial(dialog.progress, "building"))
+            built[variant.configured] = _build(variant, request.fleet, idf, dialog)
             dialog.say(built[variant.configured].describe())
         program = result.programs[placement.number] = built[variant.configured]
         settings = variant.settings()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
@@ -164,14 +165,33 @@ def check_ram(
     return f"warning: {what}; if a board does not start{' or connect' if link else ''}, {mend}"
 
 
-def leave_radio(project: Path, *, dry_run: bool) -> bool:
-    """Switch a project from ESP-NOW to a broker; return whether it used ESP-NOW. Raises OSError."""
+def uses_radio(project: Path) -> bool:
+    """Tell whether any configuration of a project selects ESP-NOW. Raises OSError."""
+    return any(_values(file).get(RADIO) == "y" for file in _configurations(project))
+
+
+@contextmanager
+def leaving_radio(project: Path) -> Iterator[None]:
+    """Switch a project from ESP-NOW to a broker, and switch it back if the block fails. Raises OSError."""
+    before = {file: file.read_bytes() for file in _configurations(project)}
+    try:
+        for file in before:
+            if _values(file).get(RADIO) == "y":
+                _replace_lines(file, RADIO, f"CONFIG_{RADIO}=n\n")
+        yield
+    except BaseException:
+        # A build drops the radio's other options from a configuration, and a new one would override the defaults.
+        for file in _configurations(project):
+            if file in before:
+                file.write_bytes(before[file])
+            else:
+                file.unlink()
+        raise
+
+
+def _configurations(project: Path) -> list[Path]:
     files = [project / "sdkconfig.defaults", project / "sdkconfig", *project.glob("build-*/sdkconfig")]
-    using = [file for file in files if _values(file).get(RADIO) == "y"]
-    if not dry_run:
-        for file in using:
-            _replace_lines(file, RADIO, f"CONFIG_{RADIO}=n\n")
-    return bool(using)
+    return [file for file in files if file.is_file()]
 
 
 def _values(*files: Path) -> dict[str, str]:

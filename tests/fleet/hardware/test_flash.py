@@ -209,6 +209,7 @@ def test_passwords_reach_the_board_but_neither_git_nor_a_report(
         monkeypatch.setenv("GOSSAMER_MQTT_PASSWORD", "mqtt-secret")
         monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "wifi-secret \t€ ")
         said = flash(capfd, *ports, *settings)
+        assert "set CONFIG_GOSSAMER_RADIO=n" in said
         assert "-secret" not in said and "has not said that it reached the broker" in said
         for value in "Café 5", "wifi-secret \t€ ", "mqtt://broker.example:1883", "kitchen", "mqtt-secret", "shaker":
             assert f"{value}\0".encode() in board.flash[NVS : NVS + 0x1000]
@@ -229,6 +230,49 @@ def test_passwords_reach_the_board_but_neither_git_nor_a_report(
     report = capfd.readouterr().out
     assert mentions(report, "ESP32-S3", "flash 8 MB", "samples", "board 0, release 1", "app:", "E (3) oops")
     assert not any(secret in report.lower() for secret in ("-secret", key, "broker.example", "with home"))
+
+
+TOO_LARGE = "Error: app partition is too small for binary a.bin size 0x181000:\n (overflow 0x1000)"
+
+
+@pytest.mark.parametrize("was_configured", [False, pytest.param(True, marks=long)])
+def test_a_failed_build_leaves_the_project_on_esp_now(
+    was_configured: bool, capfd: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    configured = Path("home/sdkconfig")
+    if was_configured:
+        configured.write_bytes(b"CONFIG_GOSSAMER_RADIO=y\r\nCONFIG_GOSSAMER_RADIO_CHANNEL=6\r\n")
+    before = {path: path.read_bytes() for path in Path("home").glob("sdkconfig*")}
+    real_run = idf.Idf.run
+
+    def configure_and_run(*arguments: object) -> None:
+        assert not any("RADIO=y" in path.read_text() for path in before)
+        configured.write_text("# CONFIG_GOSSAMER_RADIO is not set\n")
+        real_run(*arguments)
+
+    monkeypatch.setattr(idf.Idf, "run", configure_and_run)
+    monkeypatch.setenv("IDF_SAYS", TOO_LARGE)
+    monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "wifi-secret")
+    with plugged(board := chip(1)) as ports:
+        said = flash(capfd, *ports, "--wifi=home", "--broker=mqtt://broker.example", code=2)
+    assert mentions(said, "4,096 bytes too large", "OPTIMIZATION_SIZE") and "backbone" not in said
+    assert {path: path.read_bytes() for path in Path("home").glob("sdkconfig*")} == before
+    assert "RADIO=n" not in said and not (OUT / "network.json").exists() and not board.written
+
+
+@long
+@pytest.mark.parametrize(("starter", "is_advised"), [("words", False), ("camera", True)])
+def test_a_smaller_backbone_is_advised_only_where_there_can_be_one(
+    starter: str, is_advised: bool, capfd: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert main(["new", "mine", "--from", starter]) == 0
+    monkeypatch.setenv("IDF_SAYS", TOO_LARGE)
+    board = chip(1)
+    board.registers[PSRAM_CAP] = 1 << 3
+    with plugged(board) as ports:
+        assert main(["fleet", "flash", f"mine/{starter}.toml", *ports]) == 2
+    said = "".join(capfd.readouterr())
+    assert mentions(said, "too large", "OPTIMIZATION_SIZE") and ("smaller backbone" in said) == is_advised
 
 
 @long
