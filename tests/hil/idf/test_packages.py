@@ -53,6 +53,13 @@ def test_what_esp_idf_copies_of_the_folder_is_whole(tmp_path: Path) -> None:
     compile_all(said["SRCS"], tmp_path, *folders)
 
 
+def test_the_recipe_for_a_new_project_first_selects_a_target_of_the_manifest() -> None:
+    """ESP-IDF's default target is the classic ESP32, for which the component manager refuses the component."""
+    page = (FIRMWARE.parent / "docs/hardware/esp-idf.md").read_text("utf-8")
+    first = re.search(r"### In a project of your own\s+```console\n\$ idf.py set-target (\w+)", page)
+    assert first is not None and re.search(rf"targets:\W+{first[1]}\b", MANIFEST.read_text("utf-8"))
+
+
 def test_both_manifests_of_esp_idf_say_the_same() -> None:
     inner = (NODE / "idf_component.yml").read_text("utf-8")
     assert MANIFEST.read_text("utf-8").startswith(inner)
