@@ -143,8 +143,8 @@ def main() -> None:
         line = f"{kind:28}{(before.cycles - before.waits) / 1e6:10.2f}{(after.cycles - after.waits) / 1e6:12.2f}"
         print(f"{line}{before.waits / 1e6:12.2f}{after.waits / 1e6:12.2f}")
     print("The sources that lose most:")
-    for source, _ in (sources - fastest_sources).most_common(FILES_SHOWN):
-        print(f"  {source:26}{fastest_sources[source] / 1e6:10.2f}{sources[source] / 1e6:12.2f}")
+    for stem, _ in (sources - fastest_sources).most_common(FILES_SHOWN):
+        print(f"  {stem:26}{fastest_sources[stem] / 1e6:10.2f}{sources[stem] / 1e6:12.2f}")
 
 
 if __name__ == "__main__":
