@@ -97,6 +97,7 @@ def test_four_boards_get_numbers_and_keep_them_and_their_samples(capfd: Capture)
         ]
         assert (rows[0]["program_bytes"], rows[0]["static_ram_bytes"]) == (len(PROGRAM), STATIC_BYTES)
         assert "board 3  is running" in printed.err and "noise" not in printed.err and "warning" not in printed.err
+        assert Path("home/sdkconfig.defaults").read_text() == "CONFIG_GOSSAMER_RADIO=y\n"
         assert all(is_complete(board, number) for number, board in enumerate(boards))
         assert len({bytes(board.flash[IDENTITY : IDENTITY + 8]) for board in boards}) == 4
 
