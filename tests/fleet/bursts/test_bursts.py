@@ -62,6 +62,29 @@ def test_one_teacher_reaches_all_boards(house, boards, minutes):
     assert_all_know(house, range(boards))
 
 
+@pytest.mark.parametrize("house", ["bursts"], indirect=True)
+def test_a_late_lesson_replaces_any_burst_but_the_first(house):
+    def rounds_with_a_late_lesson():
+        before = house.costs(0).rounds
+        teach(house, 0, [0, 1])
+        teach(house, 1, [2, 3])
+        while house.costs(0).rounds == before:
+            house.run(100)
+        teach(house, 0, [0], 1)
+        house.run(21_000)  # A burst takes 20 steps of 0.9 s, and the untaught board then fetches its result.
+        answers = house.show(2, house.make(0)).round > 0
+        house.run(MINUTE_MS)
+        return answers, house.costs(0).rounds - before
+
+    house.say("air", 10, 0, 0, 1)
+    house.on(0, 1, 2)
+    house.run(3000)
+    answers, rounds = rounds_with_a_late_lesson()
+    assert answers and rounds - 2 * ROUNDS in (0, 1, 2)  # Adopting the leader's result counts as a round.
+    assert ROUNDS < rounds_with_a_late_lesson()[1] < 2 * ROUNDS - 4
+    assert_all_know(house, range(3))
+
+
 def test_means_answer_within_seconds_as_the_nearest_mean(house):
     house.on(0, 1)
     house.run(1000)

@@ -121,6 +121,16 @@ static bool calls_may_call(gs_fleet_t *fleet)
     return gs_spacing_allows(fleet) && gs_timing_shortest_ms(fleet) <= gs_visits_time_ms(fleet);
 }
 
+/* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. A fleet
+   that has neither means nor trained weights to answer with needs a result first. */
+static bool calls_may_cut_short(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_answers = fleet->config->bursts.has_means || fleet->config->init == GS_INIT_GIVEN ||
+                             gs_bursts_is_trained(fleet, &bursts->stored.result);
+    return bursts->phase == GS_BURST_TRAINING && !bursts->call.has_cut_short && has_answers;
+}
+
 void gs_calls_consider_calling(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
@@ -138,9 +148,8 @@ void gs_calls_consider_calling(gs_fleet_t *fleet)
         bursts->content_ms = gs_fleet_now(fleet);
         return;
     }
-    /* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. */
     const bool is_time = call->is_on || gs_bursts_is_member(bursts)
-                             ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
+                             ? is_calm && calls_may_cut_short(fleet)
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
                                               gs_gossip_stretch(fleet->gossip, GS_BURST_PATIENCE_MS);
     const bool is_waiting = gs_calls_has_same_inputs(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
