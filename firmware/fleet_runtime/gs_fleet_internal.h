@@ -144,6 +144,10 @@ void gs_notes_report_solution(gs_fleet_t *fleet, bool tells);
 /* Note CHAPTER, if one is due; returns whether it was. The learner notes its state next, and resets `chapter_bytes`. */
 bool gs_notes_begin_chapter(gs_fleet_t *fleet);
 
+/* For a network: return `journaled_bytes` with its share of the chapters' beginnings, as if the store were full. So boards
+   agree on what a burst costs, although their chapters begin at different times and repeat different numbers of samples. */
+uint64_t gs_notes_wear_bytes(const gs_fleet_t *fleet);
+
 /* For a network, between rounds: write the next part of a chapter's begin, if one is due; returns whether there was any. */
 bool gs_notes_work(gs_fleet_t *fleet);
 

@@ -120,15 +120,39 @@ static void note_node(gs_fleet_t *fleet)
     fleet->unnoted = fleet->keep.count;
 }
 
+/* Return the bytes of the journal that a note takes. */
+static uint32_t notes_journal_bytes(size_t len)
+{
+    return (uint32_t)(len + (len + ROOM_BYTES - 1) / ROOM_BYTES * (GS_LOG_HEAD_BYTES + PIECE_HEAD_BYTES));
+}
+
+/* Likewise for the state and the samples with which a network's chapter begins. */
+static uint32_t notes_opening_bytes(const gs_fleet_t *fleet, uint32_t samples)
+{
+    return notes_journal_bytes(fleet->node.checkpoint_bytes) +
+           samples * notes_journal_bytes(4 + fleet->config->row_bytes);
+}
+
+uint64_t gs_notes_wear_bytes(const gs_fleet_t *fleet)
+{
+    const uint64_t bytes = fleet->journaled_bytes;
+    return bytes + bytes * notes_opening_bytes(fleet, fleet->config->shard_max) / CHAPTER_BYTES;
+}
+
 bool gs_notes_work(gs_fleet_t *fleet)
 {
+    uint32_t journaled_bytes = fleet->journaled_bytes;
+    const bool is_early = fleet->chapter_bytes < CHAPTER_BYTES;
     if (fleet->unnoted > 0) {
         gs_notes_add_sample(fleet, --fleet->unnoted);
     } else if (gs_notes_begin_chapter(fleet)) {
         note_node(fleet);
+        journaled_bytes += is_early && fleet->port.note ? notes_opening_bytes(fleet, fleet->keep.count) : 0;
     } else {
         return false;
     }
+    fleet->journaled_bytes =
+        journaled_bytes; /* gs_notes_wear_bytes allows for the chapters that are due by their size. */
     fleet->chapter_bytes = 0;
     return true;
 }

@@ -38,7 +38,9 @@ typedef struct {
     gossamer_sync_t end;    /* of its last one */
     uint32_t journal_bytes; /* These two are the port's, from its next start on. A journal of 0 bytes is none. */
     uint32_t products_per_ms;
-    uint32_t noted_bytes;   /* in that journal */
+    uint32_t noted_bytes; /* in that journal */
+    uint32_t journal_at;  /* in its present sector */
+    uint32_t journal_erases;
     uint32_t steps;         /* of training, in the present piece of work */
     uint32_t most_steps;    /* in any piece */
     bool lacks_broadcasts;  /* Its port says so, from its next start on. */
@@ -222,10 +224,18 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
     }
 }
 
+/* A sector of the journal has a head of 12 bytes, splits no record, and keeps room for a longest one (gs_log.c). */
 static void on_note(void *ctx, const uint8_t *piece, size_t len)
 {
     (void)piece;
-    ((board_t *)ctx)->noted_bytes += (uint32_t)len;
+    board_t *board = ctx;
+    const uint32_t bytes = GS_LOG_HEAD_BYTES + ((uint32_t)len + 3) / 4 * 4;
+    board->noted_bytes += (uint32_t)len;
+    board->journal_at += bytes;
+    if (board->journal_at > GS_FLASH_SECTOR_BYTES - 12 - GS_LOG_HEAD_BYTES - GS_PIECE_BYTES) {
+        board->journal_at = bytes;
+        ++board->journal_erases;
+    }
 }
 
 static void on_step(void *ctx, uint64_t products)
@@ -586,6 +596,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
     } else if (!strcmp(verb, "journal")) {
         board->journal_bytes = b;
         printf("%u", board->noted_bytes);
+    } else if (!strcmp(verb, "worn")) {
+        printf("%u", board->journal_erases);
     } else if (!strcmp(verb, "plan")) {
         printf("%u %u", gs_timing_rounds(fleet), gs_bursts_of(fleet)->call.period_ms);
     } else if (!strcmp(verb, "steps")) {

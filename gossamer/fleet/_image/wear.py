@@ -31,8 +31,9 @@ _YEAR_S: Final = 365 * 86_400
 _FILLED: Final = 0.9  # The log leaves room for one longest record in a sector, and splits no record (gs_log.c).
 _ROUND_BYTES: Final = 250  # The notes of a round's beginning, merge and report take about this much.
 _STEADY_S: Final = 30  # With bursts, the estimate is for a label at this interval on every board.
-_LAP_S: Final = 3600  # Bursts are paced so that a sector is erased at most once in this time.
+_LAP_S: Final = 4400  # Bursts are paced so that the journal gets at most its size in this time.
 _PACE_S_MAX: Final = 86_400
+_EXPOSURE_BYTES: Final = LOG_HEAD_BYTES + 4  # This record says that a lesson has been shared (SPEC.md 16.9).
 _PADDING_BYTES: Final = 2  # The log pads each record to a multiple of four bytes.
 
 
@@ -86,9 +87,10 @@ def steady_years(fleet: Fleet, image: bytes, boards: int) -> tuple[float, float]
     # A board stores each of its samples and every teacher's new tally. Each turn of its log copies what it keeps.
     teachers = min(boards, fleet.bursts.teachers)
     sample_bytes, tally_bytes = fleet.own.front.features + 2 * LOG_HEAD_BYTES, fleet.bursts.tally_bytes + LOG_HEAD_BYTES
+    label_bytes = sample_bytes + teachers * tally_bytes + _EXPOSURE_BYTES
     kept_bytes = fleet.own.keep * sample_bytes + teachers * len(fleet.own.classes) * tally_bytes
     free_bytes = max(_FILLED * places_of(TABLES[4])["samples"][1] - kept_bytes, SECTOR_BYTES)
-    samples_s = SECTOR_ERASES_MAX * free_bytes * _STEADY_S / (sample_bytes + teachers * tally_bytes)
+    samples_s = SECTOR_ERASES_MAX * free_bytes * _STEADY_S / label_bytes
     return journal_years_at(journal_bytes_s), samples_s / _YEAR_S
 
 

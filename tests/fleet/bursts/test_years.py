@@ -15,6 +15,7 @@ from tests.fleet.runtime.test_fuzz import overwrite
 from tests.fleet.sharing import BURSTS, House
 
 SPACING_RECORD = 39
+JOURNAL_BYTES = 0x70000
 both_modes = pytest.mark.parametrize("house", BURSTS, indirect=True)
 
 
@@ -77,7 +78,7 @@ def test_restarts_neither_defeat_the_pace_nor_stop_the_bursts(house: House, minu
     assert not any("power supply" in line for line in house.logs[0])
 
 
-def test_a_journal_is_filled_at_most_once_an_hour(house: House) -> None:
+def test_a_journal_is_filled_at_most_once_in_4400_seconds(house: House) -> None:
     size = 40_000
     house.say("journal", 0, size)
     pace_house(house, 64)
@@ -85,7 +86,42 @@ def test_a_journal_is_filled_at_most_once_an_hour(house: House) -> None:
     [before] = house.say("journal", 0, size)
     assert teach_steadily(house, 240) < 120 / 2
     [after] = house.say("journal", 0, size)
-    assert 0.8 < (int(after) - int(before)) / size / 4 < 1.05
+    assert 0.8 < (int(after) - int(before)) / size / (4 * 3600 / 4400) < 1.05
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("learner", "keep", "labels"),
+    [("means", 200, (1, 1, 1)), ("means", 600, (1, 1, 20)), ("bursts", 20, (1, 1, 1))],
+    ids=["means", "unequal stores", "network"],
+)
+def test_the_journal_lasts_ten_years_in_the_steady_state(
+    house: House, learner: str, keep: int, labels: tuple[int, ...]
+) -> None:
+    """Each board gets a label every so many times 40 s. The free bursts are used up within the first hours."""
+
+    def erases_in(hours: int) -> np.ndarray:
+        before = [int(house.say("worn", board)[0]) for board in range(3)]
+        for turn in range(90 * hours):
+            for board, every in enumerate(labels):
+                if turn % every == 0:
+                    label = int(house.draw.integers(4))
+                    assert house.say("add", board, label, house.make(label).hex()) == ["0"]
+                house.run((13_200, 13_400, 13_400)[board])
+        return np.array([int(house.say("worn", board)[0]) for board in range(3)]) - before
+
+    house.learner = learner
+    layers = ["model.layers=[100, 8, 4]"] if learner == "bursts" else []
+    house.build("fleet.front.channels=100", f"fleet.keep={keep}", *layers)
+    house.say("air", 10, 10, 0, 1)
+    house.say("checkpoints", 64)
+    for board in range(3):
+        house.say("journal", board, JOURNAL_BYTES)
+    house.on(0, 1, 2)
+    erases_in(7)
+    laps_per_hour = erases_in(7).max() / (JOURNAL_BYTES / 4096) / 7
+    years = 100_000 / laps_per_hour / (365.25 * 24)
+    assert 10 <= years < 15
 
 
 def test_the_last_lessons_are_trained_on_and_a_rest_pays_the_debt(house: House) -> None:

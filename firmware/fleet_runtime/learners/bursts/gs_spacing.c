@@ -2,8 +2,11 @@
 #include "gs_node_internal.h"
 
 /* A sector bears 100,000 erases, which in ten years is one in 3,154 s. The rest of this time allows for the bursts that do
-   not wait, and for the unused ends of a log's sectors. */
+   not wait. */
 #define SPACING_LAP_MS 3600000u
+/* The journal gets more time. A tenth of each sector stays unused, and the teacher that writes least calls first, so the
+   others write up to a tenth more than their own pace allows. */
+#define SPACING_JOURNAL_LAP_MS 4400000u
 #define SPACING_JOURNAL_BYTES 0x70000u /* in partitions.fleet-4mb.csv */
 #define SPACING_CHECKPOINTS 2u         /* A member saves its own result, and then the leader's. */
 #define SPACING_FREE_BURSTS 24u
@@ -62,7 +65,7 @@ static uint32_t spacing_cost_ms(const gs_fleet_t *fleet)
     const uint32_t places = fleet->checkpoints.places;
     const uint32_t journal_bytes = fleet->port.journal_bytes ? fleet->port.journal_bytes : SPACING_JOURNAL_BYTES;
     const uint64_t checkpoints_ms = places ? SPACING_CHECKPOINTS * SPACING_LAP_MS / places : 0;
-    const uint64_t journal_ms = (uint64_t)fleet->journaled_bytes * SPACING_LAP_MS / journal_bytes;
+    const uint64_t journal_ms = gs_notes_wear_bytes(fleet) * SPACING_JOURNAL_LAP_MS / journal_bytes;
     const uint64_t ms = journal_ms > checkpoints_ms ? journal_ms : checkpoints_ms;
     return ms < GS_BURST_PACE_MS_MIN  ? GS_BURST_PACE_MS_MIN
            : ms < SPACING_COST_MS_MAX ? (uint32_t)ms
