@@ -28,6 +28,7 @@
 #include "../fleet_runtime/learners/bursts/gs_bursts_turns.c"
 #include "../fleet_runtime/learners/bursts/gs_bursts_visits.c"
 #include "../fleet_runtime/learners/bursts/gs_corrections.c"
+#include "../fleet_runtime/learners/bursts/gs_exposure.c"
 #include "../fleet_runtime/learners/bursts/gs_requests.c"
 #include "../fleet_runtime/learners/bursts/gs_sources.c"
 #include "../fleet_runtime/learners/bursts/gs_spacing.c"

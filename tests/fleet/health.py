@@ -15,6 +15,7 @@ _TAG: Final = re.compile(r"[EWI] (?:\(.*?\) )?gossamer: ")
 # These lines confirm what the owner has asked for, or that a trouble is over. Any other line counts as a warning.
 _CONFIRMATION: Final = re.compile(
     r"is forgotten;|is told to forget;|withdrawn by `forget`|is undone$|^new image: (the weights|samples) are kept"
+    r"|^the request stays open|when it heard of `forget`"
     r"|^[^;,]*( again| is gone| no longer [^;]*)$"
 )
 

@@ -337,6 +337,12 @@ bool gs_topic_is_known_to(gs_topic_t *topic, uint16_t board)
     return contact && contact->has_digest;
 }
 
+bool gs_topic_was_greeted_alike(gs_topic_t *topic, uint16_t board)
+{
+    const gs_contact_t *contact = topic_find(topic, board);
+    return contact && contact->has_digest && contact->difference == 0;
+}
+
 /* --- rule 3: checks without a reason ---------------------------------------------------------------------------- */
 
 static void topic_check_next(gs_topic_t *topic, uint32_t now_ms)

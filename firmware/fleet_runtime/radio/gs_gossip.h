@@ -161,6 +161,9 @@ void gs_topic_tell_everybody(gs_topic_t *topic);
 /* Return whether a board's last greeting had a digest of this topic. */
 bool gs_topic_is_known_to(gs_topic_t *topic, uint16_t board);
 
+/* Return whether that digest equalled this board's. */
+bool gs_topic_was_greeted_alike(gs_topic_t *topic, uint16_t board);
+
 /* Return whether there are neighbours, and all of them agree. */
 bool gs_topic_is_settled(const gs_topic_t *topic);
 

@@ -685,11 +685,11 @@ gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place)
     return err;
 }
 
-gs_err_t gs_keep_remove_aside(gs_keep_t *keep)
+gs_err_t gs_keep_remove_aside(gs_keep_t *keep, uint32_t newest)
 {
     gs_err_t err = GS_OK;
     for (uint32_t place = keep->count; place < keep->config->shard_max && !err; ++place) {
-        if (is_aside(keep, place)) {
+        if (is_aside(keep, place) && keep->numbers[place] <= newest) {
             clear_place(keep, place);
             memset(features_at(keep, place), 0, keep->config->row_bytes);
             err = write_sample(keep, place);

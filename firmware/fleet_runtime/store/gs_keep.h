@@ -126,8 +126,8 @@ gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *samp
 /* Remove a sample, with one record. The last sample takes its place. */
 gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place);
 
-/* Remove the samples that are set aside, with one record each. */
-gs_err_t gs_keep_remove_aside(gs_keep_t *keep);
+/* Remove the samples that are set aside and have numbers up to `newest`, with one record each. */
+gs_err_t gs_keep_remove_aside(gs_keep_t *keep, uint32_t newest);
 
 /* Return the label of the class with an id, or the number of classes if the image lacks it. */
 uint32_t gs_keep_label_of(const gs_keep_t *keep, uint8_t id);

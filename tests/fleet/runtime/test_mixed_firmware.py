@@ -54,6 +54,7 @@ BEFORE_OUTLINES = "dfd4dec9"  # This is 0.11.1.
 BEFORE_SUBSTITUTES = "d831f449"  # This is 0.12.0.
 BEFORE_TURNS = "983c9448"  # This is 0.15.0.
 BEFORE_REQUESTS = "44e4f938"  # This is 0.20.0.
+BEFORE_EXPOSURE = "52be21fd"  # This is 0.23.0.
 
 
 @pytest.fixture(
@@ -386,6 +387,44 @@ def test_an_older_board_that_cannot_be_told_to_forget_is_named_and_keeps_its_lat
         air.unheard.update({(0, 2), (2, 0)})
         press(0, b"f")
         assert [air.heres[board].samples for board in range(3)] == [2, 0, 0] and len(air.solutions()) == 1
+        assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
+
+
+def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_the_request_of_older_firmware(tmp_path: Path) -> None:
+    def press(board: int, keys: bytes) -> None:
+        for key in keys:
+            air.type_keys(air.boards[board], bytes([key]))
+        air.wait(65)
+
+    app = Path(__file__).parents[1] / "keyed_app.c"
+    older = build_released(BEFORE_EXPOSURE, tmp_path, app)
+    file = write_fleet(tmp_path / "fleet", 20, (), boards=3)
+    file.write_text(file.read_text().replace('background = "quiet"', ""))
+    air = Mixed(older, {0, 1, 2}, file, tmp_path / "run", *MEANS, "model.teachers=1")
+    air.programs = build_board(app), older
+    with air:
+        air.wait(5)
+        press(0, b"00")
+        press(2, b"000111")
+        air.stop(air.boards[2])
+        press(1, b"f")
+        air.old.remove(2)
+        air.unheard.update({(0, 2), (2, 0), (1, 2), (2, 1)})
+        air.start(air.boards[2])
+        air.wait(5)
+        press(2, b"0011")
+        assert air.heres[2].samples == 10
+        air.unheard.clear()
+        air.wait(130)
+        assert air.heres[2].samples == 4 and len(air.solutions()) == 1
+        air.old.add(2)  # The older firmware passes over the new record.
+        air.restart(2)
+        air.wait(65)
+        assert air.heres[2].samples == 4
+        air.old.remove(2)
+        air.restart(2)
+        press(1, b"f")
+        assert [air.heres[board].samples for board in range(3)] == [2, 0, 0]
         assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
 
 

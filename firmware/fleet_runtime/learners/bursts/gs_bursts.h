@@ -22,6 +22,7 @@
    - gs_spacing.c keeps the pace that the flash can bear.
    - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
    - gs_requests.c tells a board that it is forgotten.
+   - gs_exposure.c knows which of its lessons that board then removes.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
    and an absence are all repaired in the same way. */
@@ -31,6 +32,7 @@
 #include "gs_bursts_routes.h"
 #include "gs_bursts_turns.h"
 #include "gs_corrections.h"
+#include "gs_exposure.h"
 #include "gs_maturity.h"
 #include "gs_requests.h"
 #include "gs_sources.h"
@@ -225,6 +227,7 @@ typedef struct {
     gs_known_t known;
     gs_corrections_t corrections;
     gs_requests_t requests;
+    gs_exposure_t exposure;
     gs_outlines_t outlines;
     gs_sources_t *sources; /* [classes], as of the last gs_classes_count; means need only the total */
     gs_sources_t total;
@@ -614,7 +617,7 @@ static inline uint16_t gs_heirs_predecessors_of(uint16_t board)
     return (uint16_t)~board;
 }
 
-/* Withdraw all that a board and its predecessors were taught. */
+/* Withdraw what a board and its predecessors were taught. Another board keeps the lessons that it has not exposed. */
 void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
 
 /* A predecessor's tally is added to that of the earlier ones, which may still be on its way. Call the first function at a
@@ -622,8 +625,10 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
 void gs_heirs_expect(gs_fleet_t *fleet);
 void gs_heirs_watch(gs_fleet_t *fleet);
 
-/* Remove this board's samples if it is forgotten. Call this before they are counted, and before a sample is stored, which
-   would otherwise be removed with the old ones. */
+/* Whether this board has been told to forget, and has not finished doing so. */
+bool gs_heirs_is_forgotten(const gs_fleet_t *fleet);
+
+/* Remove this board's exposed samples if it is forgotten. Call this before they are counted, and before a sample is stored. */
 void gs_heirs_finish_forgetting(gs_fleet_t *fleet);
 
 /* Before this board counts its samples of a class: deal with a tally under its number that another board has written.

@@ -98,21 +98,38 @@ static void heirs_withdraw_uncounted(gs_tallies_t *tallies, uint16_t board)
     }
 }
 
-/* Remove all samples. The request stays open until the end, so that the board finishes this after a power cut. Its new
-   tallies beat the forgotten ones that are still on their way, which would otherwise remove later lessons. */
+/* Remove a class's exposed samples, and its unlabelled windows. Returns how many there were. */
+static uint32_t heirs_remove_exposed(gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_keep_t *keep = &fleet->keep;
+    const uint32_t before = keep->count;
+    for (uint32_t place = before; place-- > 0;) {
+        if (keep->labels[place] == label &&
+            (keep->numbers[place] <= gs_exposure_newest(fleet) || keep->quiet[place] == GS_BY_NOBODY)) {
+            gs_network_remove_sample(fleet, place);
+        }
+    }
+    return before - keep->count;
+}
+
+/* The request stays open until the end, so that the board finishes this after a power cut. Its new tallies beat the
+   forgotten ones that are still on their way, which would otherwise remove later lessons. */
 static void heirs_obey_forgetting(gs_fleet_t *fleet)
 {
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
     (void)gs_requests_open(fleet, fleet->id);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        gs_network_remove_class(fleet, label);
+        const uint32_t removed = heirs_remove_exposed(fleet, label);
         const gs_tally_t *before = gs_tallies_count(tallies, label);
+        if (removed > 0 && before->count > 0) { /* Lessons that the tally lacked can hide that its count has fallen. */
+            tallies->draft->withdrawals = (uint8_t)(before->withdrawals + 1);
+        }
         if (before->version > 0) {
             tallies->draft->version = heirs_version_ahead_of(before) + 1;
             gs_tallies_publish(tallies);
         }
     }
-    if (gs_keep_remove_aside(&fleet->keep) != GS_OK) {
+    if (gs_keep_remove_aside(&fleet->keep, gs_exposure_newest(fleet)) != GS_OK) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
     }
     if (fleet->regions) { /* The next lesson would hide that the store has shrunk. */
@@ -125,6 +142,9 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
 {
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
     const bool is_own = board == fleet->id;
+    if (is_own) { /* This comes before the request, which a start after a power cut would obey. */
+        gs_exposure_expose_all(fleet);
+    }
     const bool is_repeat = gs_requests_is_open(fleet, board);
     const bool is_told = gs_requests_open(fleet, board);
     const bool has_room = gs_tallies_have_room_for(tallies, board);
@@ -150,6 +170,12 @@ void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
             ? "board # is forgotten; samples withdrawn: #"
             : "board # is told to forget; # samples are withdrawn now, and any others once that board has heard of it",
         words[0], words[1]);
+    if (gs_requests_is_open(fleet, board)) {
+        gs_owner_log(fleet,
+                     "the request stays open until board # hears it; that board keeps the lessons that it has not "
+                     "shared by then",
+                     board, 0);
+    }
     gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
 }
 
@@ -173,20 +199,32 @@ void gs_heirs_watch(gs_fleet_t *fleet)
 }
 
 /* Older firmware makes no request, and passes none on, so a forgotten tally counts as one. */
-void gs_heirs_finish_forgetting(gs_fleet_t *fleet)
+bool gs_heirs_is_forgotten(const gs_fleet_t *fleet)
 {
     bool is_forgotten = gs_requests_is_open(fleet, fleet->id);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         is_forgotten |= gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id)->mark == GS_TALLY_FORGOTTEN;
     }
-    if (!is_forgotten) {
+    return is_forgotten;
+}
+
+void gs_heirs_finish_forgetting(gs_fleet_t *fleet)
+{
+    if (!gs_heirs_is_forgotten(fleet)) {
         return;
     }
-    if (fleet->keep.count > 0) {
+    const uint32_t before = fleet->keep.count;
+    heirs_obey_forgetting(fleet);
+    if (fleet->keep.count < before) {
         gs_owner_log(fleet, "this board's lessons were withdrawn by `forget` on another board; removing its # samples",
+                     before - fleet->keep.count, 0);
+    }
+    if (fleet->keep.count > 0) {
+        gs_owner_log(fleet,
+                     "this board keeps # samples that it had not shared when it heard of `forget`; repeat `forget` to "
+                     "remove them too",
                      fleet->keep.count, 0);
     }
-    heirs_obey_forgetting(fleet);
 }
 
 bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)

@@ -28,6 +28,7 @@ bool gs_news_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
             gs_news_count_samples(fleet); /* The new sample would hide that a count has fallen. */
         }
         gs_heirs_finish_forgetting(fleet);
+        gs_exposure_see_wish(fleet, wish);
     }
     bursts->must_count = true;
     return true;

@@ -271,6 +271,10 @@ static bool radio_hear_notice(gs_fleet_t *fleet, const gs_frame_t *frame)
     if (is_addressee) {
         gs_lists_compare(fleet, frame, message + sizeof notice);
     }
+    if (memcmp(message + sizeof notice, gs_bursts_of(fleet)->tallies.digests,
+               sizeof(uint32_t) * fleet->config->model.classes) == 0) {
+        gs_exposure_hear_agreement(fleet);
+    }
     gs_handover_offer(fleet, frame, &notice.result, message + sizeof notice);
     gs_bursts_report(fleet);
     const bool agrees = radio_agrees(fleet, message);
@@ -313,6 +317,7 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         gs_routes_meet_older(fleet, GS_OLDER_THAN_ROUTES);
         gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS);
         gs_requests_meet(fleet, from, false);
+        gs_exposure_hear_greeting(fleet);
         return;
     }
     const uint32_t number = gs_load_u32(data);
@@ -323,7 +328,12 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
         radio_take_newer_call(fleet, number, age_ms, (uint16_t)period_ms);
     }
     gs_routes_check_hearing(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
-    gs_routes_hear_requests(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
+    if (gs_routes_hear_requests(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES)) {
+        gs_exposure_hear_greeting(fleet);
+    }
+    if (gs_topic_was_greeted_alike(&gs_bursts_of(fleet)->radio.topic, from)) {
+        gs_exposure_hear_agreement(fleet);
+    }
     if (number == call->number) {
         gs_routes_hear_greeting(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
     }

@@ -84,6 +84,8 @@ void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, s
         memcpy(&bursts->spacing.stored, data, len);
     } else if (kind == GS_RECORD_REQUESTS && len == sizeof bursts->requests.stored) {
         memcpy(&bursts->requests.stored, data, len);
+    } else if (kind == GS_RECORD_EXPOSURE && len == sizeof bursts->exposure.stored) {
+        memcpy(&bursts->exposure.stored, data, len);
     }
 }
 
@@ -101,6 +103,9 @@ bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t
     }
     if (kind == GS_RECORD_REQUESTS) {
         return len == sizeof bursts->requests.stored && memcmp(&bursts->requests.stored, data, len) == 0;
+    }
+    if (kind == GS_RECORD_EXPOSURE) {
+        return len == sizeof bursts->exposure.stored && memcmp(&bursts->exposure.stored, data, len) == 0;
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);

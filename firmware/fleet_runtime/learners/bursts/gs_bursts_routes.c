@@ -295,9 +295,10 @@ void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
     }
 }
 
-void gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
+bool gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
     bool takes_requests = false;
+    uint32_t listed = 0;
     for (size_t at = ROUTES_HEAD_BYTES; at + ROUTES_ITEM_BYTES <= len; at += ROUTES_ITEM_BYTES) {
         const uint16_t number = gs_load_u16(data + at);
         const uint32_t word = gs_load_u16(data + at + 2);
@@ -306,9 +307,13 @@ void gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
             takes_requests = number > GS_NODE_ID_MAX && tag == ROUTES_TAKES_REQUESTS;
         } else if ((word & ROUTES_HOPS_MASK) == ROUTES_REQUEST) {
             gs_requests_hear(fleet, (gs_request_t){number ^ routes_request_mask(tag + 1), (uint16_t)(tag + 1)});
+            ++listed;
         }
     }
     gs_requests_meet(fleet, from, takes_requests);
+    uint64_t heard = 0;
+    memcpy(&heard, data, len < sizeof heard ? 0 : sizeof heard);
+    return listed < gs_requests_per_greeting(fleet) || heard & gs_roster_of(fleet->id);
 }
 
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)

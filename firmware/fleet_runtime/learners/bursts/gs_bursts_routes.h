@@ -60,8 +60,9 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 /* Note from the routes of any burst whether their sender hears this board, and log it if no board does. */
 void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
-/* Take the requests of gs_requests.h, which travel among the routes of any burst. */
-void gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+/* Take the requests of gs_requests.h, which travel among the routes of any burst. Returns whether the greeting would have
+   listed an open one for this board. */
+bool gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
 /* A board with older firmware has greeted; tell whether the fleet has one. */
 void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind);

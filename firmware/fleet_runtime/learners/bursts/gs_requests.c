@@ -101,14 +101,29 @@ void gs_requests_close(gs_fleet_t *fleet, uint16_t board)
 
 /* --- greetings -------------------------------------------------------------------------------------------------- */
 
+uint32_t gs_requests_per_greeting(const gs_fleet_t *fleet)
+{
+    return gs_min_u32(1 + fleet->config->mtu / REQUESTS_FRAME_BYTES, GS_REQUESTS_LISTED_MAX);
+}
+
+/* A board that is present takes a greeting without its request as proof that there is none. */
+static bool requests_is_urgent(const gs_fleet_t *fleet, gs_request_t request)
+{
+    return requests_is_open(request) && gs_around_has(&fleet->around, request.board);
+}
+
 uint32_t gs_requests_list(gs_fleet_t *fleet, gs_request_t listed[GS_REQUESTS_LISTED_MAX])
 {
     gs_requests_t *requests = requests_of(fleet);
-    const uint32_t most = gs_min_u32(1 + fleet->config->mtu / REQUESTS_FRAME_BYTES, GS_REQUESTS_LISTED_MAX);
+    const uint32_t most = gs_requests_per_greeting(fleet);
     uint32_t count = 0;
     for (uint32_t looked = 0; looked < GS_REQUESTS_MAX && count < most; ++looked) {
+        listed[count] = requests->stored.each[(requests->next_listed + looked) % GS_REQUESTS_MAX];
+        count += requests_is_urgent(fleet, listed[count]);
+    }
+    for (uint32_t looked = 0; looked < GS_REQUESTS_MAX && count < most; ++looked) {
         listed[count] = requests->stored.each[requests->next_listed];
-        count += listed[count].step > 0;
+        count += listed[count].step > 0 && !requests_is_urgent(fleet, listed[count]);
         requests->next_listed = (uint8_t)((requests->next_listed + 1u) % GS_REQUESTS_MAX);
     }
     return count;

@@ -36,7 +36,10 @@ bool gs_requests_open(gs_fleet_t *fleet, uint16_t board);
 /* End a board's request, if it is open. */
 void gs_requests_close(gs_fleet_t *fleet, uint16_t board);
 
-/* Write the requests for the next greeting, and return how many. */
+/* Return how many requests fit a greeting. */
+uint32_t gs_requests_per_greeting(const gs_fleet_t *fleet);
+
+/* Write the requests for the next greeting, and return how many. The open ones of boards that are present come first. */
 uint32_t gs_requests_list(gs_fleet_t *fleet, gs_request_t listed[GS_REQUESTS_LISTED_MAX]);
 
 /* Take a request from another board's greeting. */

@@ -15,7 +15,8 @@ enum {
     GS_RECORD_OUTLINE,
     GS_RECORD_CORRECTIONS,
     GS_RECORD_SPACING,
-    GS_RECORD_REQUESTS
+    GS_RECORD_REQUESTS,
+    GS_RECORD_EXPOSURE
 };
 
 /* The values of gs_fleet_t.stage. The last two score the weights: after a round, and for the owner. */
@@ -134,8 +135,7 @@ bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 /* Carry out the oldest wish in the queue; returns whether there was one. */
 bool gs_network_take_wish(gs_fleet_t *fleet);
 
-/* Remove this board's samples of a class, or the one at a place. */
-void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label);
+/* Remove the sample at a place. */
 void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place);
 
 /* Give the sample at a place another label, which counts as a person's. */

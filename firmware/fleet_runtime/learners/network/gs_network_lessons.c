@@ -42,15 +42,6 @@ void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place)
     fleet->samples = keep->count;
 }
 
-void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label)
-{
-    for (uint32_t place = fleet->keep.count; place-- > 0;) {
-        if (fleet->keep.labels[place] == label) {
-            gs_network_remove_sample(fleet, place);
-        }
-    }
-}
-
 bool gs_network_take_wish(gs_fleet_t *fleet)
 {
     gs_sample_t sample;
