@@ -29,6 +29,7 @@ from gossamer.spec.messages import Metrics
 
 TAUGHT_S = 60  # Boards have met by then.
 SCORED_S = 75
+SETTLED_S = 60  # After the score, a second burst for a late tally has so long to end.
 QUIET_S = 30  # The traffic of this last part of a run shows whether the fleet has come to rest.
 EXPECTED = re.compile("score:|sensor has been silent")  # These boards have none.
 Pairs = list[tuple[int, int]]
@@ -122,14 +123,16 @@ def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> 
             house.air.stop(board)
         house.run_until(scored_s + 10)
         air_s = house.air.radio.report().air_s
-        house.run_until(scored_s + 10 + QUIET_S)
+        house.run_until(scored_s + SETTLED_S)
+        settled_air_s = house.air.radio.report().air_s
+        house.run_until(scored_s + SETTLED_S + QUIET_S)
         times_s, bursts, crcs = zip(*_results_of(house), strict=True)
         return {
             "untaught": house.percent()[boards - 1][0],
             "agreed": np.max(times_s) - TAUGHT_S if len(set(crcs)) == 1 else np.inf,
             "last burst": max(bursts),
             "airtime": air_s,
-            "% load afterwards": 100 * (house.air.radio.report().air_s - air_s) / QUIET_S,
+            "% load afterwards": 100 * (house.air.radio.report().air_s - settled_air_s) / QUIET_S,
             "warnings": sum(event.kind == Line.TEXT and not EXPECTED.search(event.text) for event in house.events),
         }
 
