@@ -212,6 +212,33 @@ def test_lost_greetings_and_many_requests_do_not_expose_later_lessons(house, see
     assert requests(house, 0)[LAST] == 2 and house.samples(LAST)[0] == sorted(later)
 
 
+def test_lessons_count_as_shared_although_every_greeting_is_full_of_requests(house):
+    for board in range(100, 110):
+        forget(house, 0, board)
+    house.run(MINUTE_MS)
+    crowd_out(house, [0, 1, 2, 3])
+    forget(house, 1, LAST)
+    house.run(10_000)
+    assert house.state(LAST).samples == 0
+
+
+def test_later_lessons_stay_after_laps_of_the_log_and_a_restart(house):
+    house.say("sectors", 5)
+    house.say("off", LAST)
+    house.say("erase", LAST)
+    house.build("model.teachers=1", "fleet.keep=20")
+    house.on(0, 1)
+    forget(house, 1, LAST)
+    leave(house)
+    house.on(LAST)
+    for number in range(1000):  # Their records take over 28 kB.
+        house.say("add", LAST, number % 4, house.make(number % 4).hex())
+        house.run(200)
+    house.on(LAST)
+    come_back(house)
+    assert house.state(LAST).samples == 20 and requests(house, 0) == {LAST: 2}
+
+
 def test_lessons_go_although_their_board_left_before_any_burst(house):
     house.run(MINUTE_MS)
     teach(house, LAST)
