@@ -49,6 +49,7 @@ RELEASED = (
     "e0ccef29",
     "782e4343",
     "52be21fd",
+    "fb8cdc32",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
