@@ -40,11 +40,15 @@ class Inputs:
         self._beside: dict[tuple[str, str], list[str]] = {}
         self._real: Callable[[str], str] = cache(os.path.realpath)
 
-    def digest(self, source: Path) -> str:
-        """Return a hash of a source file and of all that it includes. Raises OSError."""
+    def digest(self, source: Path, flags: Sequence[str] | None = None) -> str:
+        """Return a hash of a source file and of all that it includes. Raises OSError.
+
+        `flags` are the file's own, if they may lack an `-include` of the build.
+        """
+        forced = [name for name in self._forced if flags is None or name in flags]
         digest = hashlib.sha256(os.fsencode(source.name))
         seen: dict[str, int] = {}
-        for path in self._walk(source):
+        for path in self._walk(source, forced):
             if path not in seen:
                 seen[path] = len(seen)
                 digest.update(self._read(path).digest)
@@ -56,13 +60,13 @@ class Inputs:
 
         A header whose name is `except_in` does not count.
         """
-        paths = {path for path in self._walk(source) if os.path.basename(path) != except_in}
+        paths = {path for path in self._walk(source, self._forced) if os.path.basename(path) != except_in}
         return any(word.encode() in self._read(path).text for path in paths)
 
-    def _walk(self, source: Path) -> list[str]:
+    def _walk(self, source: Path, forced: Sequence[str]) -> list[str]:
         """List a source and the files that it includes, each as often as an include names it."""
         seen = set()
-        paths = [str(source.absolute()), *(path for name in self._forced for path in self._find(name, os.curdir))]
+        paths = [str(source.absolute()), *(path for name in forced for path in self._find(name, os.curdir))]
         for path in paths:  # grows while it is walked
             if path not in seen:
                 seen.add(path)
