@@ -111,6 +111,8 @@ def _warn_of_no_gain(boards: ClassScores, tables: BoardTables) -> None:
     fix = "check that the features can tell the classes apart, and that --label names the right column"
     if copies := tables.samples.class_copies:
         fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
+    if len(tables.samples.classes) > 2 and all(name.removeprefix("-").isdecimal() for name in tables.samples.classes):
+        fix += "; if the classes are measured values, add --as number"
     print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
 
 

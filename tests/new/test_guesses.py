@@ -178,3 +178,12 @@ def test_a_new_project_that_learns_nothing_names_the_columns_that_it_lost(capsys
     assert main(["new", "mine", "--from", "arduino", "table.csv"]) == 0
     (warning,) = (line for line in capsys.readouterr().out.splitlines() if "constant answer" in line)
     assert mentions(warning, "warning", "25.0%", "switch", "--column")
+    assert "--as number" not in warning
+
+
+@pytest.mark.long
+def test_a_new_project_that_learns_no_numbered_class_suggests_a_number(capsys):
+    write("table.csv", "a,grams", NOISE, SHUFFLED % 4 * 10)
+    assert main(["new", "mine", "--from", "arduino", "table.csv", "--label", "grams"]) == 0
+    (warning,) = (line for line in capsys.readouterr().out.splitlines() if "constant answer" in line)
+    assert mentions(warning, "warning", "--as number")
