@@ -281,7 +281,7 @@ def build_core(where: str, watcher: Watcher, image: bytes | None = None) -> None
     """Build what nodes on this machine run, and say so where that takes a while. Raises BuildError."""
     from gossamer import twin_sim
 
-    with watcher.building(f"building the firmware core for {where} (only once on this machine)"):
+    with watcher.building(f"building the firmware core for {where} (once for each kind of model)"):
         twin_sim.build_core(where, image)
 
 

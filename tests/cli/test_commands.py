@@ -354,7 +354,7 @@ def test_the_core_is_built_before_a_record_is_begun(places: Places, monkeypatch:
 
 
 def test_what_is_built_says_what_for(places: Places, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else `once on this machine` would be said twice of what seems to be the same."""
+    """Otherwise the same message would come twice for different builds."""
     said: list[str] = []
 
     def hear(self: Watcher, text: str) -> AbstractContextManager[None]:
@@ -364,7 +364,9 @@ def test_what_is_built_says_what_for(places: Places, monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(Watcher, "building", hear)
     for where in ("sim", "host"):
         build_core(where, Watcher())
-    assert said == [f"building the firmware core for {where} (only once on this machine)" for where in ("sim", "host")]
+    assert said == [
+        f"building the firmware core for {where} (once for each kind of model)" for where in ("sim", "host")
+    ]
 
 
 # --- comparison and report -------------------------------------------------------------------------------------
