@@ -156,7 +156,8 @@ gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint
 gossamer_err_t gossamer_undo(void);
 
 /* Remove the samples of one board from all boards. Needs `[model] kind = "examples"`, `means` or `bursts`. With
-   `bursts` but without `means`, the weights may keep a trace of them. */
+   `bursts` but without `means`, the weights may keep a trace of them. With `means` or `bursts`, a board that another one
+   forgets keeps the lessons that it has not shared yet. */
 gossamer_err_t gossamer_forget(uint16_t board);
 
 /* Learn the next `for_ms` milliseconds as normal, too. A shorter time is extended to six samples. Needs

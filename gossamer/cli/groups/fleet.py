@@ -548,7 +548,8 @@ def forget_fleet(
 ) -> None:
     """Remove one board's samples from the whole fleet.
 
-    This works for fleets with model.kind = "examples", and for those that learn in bursts.
+    This works for fleets with model.kind = "examples", and for those that learn in bursts. In bursts, a board that is
+    away keeps the lessons that it has not shared yet.
     """
     from gossamer.cli._fleet_owner import forget_board
 
