@@ -99,7 +99,11 @@ GROUPS: Final = {
     "digests": Group("-O2", _under(f"{NODE}/base", "gs_crc.c gs_sha256.c")),
 }
 # The levels of files that are in no group. The longest path decides, and the others keep -O3.
-SINGLE_LEVELS: Final = {"port/pc": "-O1", "port/pc/digests": "-O2", "q8/gs_q8_elementwise.c": _VECTORIZED}
+SINGLE_LEVELS: Final = {
+    "port/pc": "-O1",
+    "port/pc/digests": "-O2",
+    **dict.fromkeys(_under("q8", "gs_q8_elementwise.c gs_q8_matrix.c"), "-O2 -ftree-vectorize"),
+}
 
 _UNUSED: Final = "@unused-"  # With a group's name, this is a flag that selects its `unused_level`.
 FOR_PERCEPTRONS: Final = tuple(_UNUSED + name for name, group in GROUPS.items() if group.unused_level)
