@@ -113,12 +113,12 @@ _APP_BYTES: Final = 0x180000  # of the program's partition, in every table
 
 # The flash for a backbone's constants. tests/fleet/esp_idf/test_program_size.py keeps these figures true.
 FREE_FLASH_BYTES: Final = _APP_BYTES - 300_000  # No program leaves more, since our portable code alone takes that.
-_BACKBONE_BYTES_AT_BROKER: Final = 300_000  # at a broker, on the board that needs the most drivers
+FREE_FLASH_BYTES_WITH_WIFI: Final = 300_000  # at a broker, on the board that needs the most drivers
 _CAMERA_FLASH_BYTES: Final = 65_000  # that a camera's drivers take beyond those
 _BROKER_FLASH_BYTES: Final = 125_000  # that MQTT, TLS and their network stack take beyond ESP-NOW
 
 
 def backbone_room_bytes(*, at_broker: bool, has_camera: bool) -> int:
     """Return the flash that a starter's program leaves for a backbone's constants on any of its boards."""
-    room_bytes = _BACKBONE_BYTES_AT_BROKER - (_CAMERA_FLASH_BYTES if has_camera else 0)
+    room_bytes = FREE_FLASH_BYTES_WITH_WIFI - (_CAMERA_FLASH_BYTES if has_camera else 0)
     return room_bytes if at_broker else room_bytes + _BROKER_FLASH_BYTES
