@@ -25,6 +25,7 @@ from gossamer.native._flags import (
     SIZES_ONLY,
     WITHOUT_VECTORS,
 )
+from gossamer.spec._learners import learner_class
 from gossamer.spec._roles import roles_of
 from gossamer.spec.constants import FLEET_WORDS, Block, Front, LayerKind, Learner, Score, Task
 from gossamer.spec.errors import MalformedError
@@ -109,6 +110,7 @@ _UNUSED: Final = "@unused-"  # With a group's name, this is a flag that selects 
 FOR_PERCEPTRONS: Final = tuple(_UNUSED + name for name, group in GROUPS.items() if group.unused_level)
 
 _CONVOLUTION_KINDS: Final = {LayerKind.CONV, LayerKind.POOL_MAX, LayerKind.POOL_AVERAGE}
+_SHARING_SAMPLES: Final = {kind for kind in Learner if learner_class(kind).shares_samples}
 _RUNTIME: Final = FIRMWARE / RUNTIME
 # These have only short loops. After each use of 512-bit vectors, some processors lower their clock for all programs.
 _NARROW: Final = (_RUNTIME, FIRMWARE / "port/pc")
@@ -135,7 +137,7 @@ def tuning_flags(image: bytes) -> tuple[str, ...]:
         or words["score"] >= Score.SAMPLE_GRADIENT
         or any(words.get(name) for name in ("rules_hash", "robust", "liars")),
         "sensing": _word(parsed, Block.FLEET, list(FLEET_WORDS).index("front")) not in (None, Front.ROWS),
-        "examples": _word(parsed, Block.LEARNER, 0) == Learner.EXAMPLES,
+        "examples": _word(parsed, Block.LEARNER, 0) in _SHARING_SAMPLES,
     }
     return tuple(_UNUSED + name for name, uses in is_used.items() if not uses)
 
