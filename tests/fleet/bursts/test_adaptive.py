@@ -171,9 +171,9 @@ def test_teachers_of_two_digits_each_come_near_a_forest(tmp_path):
 
 @pytest.mark.long
 def test_repeated_columns_without_room_for_outlines_cost_less_than_at_a_stated_rate(tmp_path):
-    """Single runs differ by ten points, and both kinds stay far behind the forest."""
+    """Runs at the stated rate have a standard deviation of 15 points, and both kinds stay far behind the forest."""
     adaptive, stated = (
-        np.mean([points_behind_forest(tmp_path, 6, seed, options) for seed in range(4)])
+        np.mean([points_behind_forest(tmp_path, 6, seed, options) for seed in range(16)])
         for options in ([], ["train.lr=0.1"])
     )
     assert adaptive < stated
