@@ -13,6 +13,7 @@ from gossamer.errors import GossamerError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.weights import WEIGHTS_FILE
 from gossamer.fleet._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
+from gossamer.fleet._new.tables.quantity import has_numbers_as_classes
 from gossamer.fleet._new.with_samples import write_samples
 
 _SCORES: Final = {
@@ -111,7 +112,7 @@ def _warn_of_no_gain(boards: ClassScores, tables: BoardTables) -> None:
     fix = "check that the features can tell the classes apart, and that --label names the right column"
     if copies := tables.samples.class_copies:
         fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
-    if len(tables.samples.classes) > 2 and all(name.removeprefix("-").isdecimal() for name in tables.samples.classes):
+    if len(tables.samples.classes) > 2 and has_numbers_as_classes(tables.samples):
         fix += "; if the classes are measured values, add --as number"
     print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
 
