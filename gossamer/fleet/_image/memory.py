@@ -20,11 +20,11 @@ from gossamer.experiment import (
     BLOCK_BYTES_WITH_WIFI,
     FREE_FLASH_BYTES,
     FREE_RAM_BYTES,
-    backbone_room_bytes,
     describe_choices,
     describe_untrained,
     fleet_room,
 )
+from gossamer.experiment._room import backbone_room_bytes
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import enables_psram, is_at_broker
 from gossamer.fleet._image.frozen import freezing_hint
