@@ -12,9 +12,9 @@ from gossamer.rules.node import Node
 from gossamer.rules.program import Option, Plan, Program, c_source, load, rules_hash
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.rules._c_built_in import gist_file, policies_file, schedule_file
+    from gossamer.rules._c.built_in import gist_file, policies_file, schedule_file
+    from gossamer.rules._checking.option_readers import option_readers
     from gossamer.rules._layout import option_count
-    from gossamer.rules._option_readers import option_readers
     from gossamer.rules._scores import SCORES, ScoreSource, ScoreTerm, score_named, score_of
     from gossamer.rules._sharing import (
         DPSGD,

@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import declare, functions
-from gossamer.rules._read_class import _find_text
+from gossamer.rules._reading.classes import _find_text
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import Declared
 from gossamer.rules.errors import RulesError, RulesProblem

@@ -9,8 +9,8 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._read_class import ReadClass
-from gossamer.rules._sends import sends_to_all
+from gossamer.rules._checking.sends import sends_to_all
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._table import BY_SAMPLE, PACKS
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
 

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from gossamer.rules._checks import check
+from gossamer.rules._checking.checks import check
 from gossamer.rules._layout import arrays, count
-from gossamer.rules._python_form import python_form
-from gossamer.rules._read_class import ReadClass, read_class
+from gossamer.rules._python.form import python_form
+from gossamer.rules._reading.classes import ReadClass, read_class
 from gossamer.rules.author import Rules
 from gossamer.spec.units import rank
 

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.rules._layout import arrays, by_peers, count, metrics, singles
-from gossamer.rules._read_class import ReadClass, has_own
+from gossamer.rules._reading.classes import ReadClass, has_own
 from gossamer.rules._table import ARRAYS, FACTS, YIELDING
 from gossamer.rules.author import Engine, Packed, Rules, State, begin_steps, settled
 from gossamer.rules.declare import Declared

@@ -13,10 +13,11 @@ from typing import Any, Literal
 
 import numpy as np
 
-from gossamer.rules import _c_class
-from gossamer.rules._checks import check
-from gossamer.rules._file import read_file, read_text
-from gossamer.rules._imported import imported_numbers
+from gossamer.rules._c import classes as c_classes
+from gossamer.rules._checking.checks import check
+from gossamer.rules._checking.sends import most_sends
+from gossamer.rules._checking.warnings import warnings_of
+from gossamer.rules._checking.writes import Writes
 from gossamer.rules._layout import (
     HOMES,
     arrays,
@@ -30,14 +31,13 @@ from gossamer.rules._layout import (
     uses,
 )
 from gossamer.rules._limits import memory_bytes_max
-from gossamer.rules._python_form import python_form
-from gossamer.rules._read_class import ReadClass, fits, has_own, problem_at, read_class
-from gossamer.rules._sends import most_sends
+from gossamer.rules._python.form import python_form
+from gossamer.rules._reading.classes import ReadClass, fits, has_own, problem_at, read_class
+from gossamer.rules._reading.file import read_file, read_text
+from gossamer.rules._reading.imported import imported_numbers
+from gossamer.rules._reading.without_running import is_trusted
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules._tree import LANGUAGE_VERSION
-from gossamer.rules._warnings import warnings_of
-from gossamer.rules._without_running import is_trusted
-from gossamer.rules._writes import Writes
 from gossamer.rules.author import Rules, State
 from gossamer.rules.declare import TYPE_NAMES
 from gossamer.rules.errors import RulesError, RulesProblem
@@ -312,7 +312,7 @@ def c_source(policy: Program | None, schedule: Program | None) -> str:
     """Return an experiment's rules as one C file."""
     programs = {"policy": policy, "schedule": schedule}
     classes = {role: (program.read, program.hash) for role, program in programs.items() if program}
-    return _c_class.source(classes, rules_hash(policy, schedule))
+    return c_classes.source(classes, rules_hash(policy, schedule))
 
 
 def rules_hash(policy: Program | None, schedule: Program | None) -> int:

@@ -9,7 +9,8 @@ import textwrap
 import numpy as np
 import pytest
 
-from gossamer.rules import RulesFaultError, _array_loops, load
+from gossamer.rules import RulesFaultError, load
+from gossamer.rules._python import array_loops
 from tests.rules.random_programs import Writer
 from tests.rules.test_random_programs import FACTS, LOSSES, memory, python_node
 
@@ -34,8 +35,8 @@ class Loop(Rules):
 @pytest.fixture
 def on_arrays(monkeypatch):
     """List the loops that ran on arrays."""
-    ran, finish = [], _array_loops._Run.finish
-    monkeypatch.setattr(_array_loops._Run, "finish", lambda run: ran.append(run) or finish(run))
+    ran, finish = [], array_loops._Run.finish
+    monkeypatch.setattr(array_loops._Run, "finish", lambda run: ran.append(run) or finish(run))
     monkeypatch.setattr(sys, "gettrace", lambda: None)
     return ran
 
@@ -53,9 +54,9 @@ def outcome(program, losses):
 
 def compare(path, name, monkeypatch, losses=(1.5,)):
     program = load(f"{path}:{name}")
-    monkeypatch.setattr(_array_loops, "FEWEST_LANES", 2**32)
+    monkeypatch.setattr(array_loops, "FEWEST_LANES", 2**32)
     expected = list(outcome(program, losses))
-    monkeypatch.setattr(_array_loops, "FEWEST_LANES", 1)
+    monkeypatch.setattr(array_loops, "FEWEST_LANES", 1)
     assert list(outcome(program, losses)) == expected, path.read_text()
     return expected
 
@@ -91,7 +92,7 @@ def test_only_independent_iterations_run_on_arrays(independent, body, tmp_path, 
 
 
 def test_arrays_that_overlap_are_dependent():
-    loop = _array_loops.ArrayLoop.of(ast.parse("for i in range(n): a[i] = b[i]").body[0], {})
+    loop = array_loops.ArrayLoop.of(ast.parse("for i in range(n): a[i] = b[i]").body[0], {})
     both = np.arange(65, dtype=np.float32)
     assert loop([64], {"a": both[1:], "b": both[:-1]}) is None
     assert both.tolist() == list(range(65))

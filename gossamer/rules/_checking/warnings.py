@@ -6,7 +6,7 @@ import ast
 from collections.abc import Iterator
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._read_class import ReadClass, called_names
+from gossamer.rules._reading.classes import ReadClass, called_names
 from gossamer.rules._table import ENTRIES, PLANS
 from gossamer.rules.errors import RulesProblem
 

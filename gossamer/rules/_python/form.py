@@ -1,7 +1,7 @@
 """Make the author's own methods compute what C does, for the numpy engine.
 
 They stay the author's text, at the author's lines, so that a debugger and a traceback show it; only numbers get their
-types, and loops count their steps. A long loop whose iterations are independent runs on arrays (`_array_loops.py`).
+types, and loops count their steps. A long loop whose iterations are independent runs on arrays (`array_loops.py`).
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import functions
-from gossamer.rules._array_loops import ArrayLoop
-from gossamer.rules._read_class import Author, ReadClass
-from gossamer.rules._read_method import Rewrites
+from gossamer.rules._python.array_loops import ArrayLoop
+from gossamer.rules._reading.classes import Author, ReadClass
+from gossamer.rules._reading.method import Rewrites
 from gossamer.rules._table import FUNCTIONS
 from gossamer.rules.author import Rules, steps_of_range, take_steps
 

@@ -1,7 +1,7 @@
 """Build the classes of a rule file from its text, without running the file.
 
 Run folders and fleet folders keep copies of rule files, and people pass such folders around. Declarations, constants
-and the planning methods are evaluated by `_evaluate`; the methods that a node calls are in the checked language of
+and the planning methods are evaluated by `evaluate.py`; the methods that a node calls are in the checked language of
 rules anyway. Every other statement is skipped, and the names that it would set are `Unknown`.
 """
 
@@ -16,8 +16,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 
-from gossamer.rules._evaluate import MODULES, Evaluator, Function, NeedsPythonError, Scope, Unknown, is_rules
-from gossamer.rules._read_class import SETTINGS, TEXT, ClassText
+from gossamer.rules._reading.classes import SETTINGS, TEXT, ClassText
+from gossamer.rules._reading.evaluate import MODULES, Evaluator, Function, NeedsPythonError, Scope, Unknown, is_rules
 from gossamer.rules._table import PLANS
 from gossamer.rules.author import Rules
 from gossamer.rules.errors import RulesError, RulesProblem, Source

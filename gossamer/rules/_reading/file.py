@@ -15,10 +15,10 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any
 
-from gossamer.rules._evaluate import Unknown, is_rules
 from gossamer.rules._limits import FILE_BYTES_MAX, nested_too_deeply
-from gossamer.rules._read_class import ReadClass, read_class
-from gossamer.rules._without_running import UnrunFile
+from gossamer.rules._reading.classes import ReadClass, read_class
+from gossamer.rules._reading.evaluate import Unknown, is_rules
+from gossamer.rules._reading.without_running import UnrunFile
 from gossamer.rules.author import Rules
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 

@@ -6,13 +6,13 @@ import inspect
 from collections.abc import Mapping
 from typing import Final
 
-from gossamer.rules._c_class import struct
-from gossamer.rules._c_comments import class_comment, comment
-from gossamer.rules._c_function import TrustedFunction
-from gossamer.rules._c_names import Constants
-from gossamer.rules._c_policy import policy_code
+from gossamer.rules._c.classes import struct
+from gossamer.rules._c.comments import class_comment, comment
+from gossamer.rules._c.function import TrustedFunction
+from gossamer.rules._c.names import Constants
+from gossamer.rules._c.policy import policy_code
 from gossamer.rules._layout import option_places
-from gossamer.rules._read_class import ReadClass
+from gossamer.rules._reading.classes import ReadClass
 
 _MATH_INCLUDE: Final = '#include "../rules/gs_rules_math.h"\n'
 _POLICY_INCLUDES: Final = f'#include "../exchange/gs_pull.h"\n{_MATH_INCLUDE}#include "gs_rank.h"\n'

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._read_class import ReadClass
+from gossamer.rules._reading.classes import ReadClass
 
 
 class Writes:

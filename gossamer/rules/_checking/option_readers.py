@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._read_class import ReadClass
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._table import PLANS
 
 

@@ -10,11 +10,11 @@ from collections.abc import Collection, Iterator
 from typing import Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._c_comments import comment, field_remarks
-from gossamer.rules._c_function import ATOM, C_TYPES, TrustedFunction, declaration, literal
-from gossamer.rules._c_names import Constants
+from gossamer.rules._c.comments import comment, field_remarks
+from gossamer.rules._c.function import ATOM, C_TYPES, TrustedFunction, declaration, literal
+from gossamer.rules._c.names import Constants
 from gossamer.rules._layout import WIDTHS, arrays
-from gossamer.rules._read_class import ReadClass
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules.declare import TYPE_NAMES
 
 # Where a node has what rules name; facts and options that are not here are members of its config.

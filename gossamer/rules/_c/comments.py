@@ -8,7 +8,7 @@ import re
 from itertools import takewhile
 from typing import Final
 
-from gossamer.rules._read_class import ReadClass
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules.errors import Source
 
 # The places where a text would end a C comment, open another one, or begin a trigraph.

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._lookup import text_of
-from gossamer.rules._read_class import ReadClass
+from gossamer.rules._checking.writes import Writes
+from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._table import ENTRIES, PACKS, QUIET, WRITABLE
 from gossamer.rules._tree import Expr, Piece
-from gossamer.rules._writes import Writes
 from gossamer.rules.errors import RulesError, RulesProblem
 
 # Not names of the author's: whether `start` and `order` can be read. They share one place in memory.

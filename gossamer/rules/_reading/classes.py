@@ -16,8 +16,8 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._limits import CHAIN_MAX, make_room, too_deep, too_large
-from gossamer.rules._lookup import type_named
-from gossamer.rules._read_method import MethodReader, Rewrites, Signature
+from gossamer.rules._reading.lookup import type_named
+from gossamer.rules._reading.method import MethodReader, Rewrites, Signature
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._c_comments import class_comment, comment, field_remarks
-from gossamer.rules._c_function import C_TYPES, Function, literal, text
-from gossamer.rules._c_names import Constants, safe
+from gossamer.rules._c.comments import class_comment, comment, field_remarks
+from gossamer.rules._c.function import C_TYPES, Function, literal, text
+from gossamer.rules._c.names import Constants, safe
+from gossamer.rules._checking.writes import Writes
 from gossamer.rules._layout import (
     HOMES,
     WIDTHS,
@@ -21,8 +22,7 @@ from gossamer.rules._layout import (
     sets_steps_at,
     singles,
 )
-from gossamer.rules._read_class import ReadClass
-from gossamer.rules._writes import Writes
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules.declare import TYPE_NAMES, Declared
 
 

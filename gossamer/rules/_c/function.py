@@ -12,8 +12,8 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._c_comments import comment, docstring, remarks, without_comments
-from gossamer.rules._c_names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
+from gossamer.rules._c.comments import comment, docstring, remarks, without_comments
+from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
 from gossamer.rules._table import FUNCTIONS, PACKS, SETTABLE
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.errors import Source

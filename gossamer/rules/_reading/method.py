@@ -12,7 +12,7 @@ from typing import Any, Final, Protocol
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._lookup import NOTHING, Nothing, is_zero, keyword, kind_of, suggest, text_of, type_named
+from gossamer.rules._reading.lookup import NOTHING, Nothing, is_zero, keyword, kind_of, suggest, text_of, type_named
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, PLANS, QUIET, SETTABLE, VERBS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32

@@ -1,0 +1,1 @@
+"""Write a lowered class as C. Start with `classes.py`."""

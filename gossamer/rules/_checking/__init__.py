@@ -1,0 +1,1 @@
+"""Check and analyse the lowered tree of a class. Start with `checks.py`."""
