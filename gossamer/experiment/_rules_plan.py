@@ -31,6 +31,8 @@ def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
         parameters=experiment.network.parameters,
         rounds=experiment.training_rounds,
         model=experiment.network,
+        batch=experiment.train.batch,
+        queue=lambda plan: experiment.policy.fifo or _most_messages(experiment, plan, peers_max),
     )
 
 
@@ -105,7 +107,10 @@ def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:
 
 def most_messages(experiment: Setup, peers_max: int) -> int:
     """Return how many messages a round can bring a node; those beyond push out the oldest."""
-    plan = plan_of(experiment, "policy", peers_max)
+    return _most_messages(experiment, plan_of(experiment, "policy", peers_max), peers_max)
+
+
+def _most_messages(experiment: Setup, plan: Plan, peers_max: int) -> int:
     everybody = getattr(experiment.policy, "everybody", False)
     senders = min(peers_max, _EVERYBODY_MESSAGES) if everybody else peers_max
     return min(max(1, plan.messages or senders * plan.parts), _PLACES_MAX)

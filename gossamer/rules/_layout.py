@@ -67,6 +67,11 @@ def home_bytes(read: ReadClass, home: str, known: Mapping[str, int]) -> int:
     return 4 * len(singles(read, home)) + sum((length * width + 3) // 4 * 4 for length, width in widths)
 
 
+def temporary_bytes(read: ReadClass, known: Mapping[str, int]) -> int:
+    """Return how many bytes the temporary arrays take, behind the scratch arrays."""
+    return sum((count(size, known) * WIDTHS[element] + 3) // 4 * 4 for element, size in read.pools.items())
+
+
 def uses(read: ReadClass) -> frozenset[str]:
     """Return the node's facts, arrays and verbs that a class names, and "own values" if it packs an array."""
     found = set()
@@ -117,7 +122,9 @@ def count(size: tree.Expr, known: Mapping[str, int]) -> int:
             return int(known[name])
         case tree.Binary(op=op, left=left, right=right):
             a, b = count(left, known), count(right, known)
-            return a + b if op == "+" else a * b
+            return a + b if op == "+" else a * b if op == "*" else b and a // b
+        case tree.Call(name="max", arguments=arguments):
+            return max(count(argument, known) for argument in arguments)
     raise AssertionError(size)
 
 

@@ -16,6 +16,7 @@ CHAIN_MAX: Final = 1000  # methods that are under way at once
 PIECES_MAX: Final = 200_000  # names, numbers, operators and statements of a class
 CALLS_MAX: Final = 1_000_000  # of helpers, in one pass through a method
 LOOP_CALLS_MAX: Final = 10_000  # of helpers, in one pass through a loop's body
+TABLE_VALUES_MAX: Final = 65_536  # in all constant tables of a class; they take up to 256 KiB of flash
 _MEMORY_BYTES: Final = 64 * 2**20
 _MEMORY_BYTES_EACH: Final = 1024  # more for each parameter
 _MEMORY_BYTES_MAX: Final = 2**30

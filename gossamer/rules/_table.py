@@ -105,6 +105,9 @@ VERBS: Final[dict[str, Deed]] = {
     "bias_start": Deed("u32", (("u32",),)),
     "is_batch_norm": Deed("u32", (("u32",),)),
     "layer_end": Deed("u32", (("u32",),)),
+    "message": Deed("f32[]", (("u32",),)),
+    "field": Deed("f32", (("u32",),)),
+    "send_all": Deed("none", ((),)),
 }
 PACKS: Final = ("pack", "pack_part", "pack_units")
 _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", "is_batch_norm"})
@@ -113,11 +116,12 @@ _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", 
 YIELDING: Final = _ANYWHERE | {
     *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
     *("local_steps", "charge", "arrived"),
+    *("message", "field", "send_all"),
     *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
 }
 
 # Verbs that change nothing that rules can see; the others need a statement of their own.
-QUIET: Final = _ANYWHERE | {"draw", "asked", "sender", "arrived"}
+QUIET: Final = _ANYWHERE | {"draw", "asked", "sender", "arrived", "field"}
 
 _DRAWS: Final = frozenset({"draw", "next", "choose", "normal"})
 _SENDS: Final = frozenset({"pack", "pack_part", "send"})
@@ -134,7 +138,7 @@ ENTRIES: Final[dict[str, Entry]] = {
     "heard": Entry("none", ("u32", "f32"), _KEEPS),
     "message_weight": Entry("f32", ("f32",), _ANYWHERE),
     "own_weight": Entry("f32", ("f32",), _ANYWHERE),
-    "merge": Entry("none", (), _MOVES | {"start", "messages", "read", "sender", "arrived"}),
+    "merge": Entry("none", (), _MOVES | {"start", "messages", "read", "sender", "arrived", "message", "field"}),
 }
 
 # Ordinary Python that plans a class's memory; never compiled.

@@ -1,7 +1,7 @@
 """The base class of the built-in policies."""
 
 # The rules language converts Python's numbers to u32 and f32, which mypy does not know.
-# mypy: disable-error-code="arg-type,return-value"
+# mypy: disable-error-code="override,arg-type,return-value"
 
 from __future__ import annotations
 

@@ -74,7 +74,10 @@ class Field(Expr):
 
 @dataclass(eq=False, repr=False)
 class Array(Expr):
-    """An array by name: its `home` is the "node", the class ("option", "kept", "scratch"), or an "argument"."""
+    """An array by name: its `home` is the "node", the class ("option", "kept", "scratch"), or an "argument".
+
+    A constant is a "table", and the lowering of arrays adds "temporary" ones.
+    """
 
     home: str
     name: str
@@ -209,6 +212,103 @@ class Method(Piece):
     result: str
     arguments: tuple[tuple[str, str], ...]  # name and type
     body: tuple[Piece, ...]
+
+
+# --- What only the lowering of arrays writes. It is not hashed, so it may change between releases. --------------------
+
+
+@dataclass(eq=False, repr=False)
+class Window(Array):
+    """The `length` elements of `base` from `offset` on. Its home and name are those of `base`."""
+
+    base: Array
+    offset: Expr
+
+
+@dataclass(eq=False, repr=False)
+class Pointer(Array):
+    """A variable that refers to one of the arrays `roots`; its home is "variable"."""
+
+    roots: tuple[Array, ...]
+
+
+@dataclass(eq=False, repr=False)
+class Capacity(Expr):
+    """The number of elements that a temporary array has room for."""
+
+    name: str
+
+
+@dataclass(eq=False, repr=False)
+class Item(Element):
+    """An element whose index is known to be in range."""
+
+
+@dataclass(eq=False, repr=False)
+class Point(Piece):
+    """Make the `Pointer` of this name refer to an array."""
+
+    name: str
+    array: Array
+
+
+@dataclass(eq=False, repr=False)
+class Each(For):
+    """A loop over the elements of arrays. It takes no steps itself."""
+
+
+@dataclass(eq=False, repr=False)
+class Loop(While):
+    """A `while` that takes no steps itself."""
+
+
+@dataclass(eq=False, repr=False)
+class Take(Piece):
+    """Take steps from the budget."""
+
+    count: Expr
+
+
+@dataclass(eq=False, repr=False)
+class Require(Piece):
+    """End the method with one of RULES_FAULTS unless a condition holds."""
+
+    test: Expr
+    fault: str
+
+
+@dataclass(eq=False, repr=False)
+class Sort(Piece):
+    """Sort the elements of a window that are `stride` apart. With `keys`, fill it with their sorted indices instead."""
+
+    array: Window
+    stride: Expr
+    keys: Window | None
+    key_stride: Expr
+
+
+@dataclass(frozen=True)
+class Temporary:
+    """Where a temporary array lies among those of its element type, in elements, and which source it is for."""
+
+    element: str
+    size: Expr
+    offset: Expr
+    text: str
+    file: str
+    line: int
+
+
+def stem(name: str) -> str:
+    """Return a variable's name without its suffix: `x'2` is a later `x`, and `i#3` is one that no author wrote."""
+    return name.partition("#")[0].partition("'")[0]
+
+
+def roots(array: Array) -> tuple[Array, ...]:
+    """Return the named arrays that an array may lie in."""
+    if isinstance(array, Window):
+        return roots(array.base)
+    return array.roots if isinstance(array, Pointer) else (array,)
 
 
 def inside(piece: Piece) -> Iterator[Piece]:

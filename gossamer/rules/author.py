@@ -96,6 +96,7 @@ class State:
     sets_steps_at: str | None = None  # the file and line where the class sets `local_steps`
     local_steps_max: int = LOCAL_STEPS_MAX
     prints: bool = False  # whether `print` has an effect
+    batch_outputs: np.uint32 = field(default=np.uint32(0), kw_only=True)  # the length of `outputs`
     engine: Engine = field(init=False, compare=False, repr=False)
 
 
@@ -263,6 +264,16 @@ class Rules:
         np.copyto(out[:count], found.values, where=found.covers)
         return found.field
 
+    def message(self, message: Any) -> F32:
+        """Return a new array with the values of a waiting message, and the node's own weights where it has none."""
+        values = self.w.copy()
+        Rules.read(self, message, values)
+        return values
+
+    def field(self, message: Any) -> Any:
+        """Return the weight field of a waiting message."""
+        return _waiting(self, message).field
+
     def sender(self, message: Any) -> Any:
         """Return the place of the peer that a waiting message came from."""
         return np.uint32(_waiting(self, message).sender)
@@ -299,7 +310,9 @@ class Rules:
         `send`.
         """
         self.importance[~(self.importance > 0)] = 0
-        self.order = np.argsort(-self.importance, kind="stable").astype(np.uint32)
+        # It is filled in place, since a variable may be a view of it.
+        vars(self).setdefault("order", np.empty(len(self.importance), np.uint32))
+        self.order[:] = np.argsort(-self.importance, kind="stable")
         self._state.holds = False
 
     def pack(self, weight: Any, values: F32 | None = None) -> Any:
@@ -365,6 +378,11 @@ class Rules:
             raise RulesFaultError("PART")
         if state.last:
             state.sent.append((int(place), state.last - 1))
+
+    def send_all(self) -> None:
+        """Send the message that was packed last to all peers."""
+        for place in steps_of_range(self, self.peers):
+            self.send(place)
 
     def ask(self, place: Any, part: Any) -> None:
         """Request a part from the peer at `place`.

@@ -21,6 +21,8 @@ Array = NDArray[_Element]
 TYPE_NAMES: Final[dict[Any, str]] = {u16: "u16", u32: "u32", f32: "f32", bool: "bool"}
 ROUNDS_MAX: Final = 8  # in one `rounds` option
 
+Size = int | str | tuple[int | str, ...] | None
+
 
 @dataclass(frozen=True)
 class Declared:
@@ -29,7 +31,7 @@ class Declared:
     home: str
     type: Any
     value: Any = 0
-    size: int | str | None = None
+    size: Size = None
     low: float | None = None
     high: float | None = None
     metric: bool = False
@@ -45,17 +47,18 @@ def rounds(*fractions: float) -> Any:
     return Declared("option", u32, fractions, ROUNDS_MAX)
 
 
-def kept(type: Any, value: Any = 0, size: int | str | None = None, *, metric: bool = False) -> Any:
+def kept(type: Any, value: Any = 0, size: Size = None, *, metric: bool = False) -> Any:
     """Declare state that persists across rounds and in checkpoints: a value, or an array of `size` such values.
 
     `size` is a number, or sums and products of numbers, options, "peers", "nodes", "layers" and "parameters", such as
-    "2 * peers + 1". An array whose size depends on peers is reset when the node's peers change. A single value with
-    `metric` is recorded after each round, as a column of the run's metrics.
+    "2 * peers + 1". A pair of sizes, such as ("peers", "parameters"), gives rows and columns. An array whose size
+    depends on peers is reset when the node's peers change. A single value with `metric` is recorded after each round,
+    as a column of the run's metrics.
     """
     return Declared("kept", type, value or _zero(type), size, metric=metric)
 
 
-def scratch(type: Any, size: int | str | None = None) -> Any:
+def scratch(type: Any, size: Size = None) -> Any:
     """Declare a temporary array, which is zero at the start of each round. `size` is as for `kept`."""
     return Declared("scratch", type, _zero(type), size)
 

@@ -33,7 +33,7 @@ give the same weights as ours within 1e-6 (docs/results/real-boards.md). We diff
 # The numpy engine runs this class as Python, and `make format` translates it into gs_gist.c, together
 # with its docstrings and comments. It is written in the language of docs/experiments/rules.md, which converts Python's
 # numbers to u32 and f32 in ways that mypy does not know.
-# mypy: disable-error-code="no-any-return,assignment,arg-type,return-value"
+# mypy: disable-error-code="override,no-any-return,assignment,arg-type,return-value"
 
 from __future__ import annotations
 

@@ -171,16 +171,16 @@ class Node:
             if item.size is None:
                 setattr(self._rules, name, item.type(item.value))
             else:
-                length = count(self._read.sizes[name], self._known)
-                setattr(self._rules, name, np.full(length, item.value, item.type))
+                shape = [count(side, self._known) for side in self._read.shapes.get(name, [self._read.sizes[name]])]
+                setattr(self._rules, name, np.full(shape, item.value, item.type))
 
     def _line_of(self, error: BaseException) -> str:
         """Return the author's line that an error came from."""
-        found, trace = "", error.__traceback__
+        found, trace, source = "", error.__traceback__, self._read.source
         while trace:
             code = trace.tb_frame.f_code
             if code.co_filename in self._files:
-                source = self._read.sources.get(code.co_name, self._read.source)
+                source = self._read.sources.get(code.co_name, source)  # A comprehension has a frame of its own.
                 found = f"{source.file}:{trace.tb_lineno}"
             trace = trace.tb_next
         return found

@@ -9,7 +9,7 @@ image, and parts of its checkpoint. Two helpers have a meaning for the numpy eng
 Gist has a module of its own, `gossamer.rules.gist`. Its names can also be imported from here, where they were released.
 """
 
-# mypy: disable-error-code="no-untyped-def,no-untyped-call,no-any-return,assignment,arg-type,return-value"
+# mypy: disable-error-code="override,no-untyped-def,no-untyped-call,no-any-return,assignment,arg-type,return-value"
 # ruff: noqa: D102
 
 from __future__ import annotations

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import traceback
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, Decimal
 from functools import cached_property
 from pathlib import Path
@@ -13,6 +13,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from gossamer.rules._arrays.statements import lower
 from gossamer.rules._c import classes as c_classes
 from gossamer.rules._checking.checks import check
 from gossamer.rules._checking.sends import most_sends
@@ -20,6 +21,7 @@ from gossamer.rules._checking.warnings import warnings_of
 from gossamer.rules._checking.writes import Writes
 from gossamer.rules._layout import (
     HOMES,
+    WIDTHS,
     arrays,
     by_peers,
     count,
@@ -28,6 +30,7 @@ from gossamer.rules._layout import (
     needs,
     option_words,
     sets_steps_at,
+    temporary_bytes,
     uses,
 )
 from gossamer.rules._limits import memory_bytes_max
@@ -72,13 +75,17 @@ class Plan:
     kept: int
     """Bytes that persist across rounds."""
     scratch: int
-    """Bytes that are needed within a round."""
+    """Bytes that are needed within a round, including those of temporary arrays."""
     parts: int
     """Number of parts that messages can name."""
     largest_part: int
     """Maximum number of values in a message."""
     messages: int | None
     """Maximum number of messages that a node receives per round; None if the class states no limit."""
+    temporaries: tuple[tuple[str, int], ...] = ()
+    """Each temporary array, as "file:line: text", with its bytes. Those that are never needed together share memory."""
+    temporary_bytes: int = 0
+    """Bytes that the temporary arrays take together."""
 
 
 class Program:
@@ -114,7 +121,10 @@ class Program:
             for name, item in self.read.fields.items()
             if item.home == "kept"
         ]
-        meant = repr((LANGUAGE_VERSION, fields, firsts, self.read.sizes, self.read.methods))
+        meant = repr((LANGUAGE_VERSION, fields, firsts, self.read.sizes, self.read.written))
+        for name, values in self.read.tables.items():
+            canonical = np.where(np.isnan(values), np.float32("nan"), values) if values.dtype.kind == "f" else values
+            meant += f" {name} {canonical.astype(values.dtype.newbyteorder('<')).tobytes().hex()}"
         return _hash(meant + "".join(f" {name}" for name in self.metrics))
 
     @property
@@ -184,11 +194,14 @@ class Program:
         parameters: int,
         rounds: int,
         model: Model | None = None,
+        batch: int = 1,
+        queue: Callable[[Plan], int] | None = None,
     ) -> Plan:
         """Compute the memory and the messages that the class needs in an experiment.
 
         `peers` is the largest number of peers of any node. Without a `model`, all parameters count as the weights of
-        one layer.
+        one layer. `queue` returns how many messages can wait, given the plan without its temporary arrays. The default
+        is all that a round can bring.
         """
         layers = _layers(model, parameters)
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
@@ -214,7 +227,24 @@ class Program:
             self._refuse(f"largest_part gives {largest!r}", f"return a whole number up to {parameters}, all parameters")
         if messages is not None and (not isinstance(messages, int) or messages < 1):
             self._refuse(f"most_messages gives {messages!r}", "return a whole number of at least 1, or None")
-        return Plan(sizes[0], sizes[1], parts, int(largest), messages)
+        plan = Plan(sizes[0], sizes[1], parts, int(largest), messages)
+        if not self.read.temporaries:
+            return plan
+        known |= {"messages_max": queue(plan) if queue else messages or max(1, peers * parts), "batch": batch}
+        return self._with_temporaries(
+            plan, known | {"batch_outputs": batch * (model.classes if model else 1)} | dict(values)
+        )
+
+    def _with_temporaries(self, plan: Plan, known: Mapping[str, int]) -> Plan:
+        sized = [(one, count(one.size, known) * WIDTHS[one.element]) for one in self.read.temporaries.values()]
+        total = temporary_bytes(self.read, known)
+        if plan.scratch + total > (most := memory_bytes_max(known["parameters"])):
+            largest, size = max(sized, key=lambda pair: pair[1])
+            what = f"`{largest.text}` needs {size:,} bytes of a node's memory, and the limit for this model is {most:,}"
+            raise RulesError([RulesProblem(largest.file, largest.line, 0, 0, "", what, "compute it in parts")])
+        sized.sort(key=lambda pair: (pair[0].file, pair[0].line))
+        listed = tuple((f"{one.file}:{one.line}: {one.text}", size) for one, size in sized)
+        return replace(plan, scratch=plan.scratch + total, temporaries=listed, temporary_bytes=total)
 
     def most_sends(self, values: Mapping[str, Any], peers: int) -> int | None:
         """Return the most messages that a node sends in a round, or None if the text of the class does not show it."""
@@ -240,7 +270,7 @@ class Program:
         state = State(seed, int(stream), id, plan.parts, plan.largest_part)
         state.layers, state.moves = _layers(model, parameters), "share" in self._blamed
         state.sets_steps_at = self.sets_steps_at
-        state.prints = prints
+        state.prints, state.batch_outputs = prints, np.uint32(batch * (model.classes if model else 1))
         if model is not None:
             state.local_steps_max = most_steps(model, batch)
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
@@ -276,7 +306,7 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
     Raises: RulesError, which lists all mistakes.
     """
     if isinstance(source, type):
-        read = read_class(source, {}, role)
+        read = lower(read_class(source, {}, role))
         check(read)
         return Program(read, role, source.__name__, None)
     file, _, name = source.rpartition(":")
@@ -286,7 +316,7 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
     text, run = read_text(path, source), run or is_trusted(path)
     key = str(path), text, name, role, run, imported_numbers(text)
     if key not in _LOADED:
-        read = read_file(path, text, name, role, run)
+        read = lower(read_file(path, text, name, role, run))
         check(read)
         key = *key[:-1], imported_numbers(text)  # The file may have been the first to import a module.
         _LOADED[key] = Program(read, role, source, path, run)

@@ -253,8 +253,8 @@ def test_a_class_of_a_notebook() -> None:
     made = node(load(cell(text)["Mine"]))
     made.call("see_loss", 0.5)
     assert made.kept()["best"] == 0.5
-    with pytest.raises(RulesError, match=r"^Mine:6: `loss \+ True` mixes f32 and bool; write u32\(True\)"):
-        load(cell(text.replace("loss <", "loss + True <"))["Mine"])
+    with pytest.raises(RulesError, match=r"^Mine:6: % is for whole numbers"):
+        load(cell(text.replace("loss <", "loss % 2 <"))["Mine"])
     gone = cell(text)["Mine"]
     linecache.cache.clear()
     with pytest.raises(RulesError, match="^Mine: .*source.*file.*cell"):

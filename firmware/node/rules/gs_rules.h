@@ -53,9 +53,10 @@ typedef struct {
     const char *failed_at; /* "one_peer.py:12"; NULL: nowhere */
     void *node;            /* the core's; so the next */
     const void *samples_of_step;
-    float weight_decay;   /* a fact; the optimizer adds it times w to what `see_gradient` leaves */
-    uint32_t local_steps; /* of this round; `begin_round` may change it */
-    float charge;         /* of the battery when the round began, from 0 to 1 */
+    float weight_decay;    /* a fact; the optimizer adds it times w to what `see_gradient` leaves */
+    uint32_t local_steps;  /* of this round; `begin_round` may change it */
+    float charge;          /* of the battery when the round began, from 0 to 1 */
+    uint32_t messages_max; /* that can wait */
 } gs_rules_node_t;
 
 /* Note a fault; the first one stays. No loop goes on, and no verb does anything, from then on. `where` stays in place. */
@@ -102,6 +103,8 @@ float gs_rules_validate(gs_rules_node_t *node, const char *where);
    its sender. */
 float gs_rules_read(gs_rules_node_t *node, uint32_t message, float *out, uint32_t len, const char *where);
 uint32_t gs_rules_sender(gs_rules_node_t *node, uint32_t message, const char *where);
+/* In `merge`: the weight field of a waiting message. */
+float gs_rules_field(gs_rules_node_t *node, uint32_t message, const char *where);
 /* In `merge`: the share of its part that a waiting message holds, or of all parameters if the class packs units. */
 float gs_rules_arrived(gs_rules_node_t *node, uint32_t message, const char *where);
 

@@ -109,6 +109,7 @@ static inline gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
                             .weight_decay = config->optimizer.weight_decay,
                             .local_steps = node->local_steps,
                             .charge = node->charge,
+                            .messages_max = config->fifo,
                             .id = node->id,
                             .lies = node->lies,
                             .layers = trained_layers(&config->model),

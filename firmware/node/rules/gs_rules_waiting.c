@@ -67,6 +67,15 @@ uint32_t gs_rules_sender(gs_rules_node_t *view, uint32_t message, const char *wh
     return is_message(view, message, where) ? place_of_sender(view->node, message) : 0;
 }
 
+float gs_rules_field(gs_rules_node_t *view, uint32_t message, const char *where)
+{
+    gs_segment_t segment = {0};
+    if (is_message(view, message, where)) {
+        gs_fifo_get(view->node, message, &segment);
+    }
+    return segment.weight;
+}
+
 float gs_rules_arrived(gs_rules_node_t *view, uint32_t message, const char *where)
 {
     const gs_node_t *node = view->node;

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import class_comment, comment, field_remarks
 from gossamer.rules._c.function import C_TYPES, Function, literal, text
 from gossamer.rules._c.names import Constants, safe
+from gossamer.rules._c.temporaries import pool_bytes, tables, temporaries
 from gossamer.rules._checking.writes import Writes
 from gossamer.rules._layout import (
     HOMES,
@@ -70,13 +72,14 @@ class ClassWriter:
         for method in self._read.methods:
             source = self._read.sources[method.name]
             written = self._writes.of(method.name)
-            function = Function(self._prefix, method, source, self._constants, written)
+            function = Function(self._prefix, method, source, self._constants, written, self._read.temporaries)
             functions.append(function.text(method.name in self._read.entries))
             used |= function.arrays
         for home in HOMES:
             yield from struct(self._read, home, self._prefix)
             yield from self._arrays(home, used)
             yield self._bytes(home)
+        yield from tables(self._read, self._prefix, used)
         yield from functions
         if any(self._starts()):
             yield self._function("start", list(self._starts()))
@@ -98,10 +101,14 @@ class ClassWriter:
                     f"    return ({kind} *)(void *)((uint8_t *)node->{home} + {' + '.join(ahead) or '0u'});\n}}\n"
                 )
             ahead.append(self._room(name, item, "(size_t)"))
+        if home == "scratch":
+            yield from temporaries(self._read, self._prefix, used, ahead, lambda size: self._size(size, "(size_t)"))
 
     def _bytes(self, home: str) -> str:
         sizes = self._singles(home)
         sizes += [self._room(name, item, "(uint64_t)") for name, item in arrays(self._read, home).items()]
+        if home == "scratch":
+            sizes += pool_bytes(self._read, lambda size: self._size(size, "(uint64_t)")).values()
         total = " + ".join(sizes) or "0u"
         ignored = "" if "node->" in total else "    (void)node;\n"
         head = f"static uint64_t {home}_bytes_of_{self._prefix}(const gs_rules_node_t *node)"
@@ -124,6 +131,11 @@ class ClassWriter:
                 return f"{wide}node->{name}"
             case tree.Option(name=name):
                 return f"{wide}node->options[{self._constants.place(name)}]"
+            case tree.Call(name="max", arguments=(first, *others)) if others:
+                rest = replace(size, arguments=tuple(others)) if others[1:] else others[0]
+                return f"{wide}gs_rules_larger({self._size(first, wide)}, {self._size(rest, wide)})"
+            case tree.Binary(op="//", left=left, right=right):
+                return f"{wide}gs_rules_quotient({self._size(left, wide)}, {self._size(right, wide)})"
             case tree.Binary(op=op, left=left, right=right):
                 return f"({self._size(left, wide)} {op} {self._size(right, wide)})"
         raise AssertionError(size)
@@ -152,7 +164,6 @@ class ClassWriter:
 
 # What an author writes may be needless, like x == x; that does not make it wrong.
 _HEAD: Final = (
-    '#include "gs_rules_math.h"',
     "",
     '#pragma GCC diagnostic ignored "-Wtautological-compare"',
     '#pragma GCC diagnostic ignored "-Wtype-limits"',
@@ -163,7 +174,9 @@ _HEAD: Final = (
 def source(classes: dict[str, tuple[ReadClass, int]], hash_: int) -> str:
     """Return the C of an experiment's classes, by role."""
     files = ", ".join(dict.fromkeys(read.source.file for read, _ in classes.values()))
-    lines = [f"/* Written by gossamer.rules from {files.replace('*/', '')}; do not edit. */", *_HEAD]
+    has_arrays = any(read.methods is not read.written for read, _ in classes.values())
+    include = f'#include "gs_rules_{"arrays" if has_arrays else "math"}.h"'
+    lines = [f"/* Written by gossamer.rules from {files.replace('*/', '')}; do not edit. */", include, *_HEAD]
     table = [f"const gs_rules_t gs_rules = {{\n    .hash = 0x{hash_:08x}u,\n"]
     for role, (read, own) in classes.items():
         writer = ClassWriter(read, role, own)

@@ -76,3 +76,11 @@ def field_remarks(read: ReadClass) -> dict[str, str]:
                 case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
                     found[name] = remarks(text.source, statement)
     return found
+
+
+def quoted(source: Source, at: ast.AST) -> str:
+    """Return the text of a statement, or the first line of one that has a body."""
+    if not isinstance(at, ast.stmt):
+        return ""
+    last = at.lineno if hasattr(at, "body") else at.end_lineno
+    return "\n".join(line.strip() for line in source.lines[at.lineno - 1 : last])

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import ast
 import json
 import math
 import operator
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._c.comments import comment, docstring, remarks, without_comments
+from gossamer.rules._c.comments import comment, docstring, quoted, remarks, without_comments
 from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
 from gossamer.rules._table import FUNCTIONS, PACKS, SETTABLE
 from gossamer.rules._tree import Expr, Piece
@@ -37,7 +38,7 @@ class Function:
     """One function.
 
     `constants` collects the named numbers that it uses. `written` are the homes and names of the arrays that the method
-    writes to.
+    writes to, and `temporaries` those of its class.
     """
 
     def __init__(
@@ -47,7 +48,11 @@ class Function:
         source: Source,
         constants: Constants,
         written: Collection[tuple[str, str]] = (),
+        temporaries: Mapping[str, tree.Temporary] | None = None,
     ) -> None:
+        self._temporaries = temporaries or {}
+        self._remarked: set[int] = set()  # the statements whose comments have been written
+        self._array_loops = 0  # that are open
         self._written = written
         self._prefix = prefix
         self._method = method
@@ -68,8 +73,10 @@ class Function:
         """Return the function, which takes a node of that type; an entry begins with its budget of steps."""
         method = self._method
         for piece in tree.inside(method):  # so that the author's names give way to them
+            if isinstance(piece, tree.Array) and piece.home == "temporary":
+                continue
             if isinstance(piece, tree.Fact | tree.Option) or (
-                isinstance(piece, tree.Array) and piece.home != "argument"
+                isinstance(piece, tree.Array) and piece.home not in ("argument", "variable", "table")
             ):
                 self._names.take(f"the {piece.name}", piece.name)
             elif isinstance(piece, tree.Field):
@@ -110,7 +117,9 @@ class Function:
 
     def _block(self, pieces: Sequence[Piece], depth: int) -> None:
         for piece in pieces:
-            self._lines += comment(remarks(self._source, piece.at), depth).splitlines()
+            if id(piece.at) not in self._remarked:  # A statement on arrays has become several.
+                self._remarked.add(id(piece.at))
+                self._lines += comment(remarks(self._source, piece.at), depth).splitlines()
             declared = self._homes.get(id(piece), set())
             first = ""
             match piece:
@@ -137,7 +146,8 @@ class Function:
                 self._if(piece, depth, "if")
             case tree.While(test=test, body=body):
                 self._put(depth, f"while ({self._value(test)}) {{")
-                self._take("1", piece, depth + 1)
+                if not isinstance(piece, tree.Loop):
+                    self._take("1", piece, depth + 1)
                 self._block(body, depth + 1)
                 self._put(depth, "}")
             case tree.For():
@@ -148,6 +158,29 @@ class Function:
                 self._put(depth, "break;")
             case tree.Continue():
                 self._put(depth, "continue;")
+            case tree.Take(count=count):
+                self._take(self._value(count), piece, depth)
+            case tree.Require(test=test, fault=fault):
+                self._put(depth, f"if (!{self._value(test, ATOM)}) {{")
+                self._put(depth + 1, f"gs_rules_fail(node, GS_RULES_FAULT_{fault}, {self._where(piece)});")
+                self._leave(depth)
+            case tree.Point(name=name, array=array):
+                pointer = self._pointer(name, array.type)
+                self._put(depth, f"{pointer} = ({C_TYPES[array.type[:-2]]} *)(uintptr_t){self._array(array)};")
+            case tree.Sort():
+                self._sort(piece, depth)
+
+    def _sort(self, piece: tree.Sort, depth: int) -> None:
+        keys = (piece.keys, piece.key_stride) if piece.keys else ()
+        arguments = ", ".join(map(self._value, (piece.array, piece.stride, *keys, piece.array.length)))
+        has_floats = "true" if (piece.keys or piece.array).type == "f32[]" else "false"
+        self._quote(piece, depth)
+        self._put(depth, f"gs_rules_{'argsort' if keys else 'sort'}({arguments}, {has_floats});")
+
+    def _quote(self, piece: Piece, depth: int) -> None:
+        """Write the author's line above a loop that it became."""
+        if not self._array_loops:
+            self._lines += comment(quoted(self._source, piece.at), depth).splitlines()
 
     def _if(self, piece: tree.If, depth: int, word: str) -> None:
         self._put(depth, f"{word} ({self._value(piece.test)}) {{")
@@ -163,6 +196,10 @@ class Function:
 
     def _take(self, steps: str, piece: Piece, depth: int) -> None:
         self._put(depth, f"if (!gs_rules_take(node, {steps}, {self._where(piece)})) {{")
+        self._leave(depth)
+
+    def _leave(self, depth: int) -> None:
+        """End the body of an `if` that has found a fault."""
         result = self._method.result
         self._put(depth + 1, "return;" if result == "none" else f"return {ZEROS[result]};")
         self._put(depth, "}")
@@ -171,7 +208,12 @@ class Function:
         changed = assigned(piece.body)
         first, end = (self._fixed(side, changed, depth) for side in (piece.first, piece.end))
         count = end if first == "0u" else f"{end} > {first} ? {end} - {first} : 0"
-        self._take(count, piece, depth)
+        is_lowered = isinstance(piece, tree.Each) or not isinstance(piece.at, ast.For)
+        if not isinstance(piece, tree.Each):
+            self._take(count, piece, depth)
+        if is_lowered:
+            self._quote(piece, depth)
+        self._array_loops += is_lowered
         name = self._local(piece.name)
         direct = piece.name in self._loops
         counter = name if direct else self._names.take(f"counter {id(piece)}", f"{name}_next")
@@ -185,6 +227,7 @@ class Function:
         self._below.pop(piece.name, None)
         if outer is not None:
             self._below[piece.name] = outer
+        self._array_loops -= is_lowered
         self._put(depth, "}")
 
     def _fixed(self, side: Expr, changed: set[str], depth: int) -> str:
@@ -210,14 +253,9 @@ class Function:
         if isinstance(target, tree.Field) and target.type == "bool":  # a word of memory
             text = {"true": "1u", "false": "0u"}.get(text) or f"{self._value(value, _LOGIC)} ? 1u : 0u"
         cut = isinstance(target, tree.Element) and target.array.type == "u16[]"
-        home = (
-            target.home
-            if isinstance(target, tree.Field)
-            else target.array.home
-            if isinstance(target, tree.Element)
-            else ""
-        )
-        settle = home in ("kept", "argument") and target.type == "f32" and not isinstance(value, tree.Literal)
+        places = tree.roots(target.array) if isinstance(target, tree.Element) else (target,)
+        is_seen = any(isinstance(one, tree.Field | tree.Array) and one.home in ("kept", "argument") for one in places)
+        settle = is_seen and target.type == "f32" and not isinstance(value, tree.Literal)
         simple = isinstance(target, tree.Element) and isinstance(target.index, tree.Local | tree.Literal)
         if isinstance(value, tree.Helper | tree.Verb) and isinstance(target, tree.Element) and not simple:
             self._ends += 1  # Python works out the value first, then the place
@@ -242,7 +280,7 @@ class Function:
         return self._names.take(f"local {name}", name)
 
     def _length(self, name: str) -> str:
-        return self._names.take(f"length {name}", f"{name}_len")
+        return self._names.take(f"length {name}", f"{tree.stem(name)}_len")
 
     def _passed(self, arguments: Sequence[Expr]) -> list[str]:
         """Write the arguments of a call; an array is followed by its length."""
@@ -266,6 +304,8 @@ class Function:
                 return self._local(name), ATOM
             case tree.Length(name=name):
                 return self._length(name), ATOM
+            case tree.Capacity(name=name):
+                return self._write(self._temporaries[name].size, store)
             case tree.Fact(name=name) if name in SETTABLE:
                 return f"node->{name}", ATOM
             case tree.Fact(name=name):
@@ -319,9 +359,9 @@ class Function:
         return f"{self._value(a, binds)} {op} {self._value(b, binds + 1)}", binds
 
     def _call(self, value: Expr, name: str, arguments: Sequence[Expr]) -> str:
-        texts = [self._value(item) for item in arguments]
+        texts = self._passed(arguments)
         if name not in ("min", "max"):
-            return f"{FUNCTIONS[name].c}({', '.join(texts)})"
+            return f"{FUNCTIONS[name].c if name in FUNCTIONS else f'gs_rules_{name}'}({', '.join(texts)})"
         found = texts[0]
         for other in texts[1:]:
             found = f"{_ORDER[name, value.type]}({found}, {other})"
@@ -351,6 +391,8 @@ class Function:
     def _index(self, element: tree.Element, index: Expr) -> str:
         """Write an index, with a check unless a loop's range keeps it within the array."""
         length = element.array.length
+        if isinstance(element, tree.Item):
+            return self._value(index)
         if isinstance(index, tree.Local) and index.name in self._below:
             end = self._below[index.name]
             by_peers = end == tree.Fact("u32", "peers", at=end.at) and length == tree.Fact(
@@ -377,8 +419,18 @@ class Function:
         word = {"f32": f"gs_float_of({word})", "bool": f"{word} != 0"}.get(kind, word)
         return self._once(name, f"const {C_TYPES[kind]} {{}} = {word};")
 
+    def _pointer(self, name: str, kind: str) -> str:
+        found = self._names.take(f"pointer {name}", name)
+        self._ahead.setdefault(found, f"{C_TYPES[kind[:-2]]} *{found} = NULL;\n    (void){found};")
+        return found
+
     def _array(self, array: tree.Array) -> str:
         name, kind = array.name, C_TYPES[array.type[:-2]]
+        if isinstance(array, tree.Window):
+            base, is_first = self._array(array.base), isinstance(array.offset, tree.Literal) and not array.offset.value
+            return base if is_first else f"({base} + {self._value(array.offset, _TIMES)})"
+        if isinstance(array, tree.Pointer):
+            return self._pointer(name, array.type)
         if array.home == "option":
             return self._once(name, f"const uint32_t *const {{}} = node->options + {self._constants.place(name)} + 1;")
         if array.home == "argument":
@@ -387,7 +439,10 @@ class Function:
             const = "" if name == "importance" or ("node", name) in self._written else "const "
             return self._once(name, f"{const}{kind} *const {{}} = node->{name};")
         self.arrays.add((array.home, name))
-        return self._once(name, f"{kind} *const {{}} = {self._prefix}_{safe(name)}(node);")
+        if array.home == "table":
+            return accessor(self._prefix, "table", name)
+        own = f"{name}#" if array.home == "temporary" else name  # An author's field may have the same name.
+        return self._once(own, f"{kind} *const {{}} = {accessor(self._prefix, array.home, name)}(node);")
 
 
 class TrustedFunction(Function):
@@ -401,6 +456,13 @@ class TrustedFunction(Function):
 
     def _index(self, element: tree.Element, index: Expr) -> str:
         return self._value(index)
+
+
+def accessor(prefix: str, home: str, name: str) -> str:
+    """Return the name of a table, or of the function that finds another array of a class."""
+    if home in ("temporary", "table"):
+        return f"gs_{prefix}_{name if home == 'temporary' else f'table_{safe(name)}'}"
+    return f"{prefix}_{safe(name)}"
 
 
 def folded(value: Expr) -> Expr:
@@ -446,14 +508,18 @@ def text(value: str) -> str:
 
 def _counts(piece: Piece) -> bool:
     """Tell whether a piece may take steps."""
-    costly = isinstance(piece, tree.Verb) and piece.name in ("read", "compute", "validate")
-    return costly or isinstance(piece, tree.For | tree.While | tree.Helper)
+    costly = isinstance(piece, tree.Verb) and piece.name in ("read", "message", "compute", "validate")
+    return costly or isinstance(piece, tree.For | tree.While | tree.Helper | tree.Take)
 
 
 def _used(piece: Piece) -> set[str]:
     """Return the names that are read for anything but their own next value."""
-    if isinstance(piece, tree.Local) or (isinstance(piece, tree.Array) and piece.home == "argument"):
+    if isinstance(piece, tree.Local) or (type(piece) is tree.Array and piece.home == "argument"):
         return {piece.name}
+    if isinstance(piece, tree.Pointer):
+        return set()
+    if isinstance(piece, tree.Window):  # Its length is written only where it is passed.
+        return _used(piece.base) | _used(piece.offset)
     found = {name for part in tree.parts(piece) for name in _used(part)}
     if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Local):
         found.discard(piece.target.name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
@@ -12,7 +13,7 @@ from gossamer.rules._tree import Piece
 _TAKEN: Final = frozenset(
     """auto break case char const continue default do double else enum extern float for goto if inline int long register
     restrict return short signed sizeof static struct switch typedef union unsigned void volatile while bool true false
-    asm typeof node NULL""".split()
+    asm typeof node NULL memcpy size_t ptrdiff_t offsetof""".split()
 )
 # Names that begin like these belong to the core, to the generated file, or to <stdint.h>.
 _OURS: Final = ("gs_", "GS_", "policy_", "POLICY_", "schedule_", "SCHEDULE_", "_", "int", "uint", "INT", "UINT")
@@ -85,9 +86,11 @@ class Names:
     def take(self, key: str, name: str) -> str:
         """Return the C name of something, the same each time."""
         if key not in self._found:
-            plain = safe(name)
-            while plain in self._taken:
-                plain += "_"
+            plain = first = safe(tree.stem(name))
+            for number in itertools.count(2):
+                if plain not in self._taken:
+                    break
+                plain = f"{plain}_" if name == tree.stem(name) else f"{first}{number}"
             self._taken.add(plain)
             self._found[key] = plain
         return self._found[key]

@@ -10,7 +10,6 @@ from typing import Final
 from gossamer.rules import _tree as tree
 from gossamer.rules._checking.writes import Writes
 from gossamer.rules._reading.classes import ReadClass
-from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._table import ENTRIES, PACKS, QUIET, WRITABLE
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.errors import RulesError, RulesProblem
@@ -81,9 +80,11 @@ class _Checks:
             summary.uses.setdefault(name, (method.name, piece.at))
 
         for array in self._writes.by(piece):
-            if array.home == "option" or (array.home == "node" and array.name not in WRITABLE):
-                at = piece.target.at if isinstance(piece, tree.Assign) else array.at
-                self.wrong(method, at, f"{text_of(array.at)} is read-only", "write to a scratch array")
+            if array.home in ("option", "table") or (array.home == "node" and array.name not in WRITABLE):
+                is_written = isinstance(piece, tree.Assign) and not isinstance(piece.target, tree.Item)
+                at = piece.target.at if isinstance(piece, tree.Assign) and is_written else array.at
+                name = array.name if array.home == "table" else f"self.{array.name}"
+                self.wrong(method, at, f"{name} is read-only", "write to a .copy() of it, or to a scratch array")
             elif (array.home, array.name) == ("node", "w"):
                 use("set w")
             elif array.home in ("kept", "scratch") and not isinstance(piece, tree.Verb):
@@ -92,13 +93,13 @@ class _Checks:
             case tree.Verb(name=name):
                 use(name)
                 summary.draws |= name in (*_DRAWING, "choose")
-                summary.changes |= name not in (*QUIET, *_DRAWING)
+                summary.changes |= name not in (*QUIET, *_DRAWING, "message")
             case tree.Fact(name="messages"):
                 use("messages")
             case tree.Helper(name=name, arguments=arguments):
                 called = self._summaries[name]
-                for given in arguments if called.ranks else ():
-                    if isinstance(given, tree.Array) and given.home == "node" and given.name in ("start", "order"):
+                for given in (root for one in arguments if isinstance(one, tree.Array) for root in tree.roots(one)):
+                    if called.ranks and given.home == "node" and given.name in ("start", "order"):
                         what = f"is overwritten by the rank() in `{name}`"
                         self.wrong(method, given.at, what, "call rank() outside that method")
                 summary.uses = {**called.uses, **summary.uses}
@@ -112,8 +113,8 @@ class _Checks:
             case tree.Assign(target=tree.Field()):
                 use("a field")
                 summary.changes = True
-            case tree.Assign(target=tree.Element()):
-                summary.changes = True
+            case tree.Assign(target=tree.Element(array=array)):
+                summary.changes |= any(root.home != "temporary" for root in tree.roots(array))
 
     def entries(self, one_coding: bool) -> None:
         for name in self._read.entries:
@@ -285,6 +286,8 @@ class _Paths:
                 self._breaks[-1].append(state)
             case tree.Continue():
                 self._continues[-1].append(state)
+            case tree.Require() | tree.Take() | tree.Point() | tree.Sort():
+                return self._see(piece, state)
         return None
 
     def _loop(
@@ -309,12 +312,12 @@ class _Paths:
         end = self._block(body, start | {name} if name else start)
         return _join([end, *self._continues.pop()]), self._breaks.pop()
 
-    def _see(self, value: Expr, state: frozenset[str]) -> frozenset[str]:
+    def _see(self, value: Piece, state: frozenset[str]) -> frozenset[str]:
         """Check what an expression reads; return what has a value after it."""
         for piece in tree.inside(value):
             match piece:
                 case tree.Local(name=name) if name not in state:
-                    what = f"`{name}` is not assigned on every path to this line"
+                    what = f"`{tree.stem(name)}` is not assigned on every path to this line"
                     self._wrong(piece.at, what, "assign it before the `if` or the loop")
                 case tree.Array(home="node", name="start"):
                     self._need(_START, piece.at, state, "start")

@@ -27,12 +27,13 @@ class Writes:
         """Yield the arrays that one statement or call names in order to write to them."""
         match piece:
             case tree.Assign(target=tree.Element(array=array)):
-                yield array
+                yield from tree.roots(array)
             case tree.Verb(arguments=arguments):
-                yield from (one for one in arguments if isinstance(one, tree.Array))
+                yield from (root for one in arguments if isinstance(one, tree.Array) for root in tree.roots(one))
             case tree.Helper(name=name, arguments=arguments):
                 pairs = zip(arguments, self._arguments[name], strict=True)
-                yield from (one for one, written in pairs if written and isinstance(one, tree.Array))
+                arrays = (one for one, written in pairs if written and isinstance(one, tree.Array))
+                yield from (root for array in arrays for root in tree.roots(array))
 
     def of(self, method: str) -> set[tuple[str, str]]:
         """Return the home and name of each array that a method names in order to write to it."""

@@ -1,7 +1,8 @@
 """Make the author's own methods compute what C does, for the numpy engine.
 
 They stay the author's text, at the author's lines, so that a debugger and a traceback show it; only numbers get their
-types, and loops count their steps. A long loop whose iterations are independent runs on arrays (`array_loops.py`).
+types, and loops count their steps. Operations on arrays are replaced by those with C's order of sums and C's faults
+(`translation.py`). A long loop whose iterations are independent runs on arrays (`array_loops.py`).
 """
 
 from __future__ import annotations
@@ -14,19 +15,26 @@ import numpy as np
 
 from gossamer.rules import functions
 from gossamer.rules._python.array_loops import ArrayLoop
+from gossamer.rules._python.translation import Translator
 from gossamer.rules._reading.classes import Author, ReadClass
-from gossamer.rules._reading.method import Rewrites
+from gossamer.rules._reading.typer import Rewrites, python_name
 from gossamer.rules._table import FUNCTIONS
 from gossamer.rules.author import Rules, steps_of_range, take_steps
+from gossamer.rules.errors import RulesFaultError
 
 
 def _show(rules: Rules, call_print: Callable[[], None]) -> None:
     if not rules._state.prints:
         return
+    steps = rules._state.steps  # C leaves the line out, so it takes none.
     try:
         call_print()
+    except RulesFaultError as fault:
+        print(f"print: {fault}")
     except (AttributeError, NameError) as error:  # Nothing checks that what is only printed exists at that point.
         print(f"print: `{error.name}` has no value here")
+    finally:
+        rules._state.steps = steps
 
 
 # No author can write these names.
@@ -52,31 +60,37 @@ _UNCOUNTED: Final[dict[str, Any]] = {
 def python_form(read: ReadClass, counted: bool = True) -> type[Rules]:
     """Return a subclass of the author's class that runs as the generated C does; `counted`: loops take steps."""
     if read.form is None:
-        methods = {name: _method(author, counted) for name, author in read.authors.items()}
+        methods = {name: _method(read, name, counted) for name in read.authors}
         read.form = type(read.cls.__name__, (read.cls,), dict(methods))
     return read.form
 
 
-def _method(author: Author, counted: bool) -> Callable[..., Any]:
+def _method(read: ReadClass, name: str, counted: bool) -> Callable[..., Any]:
+    author = read.authors[name]
     scope = _SCOPE | ({} if counted else _UNCOUNTED)
-    function = _Typed(author, scope).visit(author.function)
-    function.decorator_list, function.returns = [], None
+    function = _Typed(read, author, scope).visit(author.function)
+    function.name, function.decorator_list, function.returns = name, [], None
     for argument in function.args.args:
         argument.annotation = None
     code = compile(ast.fix_missing_locations(ast.Module([function], [])), author.file, "exec")
     exec(code, scope)
-    made: Callable[..., Any] = scope[author.function.name]
+    made: Callable[..., Any] = scope[name]
     return made
 
 
 class _Typed(ast.NodeTransformer):
-    def __init__(self, author: Author, scope: dict[str, Any]) -> None:
+    def __init__(self, read: ReadClass, author: Author, scope: dict[str, Any]) -> None:
         self._rewrites: Rewrites = author.rewrites
         self._self = author.function.args.args[0].arg
         self._scope = scope
+        self._translator = Translator(self._self, scope, read.tables, read.widths)
 
     def visit(self, node: ast.AST) -> Any:
         """Put a typed number in the place of a literal, or of a constant's name."""
+        if id(node) in self._rewrites.statements:
+            return self._translator.statements(self._rewrites.statements[id(node)])
+        if id(node) in self._rewrites.expressions:
+            return self._translator.value(self._rewrites.expressions[id(node)])
         if id(node) in self._rewrites.constants:
             name = f"#{len(self._scope)}"
             self._scope[name] = self._rewrites.constants[id(node)]
@@ -112,15 +126,29 @@ class _Typed(ast.NodeTransformer):
             return _call(f"#{name}", node, *map(self.visit, node.args))
         return self.generic_visit(node)
 
-    def visit_For(self, node: ast.For) -> ast.AST | list[ast.stmt]:
-        """Count in whole numbers of 32 bits, and take the steps."""
-        assert isinstance(node.iter, ast.Call)
+    def visit_For(self, node: ast.For) -> list[ast.stmt]:
+        """Count in whole numbers of 32 bits, also through an array."""
+        if (head := self._rewrites.loops.get(id(node))) is None:
+            assert isinstance(node.iter, ast.Call)
+            self.generic_visit(node)
+            return self._counted(node, node.iter.args)
+        translate, at = self._translator, node.iter
+        node.target, node.iter = (
+            ast.Name(python_name(head.counter), ast.Store()),
+            ast.copy_location(ast.Constant(0), at),
+        )
         self.generic_visit(node)
-        rules, ends = _name(self._self), node.iter.args
+        node.body[:0] = translate.statements(head.bindings)
+        ends = [translate.value(head.first), translate.value(head.end)]
+        return [*translate.statements(head.before), *self._counted(node, ends)]
+
+    def _counted(self, node: ast.For, ends: list[ast.expr]) -> list[ast.stmt]:
+        """Return a loop over a range that takes its steps."""
+        rules = _name(self._self)
         loop = ArrayLoop.of(node, self._scope)
         if loop is None:
             node.iter = _call("#range", node.iter, rules, *ends)
-            return node
+            return [node]
         name = f"#{len(self._scope)}"
         self._scope[name] = loop
         numbers = _call("#range", node.iter, rules, ast.Starred(_name("#ends"), ast.Load()))

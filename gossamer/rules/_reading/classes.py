@@ -16,8 +16,12 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._limits import CHAIN_MAX, make_room, too_deep, too_large
+from gossamer.rules._operations import Form, Operation
+from gossamer.rules._reading.expressions import Signature
 from gossamer.rules._reading.lookup import type_named
-from gossamer.rules._reading.method import MethodReader, Rewrites, Signature
+from gossamer.rules._reading.method import read_method
+from gossamer.rules._reading.tables import TABLE_TYPES, Tables
+from gossamer.rules._reading.typer import Rewrites
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
@@ -61,6 +65,14 @@ class ReadClass:
     texts: tuple[ClassText, ...] = ()  # of the class and those that it builds on
     role: str = "policy"
     helpers: frozenset[str] = frozenset()  # with the name of an entry, which the node does not call
+    shapes: dict[str, tuple[tree.Expr, ...]] = field(default_factory=dict)  # of arrays with two dimensions
+    tables: Tables = field(default_factory=dict)
+    # Lowering replaces `methods` by their loops, and fills in the rest.
+    written: tuple[tree.Method, ...] = ()  # as they were read
+    temporaries: dict[str, tree.Temporary] = field(default_factory=dict)
+    pools: dict[str, tree.Expr] = field(default_factory=dict)  # the elements that temporaries take, by their type
+    widths: dict[int, tree.Expr] = field(default_factory=dict)  # of a list of arrays that may be empty, by its `id`
+    cautions: tuple[RulesProblem, ...] = ()
 
     @property
     def entries(self) -> tuple[str, ...]:
@@ -96,10 +108,15 @@ class _ClassReader:
             raise RulesError([RulesProblem(self.name, 0, 0, 0, "", "has no method", f"write one of {_entries(role)}")])
         self._fields: dict[str, Declared] = {}
         self._sizes: dict[str, tree.Expr] = {}
+        self._shapes: dict[str, tuple[tree.Expr, ...]] = {}
+        self.tables: Tables = {}
         self._methods: dict[str, tree.Method] = {}
         self._authors: dict[str, Author] = {}
         self._sources: dict[str, Source] = {}
         self._under_way: list[str] = []
+        self._overridden: dict[
+            str, tuple[str, int]
+        ] = {}  # helpers that `super()` calls: their name, and whose they are
         self.entries = tuple(name for name in ENTRIES if not self._is_helper(name))
 
     def read(self) -> ReadClass:
@@ -114,6 +131,7 @@ class _ClassReader:
         assert self._main is not None
         texts = tuple(filter(None, self._texts.values()))
         read = ReadClass(self._cls, self._main.source, self._fields, self._sizes, methods, self._authors, self._sources)
+        read = replace(read, shapes=self._shapes, tables=self.tables, written=methods)
         return replace(read, texts=texts, role=self._role, helpers=frozenset(ENTRIES) - set(self.entries))
 
     def _is_helper(self, name: str) -> bool:
@@ -143,11 +161,16 @@ class _ClassReader:
             if declared.size is None or declared.home == "option":
                 continue
             whole = {name for name in options if self._fields[name].type is np.uint32}
-            size = _size(declared.size, whole, [name for name in _SIZES if not self.has(name)], at)
-            if size is None:
+            sides = declared.size if isinstance(declared.size, tuple | list) else (declared.size,)
+            facts = [name for name in _SIZES if not self.has(name)]
+            shape = [size for side in sides if (size := _size(side, whole, facts, at))]
+            if len(shape) != len(sides) or len(shape) not in (1, 2):
                 mend = f"write a number, or a sum or product of numbers, {', '.join([*options, *_SIZES])}"
                 self._wrong_line(name, f"`{declared.size}` is not a valid size", mend)
-            self._sizes[name] = size or tree.Literal("u32", 1, at=at)
+                shape = [tree.Literal("u32", 1, at=at)] * min(max(len(sides), 1), 2)
+            self._sizes[name] = shape[0] if len(shape) == 1 else tree.Binary("u32", "*", *shape, at=at)
+            if len(shape) == 2:
+                self._shapes[name] = tuple(shape)
 
     def _mistake(self, name: str, declared: Declared) -> tuple[str, str] | None:
         kind, value = TYPE_NAMES.get(declared.type), declared.value
@@ -192,12 +215,28 @@ class _ClassReader:
     # --- methods ------------------------------------------------------------------------------------------------------
 
     def _find(self, name: str) -> tuple[ClassText, ast.FunctionDef] | None:
-        for one in self._family:
+        name, first = self._overridden.get(name, (name, 0))
+        for one in self._family[first:]:
             text = self._texts[one]
             if text and isinstance(vars(one).get(name), FunctionType | staticmethod | classmethod):
                 found = [n for n in text.node.body if isinstance(n, ast.FunctionDef) and n.name == name]
                 return (text, found[-1]) if found else None
         return None
+
+    def inherited(self, name: str) -> str | None:
+        found = self._find(self._under_way[-1])
+        level = next(level for level, one in enumerate(self._family) if found and self._texts[one] is found[0])
+        defining = [level for level, one in enumerate(self._family) if name in vars(one)]
+        later = [other for other in defining if other > level]
+        if not later:
+            return None
+        if later == defining and name not in self.entries:
+            return name
+        helper = f"{name}_of_base{defining.index(later[0])}"
+        while hasattr(self._cls, helper):
+            helper += "_"
+        self._overridden[helper] = name, later[0]
+        return helper if self._find(helper) else None
 
     def _method(self, name: str) -> None:
         if name in self._methods:
@@ -211,9 +250,8 @@ class _ClassReader:
         if problem := too_deep(text.source, function):
             self._add(problem)
         elif signature and self._plain(text, function):
-            reader = MethodReader(self, text.source, text.scope, signature)
-            method = reader.read(function)
-            self._problems += [text.source.problem(at, what, mend) for at, what, mend in reader.problems.values()]
+            reader = read_method(self, text.scope, signature, function)
+            self._problems += [text.source.problem(*problem) for problem in reader.problems]
             for called, at in reader.calls:
                 if called in self._under_way:
                     way = " -> ".join([*self._under_way[self._under_way.index(called) :], called])
@@ -223,7 +261,7 @@ class _ClassReader:
                     raise RulesError([text.source.problem(at, what, "write a loop")])
                 else:
                     self._method(called)
-            self._methods[name] = method
+            self._methods[name] = replace(reader.method, name=name)
             self._authors[name] = Author(function, reader.rewrites, text.file)
             self._sources[name] = text.source
         self._under_way.pop()
@@ -264,12 +302,14 @@ class _ClassReader:
             if kind in (None, "none"):
                 mend = f"write {argument.arg}: u32, f32, bool or Array[f32]"
                 self._add(text.source.problem(argument, "needs a type", mend))
-        if result and result.endswith("[]"):
+        if result == "u16[]":
             result = None
         if result is None:
             self._add(
                 text.source.problem(
-                    function.returns or function, "is not a type that rules support", "write u32, f32 or bool"
+                    function.returns or function,
+                    "is not a type that rules support",
+                    "write u32, f32, bool or Array[f32]",
                 )
             )
         if result is None or None in types or "none" in types:
@@ -298,8 +338,8 @@ class _ClassReader:
         declared = self._fields.get(name)
         if declared is None:
             value = getattr(self._cls, name, None)
-            number = isinstance(value, int | float | np.uint32 | np.float32) and name not in SETTINGS
-            return tree.Literal("", value, at=at) if number else None
+            is_constant = isinstance(value, (int, float, np.number, np.bool_, *TABLE_TYPES)) and name not in SETTINGS
+            return tree.Literal("", value, at=at) if is_constant else None
         kind = TYPE_NAMES.get(declared.type, "?")
         if declared.home == "option" and declared.size is not None:
             length = tree.Option("u32", f"len {name}", at=at)
@@ -307,7 +347,11 @@ class _ClassReader:
         if declared.home == "option":
             return tree.Option(kind, name, at=at)
         if declared.size is not None:
-            return tree.Array(f"{kind}[]", declared.home, name, self._sizes[name], at=at)
+            array = tree.Array(f"{kind}[]", declared.home, name, self._sizes[name], at=at)
+            if name not in self._shapes:
+                return array
+            form = Form(kind, (False, False))
+            return Operation(form.type, "array", (array, *self._shapes[name]), form, None, at=at)
         return tree.Field(kind, declared.home, name, at=at)
 
 

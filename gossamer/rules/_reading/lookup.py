@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from difflib import get_close_matches
 from typing import Any, Final
 
+import numpy as np
+
 from gossamer.rules import _tree as tree
 from gossamer.rules._tree import Expr
 from gossamer.rules.declare import TYPE_NAMES, Array
@@ -33,7 +35,9 @@ def type_named(annotation: ast.expr | None, scope: dict[str, Any]) -> str | None
                 return type_named(ast.parse(text, mode="eval").body, scope)
             except SyntaxError:
                 return None
-    kind = _type_of(_named(annotation, scope))
+    if (found := _named(annotation, scope)) is np.ndarray:
+        return "f32[]"
+    kind = _type_of(found)
     return None if kind == "u16" else kind
 
 
@@ -47,7 +51,7 @@ def _named(n: ast.expr, scope: dict[str, Any]) -> Any:
 
 
 def _type_of(found: Any) -> str | None:
-    return TYPE_NAMES.get(found) if isinstance(found, type) else None
+    return {**TYPE_NAMES, int: "u32", float: "f32"}.get(found) if isinstance(found, type) else None
 
 
 def is_zero(value: Expr) -> bool:
@@ -74,8 +78,10 @@ def keyword(n: ast.AST) -> str:
 
 def kind_of(n: ast.AST) -> str:
     names: dict[type[ast.AST], str] = {
-        ast.Constant: "texts", ast.JoinedStr: "texts", ast.List: "lists", ast.Tuple: "tuples", ast.Dict: "dicts",
-        ast.Set: "sets", ast.ListComp: "comprehensions", ast.GeneratorExp: "comprehensions", ast.Lambda: "lambdas",
-        ast.NamedExpr: "assignments within expressions", ast.DictComp: "comprehensions", ast.SetComp: "comprehensions",
+        ast.Constant: "texts", ast.JoinedStr: "texts", ast.Dict: "dicts", ast.DictComp: "dicts", ast.Set: "sets",
+        ast.SetComp: "sets", ast.Lambda: "lambdas", ast.NamedExpr: "assignments within expressions",
+        ast.UnaryOp: "unary plus", ast.Starred: "unpacking with *",
     }  # fmt: skip
+    if isinstance(n, ast.Constant) and not isinstance(n.value, str | bytes):
+        return f"`{text_of(n)}`"
     return names.get(type(n), type(n).__name__.lower())

@@ -1,0 +1,253 @@
+/* What the operations on arrays need beyond loops (SPEC.md 14.8): for the C that gossamer.rules writes. */
+#ifndef GS_RULES_ARRAYS_H
+#define GS_RULES_ARRAYS_H
+
+#include <stddef.h>
+#include <string.h>
+
+#include "gs_rules_math.h"
+
+#define GS_RULES_SIGN 0x80000000u /* A length is less, so a whole number with this bit has wrapped below 0. */
+
+/* --- lengths ---------------------------------------------------------------------------------------------------- */
+
+/* One end of a slice of `count` elements, as Python understands it. */
+static inline uint32_t gs_rules_slice_end(uint32_t given, uint32_t count)
+{
+    return given < GS_RULES_SIGN ? gs_rules_min(given, count) : count - gs_rules_min(0u - given, count);
+}
+
+/* a * b, or the greatest number if that overflows. */
+static inline uint32_t gs_rules_times(uint32_t a, uint32_t b)
+{
+    const uint64_t product = (uint64_t)a * b;
+    return product < UINT32_MAX ? (uint32_t)product : UINT32_MAX;
+}
+
+/* The steps for sorting `size` elements in lines of `count`. */
+static inline uint32_t gs_rules_sort_steps(uint32_t size, uint32_t count)
+{
+    uint32_t bits = 0;
+    for (; count != 0; count >>= 1) {
+        ++bits;
+    }
+    return gs_rules_times(size, bits);
+}
+
+/* These two compute the sizes of temporary arrays, which a node checks in 64 bits. */
+static inline uint64_t gs_rules_larger(uint64_t a, uint64_t b)
+{
+    return b > a ? b : a;
+}
+
+static inline uint64_t gs_rules_quotient(uint64_t a, uint64_t b)
+{
+    return b ? a / b : 0;
+}
+
+/* --- single elements -------------------------------------------------------------------------------------------- */
+
+static inline uint32_t gs_rules_magnitude(uint32_t a)
+{
+    return a < GS_RULES_SIGN ? a : 0u - a;
+}
+
+static inline uint32_t gs_rules_whole_power(uint32_t base, uint32_t exponent)
+{
+    uint32_t result = 1;
+    for (; exponent != 0; exponent >>= 1, base *= base) {
+        result *= exponent & 1u ? base : 1u;
+    }
+    return result;
+}
+
+/* As numpy's: NaN wins. */
+static inline float gs_rules_minimum(float a, float b)
+{
+    return b < a || b != b ? b : a;
+}
+
+static inline float gs_rules_maximum(float a, float b)
+{
+    return b > a || b != b ? b : a;
+}
+
+static inline float gs_rules_sign(float x)
+{
+    return x > 0.0f ? 1.0f : x < 0.0f ? -1.0f : x == 0.0f ? 0.0f : x;
+}
+
+static inline float gs_rules_with_sign(float x, float of)
+{
+    return gs_float_of(gs_bits_of(gs_absf(x)) | (gs_bits_of(of) & GS_RULES_SIGN));
+}
+
+/* From 2^23 on, all floats are whole. Below that, adding it rounds the fraction away. */
+static inline float gs_rules_rint(float x)
+{
+    const float size = gs_absf(x);
+    return size < 0x1p23f ? gs_rules_with_sign((size + 0x1p23f) - 0x1p23f, x) : x;
+}
+
+static inline float gs_rules_floor(float x)
+{
+    const float nearest = gs_rules_rint(x);
+    return nearest > x ? nearest - 1.0f : nearest;
+}
+
+static inline float gs_rules_ceil(float x)
+{
+    const float nearest = gs_rules_rint(x);
+    return nearest < x ? gs_rules_with_sign(nearest + 1.0f, x) : nearest;
+}
+
+/* Squaring is exact where the power is representable, but its error grows with the exponent. */
+static inline float gs_rules_power(float x, float y)
+{
+    const float size = gs_absf(y);
+    const bool is_whole = gs_rules_rint(y) == y;
+    if (y == 0.5f) {
+        return gs_sqrtf(x);
+    }
+    if (is_whole && size <= 64.0f) {
+        float result = 1.0f;
+        for (uint32_t exponent = (uint32_t)size; exponent != 0; exponent >>= 1, x *= x) {
+            result = exponent & 1u ? result * x : result;
+        }
+        return y < 0.0f ? 1.0f / result : result;
+    }
+    if (x < 0.0f && !is_whole) {
+        return gs_float_of(GS_CANONICAL_NAN);
+    }
+    const float result = gs_absf(x) == 1.0f ? 1.0f : gs_expf(y * gs_logf(gs_absf(x)));
+    return x < 0.0f && size < 0x1p24f && (uint32_t)size % 2 == 1 ? -result : result;
+}
+
+/* --- sorting ---------------------------------------------------------------------------------------------------- */
+
+/* Words that lie `stride` apart. A negative stride has wrapped around. */
+typedef struct {
+    void *items; /* What is sorted: the values, or indices into `keys`. */
+    uint32_t stride;
+    const void *keys; /* NULL if the items are their own keys. */
+    uint32_t key_stride;
+    bool has_floats;
+} gs_rules_sorting_t;
+
+static inline ptrdiff_t gs_rules_byte_of(uint32_t index, uint32_t stride)
+{
+    const uint32_t word = index * stride;
+    return 4 * (word < GS_RULES_SIGN ? (ptrdiff_t)word : -(ptrdiff_t)(0u - word));
+}
+
+static inline uint32_t gs_rules_word(const void *words, uint32_t index, uint32_t stride)
+{
+    uint32_t word;
+    memcpy(&word, (const char *)words + gs_rules_byte_of(index, stride), sizeof word);
+    return word;
+}
+
+static inline void gs_rules_set_item(const gs_rules_sorting_t *sorting, uint32_t index, uint32_t word)
+{
+    memcpy((char *)sorting->items + gs_rules_byte_of(index, sorting->stride), &word, sizeof word);
+}
+
+static inline void gs_rules_swap(const gs_rules_sorting_t *sorting, uint32_t a, uint32_t b)
+{
+    const uint32_t first = gs_rules_word(sorting->items, a, sorting->stride);
+    gs_rules_set_item(sorting, a, gs_rules_word(sorting->items, b, sorting->stride));
+    gs_rules_set_item(sorting, b, first);
+}
+
+/* A number that orders the items: by their keys, with both zeros alike and NaN last, and then by their indices. */
+static inline uint64_t gs_rules_order_of(const gs_rules_sorting_t *sorting, uint32_t index)
+{
+    const uint32_t item = gs_rules_word(sorting->items, index, sorting->stride);
+    uint32_t key = sorting->keys ? gs_rules_word(sorting->keys, item, sorting->key_stride) : item;
+    if (sorting->has_floats) {
+        const uint32_t size = key & ~GS_RULES_SIGN;
+        key = size > 0x7f800000u ? UINT32_MAX : key < GS_RULES_SIGN ? GS_RULES_SIGN + size : GS_RULES_SIGN - size;
+    }
+    return (uint64_t)key << 32 | (sorting->keys ? item : 0u);
+}
+
+/* Heapsort, since it needs neither memory nor recursion. */
+static inline void gs_rules_heapsort(const gs_rules_sorting_t *sorting, uint32_t count)
+{
+    for (uint32_t unbuilt = count / 2; count > 1;) {
+        if (unbuilt > 0) {
+            --unbuilt;
+        } else {
+            gs_rules_swap(sorting, 0, --count);
+        }
+        for (uint32_t parent = unbuilt, child; (child = 2 * parent + 1) < count; parent = child) {
+            child += child + 1 < count && gs_rules_order_of(sorting, child + 1) > gs_rules_order_of(sorting, child);
+            if (gs_rules_order_of(sorting, child) <= gs_rules_order_of(sorting, parent)) {
+                break;
+            }
+            gs_rules_swap(sorting, parent, child);
+        }
+    }
+}
+
+static inline void gs_rules_reverse(const gs_rules_sorting_t *sorting, uint32_t first, uint32_t end)
+{
+    while (first + 1 < end) {
+        gs_rules_swap(sorting, first++, --end);
+    }
+}
+
+/* Sort values. Heapsort is not stable, and +0 and -0 are the only ties that rules can tell apart. So the zeros are
+   gathered at the end in their order, and are rotated into place once the rest is sorted. */
+static inline void gs_rules_sort(void *values, uint32_t stride, uint32_t count, bool has_floats)
+{
+    const gs_rules_sorting_t sorting = {values, stride, NULL, 0, has_floats};
+    uint32_t others = count, negative = 0;
+    for (uint32_t i = has_floats ? count : 0; i-- > 0;) {
+        const uint32_t key = (uint32_t)(gs_rules_order_of(&sorting, i) >> 32);
+        negative += key < GS_RULES_SIGN;
+        if (key == GS_RULES_SIGN) {
+            gs_rules_swap(&sorting, i, --others);
+        }
+    }
+    gs_rules_heapsort(&sorting, others);
+    if (others < count) {
+        gs_rules_reverse(&sorting, negative, others);
+        gs_rules_reverse(&sorting, others, count);
+        gs_rules_reverse(&sorting, negative, count);
+    }
+}
+
+static inline void gs_rules_argsort(uint32_t *indices, uint32_t stride, const void *keys, uint32_t key_stride,
+                                    uint32_t count, bool has_floats)
+{
+    const gs_rules_sorting_t sorting = {indices, stride, keys, key_stride, has_floats};
+    for (uint32_t i = 0; i < count; ++i) {
+        gs_rules_set_item(&sorting, i, i);
+    }
+    gs_rules_heapsort(&sorting, count);
+}
+
+/* This sorts the values. The result is NaN if there is none, or if one is NaN. */
+static inline float gs_rules_median(float *values, uint32_t count)
+{
+    gs_rules_sort(values, 1, count, true);
+    if (count == 0 || values[count - 1] != values[count - 1]) {
+        return gs_float_of(GS_CANONICAL_NAN);
+    }
+    return count % 2 ? values[count / 2] : (values[count / 2 - 1] + values[count / 2]) / 2.0f;
+}
+
+/* --- messages --------------------------------------------------------------------------------------------------- */
+
+/* Write a waiting message to out[len], with the node's weights where it has no values. `len` is `parameters`. */
+static inline void gs_rules_message(gs_rules_node_t *node, uint32_t message, float *out, uint32_t len,
+                                    const char *where)
+{
+    if (out != node->w) {
+        memcpy(out, node->w, len * sizeof *out);
+    }
+    (void)gs_rules_read(node, message, out, len, where);
+}
+
+#endif

@@ -1,0 +1,134 @@
+"""Lower the operations that work on each element, and those that create arrays."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays import numbers
+from gossamer.rules._arrays.code import Code
+from gossamer.rules._arrays.frame import Frame, Value, as_number
+from gossamer.rules._arrays.numbers import NEGATIVE, NOWHERE, ONE, ZERO, compare, is_constant, is_static
+from gossamer.rules._arrays.sizes import Size, smallest
+from gossamer.rules._arrays.values import Elements, Index, Lazy, View, rearranged
+from gossamer.rules._operations import ARITHMETIC, COMPARISONS, Operation, form_of
+from gossamer.rules._tree import Expr
+
+
+def elementwise(frame: Frame, operation: Operation) -> Value:
+    """Lower one of ELEMENTWISE."""
+    code, form = frame.code, operation.form
+    values = frame.operands(operation.operands)
+    if not form.rank:
+        return _formula(code, operation, [as_number(value) for value in values])
+    shape: list[Expr] = []
+    bounds: list[Size | None] = []
+    for axis in range(-form.rank, 0):
+        given = [
+            (value.shape[axis], value.bounds[axis])
+            for value, operand in zip(values, operation.operands, strict=True)
+            if isinstance(value, Elements) and -axis <= len(value.shape) and not form_of(operand).axes[axis]
+        ] or [(ONE, Size.of(1))]
+        shape.append(max((length for length, _ in given), key=lambda length: (is_constant(length), is_static(length))))
+        bounds.append(smallest(bound for _, bound in given))
+    like = Elements(element=form.element, shape=tuple(shape), bounds=tuple(bounds))
+    arrays = [broadcast(frame, *pair, like, form.axes) for pair in zip(values, operation.operands, strict=True)]
+    source = arrays[0]
+    is_shallow = form.is_list and form.rank == 2  # A copy of a list shares the arrays in it.
+    return Lazy(
+        element=form.element,
+        shape=like.shape,
+        bounds=like.bounds,
+        capacity=smallest(array.capacity for array in arrays),
+        borrows=source.borrows.union(*(view.roots for view, _ in source.reads)) if is_shallow else frozenset(),
+        compute=lambda index: _formula(code, operation, [array.get(index) for array in arrays]),
+        sources=tuple(read for array in arrays for read in array.reads),
+        has_loop=any(array.is_costly for array in arrays),
+    )
+
+
+def broadcast(frame: Frame, value: Value, written: Expr, like: Elements, unit_axes: Sequence[bool]) -> Elements:
+    """Return a value with the shape of another array. Only axes that the types show to have length 1 are repeated."""
+    if isinstance(value, Expr):
+        number = frame.code.pin(value)
+        return Lazy(element=number.type, shape=like.shape, bounds=like.bounds, compute=lambda _: number)
+    axes = form_of(written).axes
+    skipped = len(like.shape) - len(axes)
+    for length, wanted, is_unit in zip(value.shape, like.shape[skipped:], axes, strict=True):
+        if not is_unit:
+            frame.code.require_equal(length, wanted)
+    if not skipped and all(is_wanted or not is_unit for is_unit, is_wanted in zip(axes, unit_axes, strict=True)):
+        return value
+
+    def source(index: Index) -> Index:
+        return tuple(ZERO if is_unit else position for position, is_unit in zip(index[skipped:], axes, strict=True))
+
+    return rearranged(frame.stored(value, written.at) if value.is_costly else value, like.shape, like.bounds, source)
+
+
+def _formula(code: Code, operation: Operation, values: Sequence[Expr]) -> Expr:
+    """Return one element of an operation's result."""
+    name, kind, first = operation.name, operation.form.element, values[0]
+    match name:
+        case _ if name in ARITHMETIC:
+            return numbers.binary(name, *values)
+        case _ if name in COMPARISONS:
+            return compare(name, *values)
+        case "negative" | "~" | "not":
+            return tree.Unary(kind, "-" if name == "negative" else name, first, at=NOWHERE)
+        case "and" | "or":
+            return numbers.logic(name, *values)
+        case "copy" | "float" | "whole":
+            return numbers.convert(kind, first)
+        case "where":
+            return numbers.choose(*values)
+        case "fill":
+            return numbers.choose(values[2], *values[:2])
+        case "square" | "isnan":
+            first = first if isinstance(first, tree.Item) else code.let(first, "x")
+            return numbers.binary("*", first, first) if name == "square" else compare("!=", first, first)
+        case "minimum" | "maximum" | "power" if kind == "u32":
+            return numbers.call(kind, "whole_power" if name == "power" else name[:3], *values)
+    return numbers.call(kind, name, *values)
+
+
+def conversion(frame: Frame, operation: Operation) -> Value:
+    """Lower `checked float` and `int`, which are faults where Python's result would be lost."""
+    code = frame.code
+    value = code.let(frame.number(operation.operands[0]))
+    if operation.name == "int":
+        low, high = (tree.Literal("f32", end, at=NOWHERE) for end in (-1.0, 2.0**32))
+        code.require(numbers.logic("and", compare(">", value, low), compare("<", value, high)), "RANGE")
+    else:
+        code.require(compare("<", value, NEGATIVE), "RANGE")
+    return numbers.convert(operation.type, value)
+
+
+def full(frame: Frame, operation: Operation) -> Value:
+    """Lower an array with one value throughout."""
+    *shape, value = (frame.code.pin(as_number(value), "count") for value in frame.operands(operation.operands))
+    bounds = tuple(_checked_length(frame.code, length) for length in shape)
+    return Lazy(element=operation.form.element, shape=tuple(shape), bounds=bounds, compute=lambda _: value)
+
+
+def arange(frame: Frame, operation: Operation) -> Value:
+    """Lower an array of successive numbers."""
+    code = frame.code
+    first, end = (code.pin(as_number(value)) for value in frame.operands(operation.operands))
+    _checked_length(code, first)
+    bounds, count = (_checked_length(code, end),), code.pin(numbers.distance(first, end), "count")
+    return Lazy(element="u32", shape=(count,), bounds=bounds, compute=lambda index: numbers.add(first, index[0]))
+
+
+def _checked_length(code: Code, length: Expr) -> Size | None:
+    if code.bounds.certain(length) is None:
+        code.require(compare("<", length, NEGATIVE), "RANGE")
+    return code.bounds.size(length)
+
+
+def same(frame: Frame, operation: Operation) -> Value:
+    """Lower a change of type that keeps the elements. An array that is made of a list shares nothing with others."""
+    array = frame.array(operation.operands[0])
+    assert isinstance(array, View | Lazy)
+    return replace(array, borrows=frozenset()) if form_of(operation.operands[0]).is_list else array

@@ -1,0 +1,110 @@
+"""Analyse a class before it is lowered: which variables are still needed, and which calls change arrays."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Sequence
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._operations import Bind, Iteration, Operation, Store, is_array
+from gossamer.rules._table import QUIET
+from gossamer.rules._tree import Expr, Piece
+
+_Live = dict[str, ast.AST]  # the variables that may be read before they are assigned, each with such a place
+
+_WITHOUT_WRITES = (*QUIET, "next", "normal", "send", "ask", "validate", "pack", "pack_part")
+
+
+class Liveness:
+    """Know the live variables before and after each statement of a method, by the statement's `id`."""
+
+    def __init__(self, method: tree.Method) -> None:
+        self.before: dict[int, _Live] = {}
+        self.after: dict[int, _Live] = {}
+        self._heads: dict[int, _Live] = {}
+        self._loops: list[tuple[_Live, _Live]] = []  # what `continue` and `break` lead to
+        self._has_grown = True
+        while self._has_grown:
+            self._has_grown = False
+            first = self._block(method.body, {})
+        self.unassigned = {name: at for name, at in first.items() if name not in dict(method.arguments)}
+
+    def _block(self, pieces: Sequence[Piece], live: _Live) -> _Live:
+        for piece in reversed(pieces):
+            self.after[id(piece)] = live
+            live = self.before[id(piece)] = self._statement(piece, live)
+        return live
+
+    def _statement(self, piece: Piece, live: _Live) -> _Live:
+        match piece:
+            case Bind(name=name, value=value) | tree.Assign(target=tree.Local(name=name), value=value):
+                return _without(live, name) | _read_by(value)
+            case tree.If(test=test, then=then, other=other):
+                return self._block(other, live) | self._block(then, live) | _read_by(test)
+            case tree.While(test=test, body=body):
+                is_endless = isinstance(test, tree.Literal) and test.value is True
+                return self._loop(piece, body, live, ({} if is_endless else live) | _read_by(test), "")
+            case tree.For(name=name, first=first, end=end, body=body):
+                return self._loop(piece, body, live, live, name) | _read_by(end) | _read_by(first)
+            case tree.Return():
+                return _read_by(piece)
+            case tree.Continue() | tree.Break():
+                return self._loops[-1][isinstance(piece, tree.Break)]
+        return live | _read_by(piece)
+
+    def _loop(self, loop: Piece, body: Sequence[Piece], after: _Live, leaving: _Live, counter: str) -> _Live:
+        head = self._heads.get(id(loop), {}) | leaving
+        self._loops.append((head, after))
+        found = self._heads[id(loop)] = head | _without(self._block(body, head), counter)
+        self._loops.pop()
+        self._has_grown |= len(found) > len(head)
+        return found
+
+
+def _without(live: _Live, name: str) -> _Live:
+    return {other: at for other, at in live.items() if other != name}
+
+
+def _read_by(piece: Piece) -> _Live:
+    found: _Live = {}
+    private = set()  # to comprehensions
+    for part in tree.inside(piece):
+        match part:
+            case tree.Local(name=name) | Operation(name="variable", detail=name):
+                found.setdefault(name, part.at)
+            case Iteration(counter=name) | Bind(name=name) | tree.Assign(target=tree.Local(name=name)):
+                private.add(name)
+    return {name: at for name, at in found.items() if name not in private}
+
+
+class Effects:
+    """Know which calls may change an array or a field. The methods are given with callees before their callers."""
+
+    def __init__(self, methods: Sequence[tree.Method]) -> None:
+        self._changing: set[str] = set()
+        for method in methods:
+            if any(_is_write(part) or self._is_changing(part) for part in tree.inside(method)):
+                self._changing.add(method.name)
+
+    def changes(self, *pieces: Piece) -> bool:
+        """Tell whether any call within these pieces may."""
+        return any(self._is_changing(part) for piece in pieces for part in tree.inside(piece))
+
+    def _is_changing(self, piece: Piece) -> bool:
+        if isinstance(piece, tree.Verb):
+            return piece.name not in _WITHOUT_WRITES or any(map(is_array, piece.arguments))
+        return isinstance(piece, tree.Helper) and piece.name in self._changing
+
+
+def _is_write(piece: Piece) -> bool:
+    return isinstance(piece, Store) or (isinstance(piece, tree.Assign) and not isinstance(piece.target, tree.Local))
+
+
+def is_call(value: Piece) -> bool:
+    """Tell whether an expression must be computed exactly once, and in its turn."""
+    return isinstance(value, tree.Helper) or (isinstance(value, tree.Verb) and value.name not in QUIET)
+
+
+def needs_statements(*values: Expr) -> bool:
+    """Tell whether lowering any of these expressions may append statements."""
+    return any(isinstance(part, Operation) or is_call(part) for value in values for part in tree.inside(value))

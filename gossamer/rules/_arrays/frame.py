@@ -1,0 +1,187 @@
+"""The state in which one method is lowered, and the steps that all operations share: allocating and copying."""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.code import Code, RefusedError
+from gossamer.rules._arrays.flow import Effects, needs_statements
+from gossamer.rules._arrays.knowledge import Knowledge, Passed
+from gossamer.rules._arrays.memory import Memory, Request
+from gossamer.rules._arrays.numbers import NOWHERE, compare, count_of, is_constant
+from gossamer.rules._arrays.sizes import Size
+from gossamer.rules._arrays.values import Elements, Lazy, Root, View, whole_view
+from gossamer.rules._arrays.variables import ArrayVariables
+from gossamer.rules._tree import Expr, Piece
+
+Value = Expr | Elements
+
+
+class Frame:
+    """Lower the expressions of one method. `lower` and `lower_statement` are set by the modules that do so."""
+
+    lower: Callable[[Expr], Value]
+    lower_statement: Callable[[Piece], None]
+
+    def __init__(self, method: tree.Method, file: str, knowledge: Knowledge, memory: Memory, effects: Effects) -> None:
+        self.method, self.knowledge, self.effects = method.name, knowledge, effects
+        self.code = Code()
+        self.variables = ArrayVariables(method.name, self.code, knowledge)
+        self.live: Collection[str] = ()  # the variables that this statement or a later one reads
+        self.held: list[str] = []  # the temporaries that the statement still needs
+        self.called: set[int] = set()  # the calls that the statement has made, by `id`
+        self.loops = 0  # around the statement
+        self._arguments = [name for name, _ in method.arguments]
+        self._file, self._memory = file, memory
+        self._requests: Counter[tuple[int, str, str]] = Counter()
+
+    # --- operands -----------------------------------------------------------------------------------------------------
+
+    def operands(self, values: Sequence[Expr], later: Sequence[Expr] = ()) -> list[Value]:
+        """Lower expressions from left to right. Each keeps its value while the rest and `later` are computed."""
+        found = []
+        for position, value in enumerate(values):
+            lowered, rest = self.lower(value), (*values[position + 1 :], *later)
+            if isinstance(lowered, Expr):
+                lowered = self.code.pin(lowered) if needs_statements(*rest) else lowered
+            elif lowered.borrows and self.effects.changes(*rest):
+                raise changed_while_borrowed(value.at)
+            elif isinstance(lowered, Lazy) and self.effects.changes(*rest):
+                lowered = self.stored(lowered, value.at)
+            found.append(lowered)
+        return found
+
+    def number(self, value: Expr) -> Expr:
+        """Lower a single value."""
+        return as_number(self.lower(value))
+
+    def array(self, value: Expr) -> Elements:
+        """Lower an array."""
+        return as_array(self.lower(value))
+
+    # --- temporaries --------------------------------------------------------------------------------------------------
+
+    @contextmanager
+    def scope(self) -> Iterator[None]:
+        """Release the temporaries that are allocated within."""
+        count = len(self.held)
+        yield
+        del self.held[count:]
+
+    def in_use(self) -> set[str]:
+        """Return the temporaries whose contents are needed now."""
+        return {*self.held, *(name for home, name in self.variables.roots(self.live) if home == "temporary")}
+
+    def note_call(self, callee: str) -> None:
+        """Keep a helper's temporaries apart from those in use."""
+        self._memory.note_call(self.method, callee, self.in_use())
+
+    def name_for(self, at: ast.AST, element: str, stem: str) -> str:
+        """Return a new name for something that a piece of text needs, the same in each pass over the class."""
+        self._requests[id(at), element, stem] += 1
+        key = self.method, id(at), element, stem, self._requests[id(at), element, stem]
+        return self.knowledge.names.setdefault(key, f"{stem}{len(self.knowledge.names) + 1}")
+
+    def allocate(self, at: ast.AST, element: str, holders: Collection[str] | None = None) -> tree.Array:
+        """Return a temporary for the value of some text. `resize` gives it a size.
+
+        A line in a loop gets the same temporary in each pass. None of the variables `holders`, by default all that are
+        live, may still refer to that of an earlier pass.
+        """
+        name = self.name_for(at, element, "temporary")
+        for holder in self.live if holders is None else holders:
+            if ("temporary", name) in self.variables.roots([holder]):
+                who = "another value of this line" if "#" in holder else f"`{tree.stem(holder)}`"
+                what = f"needs new memory in each pass of the loop, because {who} keeps the array of the last pass"
+                raise RefusedError(at, what, "keep a .copy() instead, or assign into an array with [:]")
+        element = "u32" if element == "u16" else element
+        request = Request(self.method, element, ast.unparse(at), self._file, getattr(at, "lineno", 0))
+        self._memory.add(name, request, self.in_use() - {name})
+        self.held.append(name)
+        array = tree.Array(f"{element}[]", "temporary", name, tree.Capacity("u32", name, at=NOWHERE), at=at)
+        return self.knowledge.arrays.setdefault(("temporary", name), array)
+
+    def resize(self, temporary: tree.Array, size: Size | None) -> None:
+        """Give a temporary room for so many elements."""
+        if size is None:
+            fix = "limit it with min(..., self.parameters), or take a slice of a longer array"
+            raise RefusedError(temporary.at, "has a length without a bound that is known before the run", fix)
+        self._memory.requests[temporary.name].size = size
+
+    def describe(self, view: View, text: str) -> None:
+        """Name a temporary of this statement after the variable that holds it."""
+        if view.base.name in self.held:
+            self._memory.requests[view.base.name].text = text
+
+    def space_for(self, array: Elements, at: ast.AST, holders: Collection[str] | None = None) -> View:
+        """Return a new temporary with the shape of an array."""
+        temporary = self.allocate(at, array.element, holders)
+        self.resize(temporary, array.size)
+        if not all(map(is_constant, array.shape)):  # This cannot fail if the bounds are right.
+            self.code.require(compare("<=", count_of(array.shape), temporary.length), "INDEX")
+        return replace(whole_view(temporary, array.shape, array.bounds), capacity=array.size, borrows=array.borrows)
+
+    def stored(self, array: Elements, at: ast.AST) -> View:
+        """Return a copy of an array in a new temporary."""
+        self.write(target := self.space_for(array, at), array)
+        return target
+
+    def view(self, array: Elements, at: ast.AST) -> View:
+        """Return an array in memory."""
+        return array if isinstance(array, View) else self.stored(array, at)
+
+    def is_private(self, array: Elements, since: int) -> bool:
+        """Tell whether an array lies in a temporary that was allocated after `held` had so many."""
+        own = {("temporary", name) for name in self.held[since:]}
+        return isinstance(array, View) and array.roots <= own
+
+    # --- copies -------------------------------------------------------------------------------------------------------
+
+    def write(self, target: View, source: Elements) -> None:
+        """Copy an array into one of the same shape that it does not overlap."""
+        with self.code.each(target.shape) as index:
+            self.code.assign(target.get(index), source.get(index))
+
+    def copy(self, target: View, source: Elements, at: ast.AST) -> None:
+        """Copy an array into one of the same shape, through a temporary if a write could change a later read."""
+        clashes = (
+            self.overlap(view, target) and not (aligned and view.is_same(target)) for view, aligned in source.reads
+        )
+        self.write(target, self.stored(source, at) if any(clashes) else source)
+
+    def overlap(self, a: View, b: View) -> bool:
+        """Tell whether two views may lie in the same array."""
+        return not self.origins(a.roots).isdisjoint(self.origins(b.roots))
+
+    def origins(self, roots: Collection[Root]) -> frozenset[Root]:
+        """Return arrays with each argument replaced by what the callers pass."""
+        passed = (self.passed(name).roots if home == "argument" else {(home, name)} for home, name in roots)
+        return frozenset().union(*passed)
+
+    def passed(self, argument: str) -> Passed:
+        """Return what is known of an argument that is an array."""
+        found: Passed = self.knowledge.get(("argument", self.method, self._arguments.index(argument)), Passed(Size()))
+        return found
+
+
+def as_number(value: Value) -> Expr:
+    """Return a value that the types show to be a single one."""
+    assert isinstance(value, Expr)
+    return value
+
+
+def as_array(value: Value) -> Elements:
+    """Return a value that the types show to be an array."""
+    assert isinstance(value, Elements)
+    return value
+
+
+def changed_while_borrowed(at: ast.AST) -> RefusedError:
+    """Refuse a write that Python would also show through a list or a reshaped matrix."""
+    what = "an array changes here while a list or a reshaped matrix shares its elements"
+    return RefusedError(at, what, "make that an array of its own first, with np.array(...)")

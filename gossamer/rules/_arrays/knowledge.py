@@ -1,0 +1,59 @@
+"""What one pass over a class learns for the next.
+
+A variable's layout depends on all lines that assign it, an argument on all callers, and the start of a loop on its end.
+So the class is lowered again until nothing new is learned. Facts only ever become more general.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Hashable
+from typing import Any, NamedTuple, TypeVar
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.numbers import NOWHERE
+from gossamer.rules._arrays.sizes import Size, either
+from gossamer.rules._arrays.values import Root
+from gossamer.rules._tree import Expr
+
+_Fact = TypeVar("_Fact")
+
+
+class Passed(NamedTuple):
+    """What is known of an array that a helper takes or returns."""
+
+    bound: Size | None
+    length: Expr | None = None  # if it is always this constant
+    roots: frozenset[Root] = frozenset()
+    partition: str | None = None
+
+    def joined(self, other: Passed) -> Passed:
+        """Return what holds for both."""
+        length, partition = common(self.length, other.length), common(self.partition, other.partition)
+        return Passed(either(self.bound, other.bound), length, self.roots | other.roots, partition)
+
+
+class Knowledge:
+    """Hold facts by key. `news` is the place of the latest one that changed in this pass."""
+
+    def __init__(self) -> None:
+        self.news: ast.AST | None = None
+        self.arrays: dict[Root, tree.Array] = {}
+        self.names: dict[Hashable, str] = {}  # of temporaries, by what they are for
+        self._facts: dict[Hashable, Any] = {}
+
+    def get(self, key: Hashable, default: Any = None) -> Any:
+        """Return a fact."""
+        return self._facts.get(key, default)
+
+    def learn(self, key: Hashable, fact: _Fact, join: Callable[[_Fact, _Fact], _Fact], at: ast.AST = NOWHERE) -> _Fact:
+        """Add what holds in one place, and return what holds in all."""
+        found = join(self._facts[key], fact) if key in self._facts else fact
+        if key not in self._facts or found != self._facts[key]:
+            self._facts[key], self.news = found, at
+        return found
+
+
+def common(a: _Fact | None, b: _Fact | None) -> _Fact | None:
+    """Return a value if both are equal, and otherwise None."""
+    return a if a == b else None

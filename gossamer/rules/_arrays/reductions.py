@@ -1,0 +1,149 @@
+"""Lower reductions and sorting."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays import lists, numbers
+from gossamer.rules._arrays.code import Code
+from gossamer.rules._arrays.frame import Frame, Value
+from gossamer.rules._arrays.numbers import ONE, ZERO, add, binary, compare, convert, count_of, logic, multiply
+from gossamer.rules._arrays.values import Elements, Index, Lazy, View, elsewhere, rearranged
+from gossamer.rules._operations import BUILT, EXTREMES, Operation, form_of, is_operation
+from gossamer.rules._tree import Expr
+
+
+def reduction(frame: Frame, operation: Operation) -> Value:
+    """Lower one of REDUCTIONS. Along an axis, each element of the result is a loop."""
+    code, name, axis, written = frame.code, operation.name, operation.detail, operation.operands[0]
+    while isinstance(written, Operation) and written.name == "same":
+        (written,) = written.operands
+    if (
+        name in ("sum", "mean")
+        and is_operation(written, *BUILT)
+        and axis == (0 if form_of(written).rank == 2 else None)
+    ):
+        return _of_list(frame, operation, written)
+    array = frame.array(written)
+    count, size = code.pin(count_of(array.shape), "count") if axis is None else array.shape[axis], count_of(array.shape)
+    if name in EXTREMES:
+        code.require(compare("!=", count, ZERO), "EMPTY")
+    code.take(_sort_steps(size, count) if name == "median" else count_of((size, numbers.whole(1 + (name == "var")))))
+    if name == "median":
+        bound = array.size if axis is None else array.bounds[axis]
+        buffer = frame.space_for(Elements(element="f32", shape=(count,), bounds=(bound,)), operation.at)
+
+    def reduce(line: Elements) -> Expr:
+        return _median(code, line, buffer) if name == "median" else _fold(code, operation, line, count)
+
+    if axis is None:
+        return reduce(array)
+    return Lazy(
+        element=operation.form.element,
+        shape=(array.shape[1 - axis],),
+        bounds=(array.bounds[1 - axis],),
+        compute=lambda index: reduce(rearranged(array, (count,), (None,), _line(axis, code.let(index[0], "index")))),
+        sources=elsewhere(array),
+        has_loop=True,
+    )
+
+
+def _line(axis: int, position: Expr) -> Callable[[Index], Index]:
+    return lambda index: (position, *index) if axis else (*index, position)
+
+
+def _of_list(frame: Frame, operation: Operation, written: Expr) -> Value:
+    assert isinstance(written, Operation)
+    total, count = lists.total(frame, written)
+    frame.code.take(count if isinstance(total, Expr) else multiply(count, total.shape[0]))
+    if operation.name == "sum":
+        return total
+    divisor = frame.code.let(convert("f32", count))
+    if isinstance(total, Expr):
+        return binary("/", total, divisor)
+    return Lazy(
+        element="f32",
+        shape=total.shape,
+        bounds=total.bounds,
+        compute=lambda index: binary("/", total.get(index), divisor),
+        sources=total.reads,
+    )
+
+
+def _fold(code: Code, operation: Operation, line: Elements, count: Expr) -> Expr:
+    name = operation.name
+    if name in EXTREMES:
+        return _extreme(code, name, line)
+    total = _sum(code, line, lambda x: x)
+    if name == "sum":
+        return total
+    mean = code.let(binary("/", total, convert("f32", count)), "mean")
+    if name == "mean":
+        return mean
+
+    def square(x: Expr) -> Expr:
+        deviation = code.let(binary("-", x, mean), "deviation")
+        return binary("*", deviation, deviation)
+
+    return binary("/", _sum(code, line, square), convert("f32", numbers.distance(operation.operands[1], count)))
+
+
+def _sum(code: Code, line: Elements, term: Callable[[Expr], Expr]) -> Expr:
+    total = code.variable("sum", numbers.zero(line.element))
+    with code.each(line.shape) as index:
+        code.assign(total, binary("+", total, term(line.get(index))))
+    return total
+
+
+def _extreme(code: Code, name: str, line: Elements) -> Expr:
+    best = code.variable("best", numbers.zero(line.element))
+    found = code.variable("position", ZERO) if name.startswith("arg") else best
+    is_least = name in ("min", "argmin", "least")
+    with code.each(line.shape) as index:
+        x, position = code.let(line.get(index), "x"), _position(line, index)
+        wins = compare("<" if is_least else ">", x, best)
+        if line.element == "f32" and name not in ("least", "greatest"):  # The first NaN wins.
+            wins = logic("or", wins, logic("and", compare("!=", x, x), compare("==", best, best)))
+        with code.when(logic("or", compare("==", position, ZERO), wins)):
+            code.assign(best, x)
+            if found is not best:
+                code.assign(found, position)
+    return found
+
+
+def _position(array: Elements, index: Index) -> Expr:
+    return add(multiply(index[0], array.shape[1]), index[1]) if len(index) == 2 else index[0]
+
+
+def _median(code: Code, line: Elements, buffer: View) -> Expr:
+    with code.each(line.shape) as index:
+        code.assign(buffer.get((_position(line, index),)), line.get(index))
+    return code.variable("median", numbers.call("f32", "median", buffer.window(ZERO, buffer.shape[0])))
+
+
+def _sort_steps(size: Expr, count: Expr) -> Expr:
+    return numbers.call("u32", "sort_steps", size, count)
+
+
+def sort(frame: Frame, operation: Operation) -> Value:
+    """Lower `sort` and `argsort`. A temporary that nothing else refers to is sorted in place."""
+    code, (written,), since = frame.code, operation.operands, len(frame.held)
+    array, axis = frame.array(written), operation.detail or 0
+    code.take(_sort_steps(count_of(array.shape), array.shape[axis]))
+    keys = frame.view(array, written.at) if operation.name == "argsort" else None
+    if keys:
+        found = frame.space_for(
+            Elements(element="u32", shape=keys.shape, bounds=keys.bounds, capacity=keys.size), operation.at
+        )
+    else:
+        found = (
+            array if isinstance(array, View) and frame.is_private(array, since) else frame.stored(array, operation.at)
+        )
+    others = tuple(ONE if number == axis else length for number, length in enumerate(found.shape))
+    with code.each(others) as index:
+        line = found.window(found.address(index), found.shape[axis])
+        of_keys = (keys.window(keys.address(index), line.length), keys.strides[axis]) if keys else (None, ZERO)
+        code.emit(tree.Sort(line, found.strides[axis], *of_keys, at=code.statement))
+    return replace(found, borrows=frozenset())

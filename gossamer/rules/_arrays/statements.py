@@ -1,0 +1,256 @@
+"""Lower the methods of a class, statement by statement. A statement without arrays stays as it is."""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays import calls, expressions, stores
+from gossamer.rules._arrays.code import RefusedError
+from gossamer.rules._arrays.flow import Effects, Liveness
+from gossamer.rules._arrays.frame import Frame, as_number, changed_while_borrowed
+from gossamer.rules._arrays.knowledge import Knowledge
+from gossamer.rules._arrays.memory import Memory
+from gossamer.rules._arrays.numbers import NOWHERE, ONE, negate
+from gossamer.rules._arrays.sizes import Bound
+from gossamer.rules._arrays.values import Root
+from gossamer.rules._arrays.variables import Targets, joined
+from gossamer.rules._operations import BUILT, Bind, Operation, Store, is_array, is_operation, needs_lowering
+from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._tree import Expr, Piece
+from gossamer.rules.errors import RulesError, RulesProblem, Source
+
+_PASSES_MAX: Final = 40
+_TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
+
+
+def lower(read: ReadClass) -> ReadClass:
+    """Return a class whose methods have only loops over elements. Raises RulesError."""
+    if not any(map(needs_lowering, read.written)):
+        return read
+    liveness = {method.name: Liveness(method) for method in read.written}
+    _refuse_unassigned(read, liveness)
+    knowledge, effects = Knowledge(), Effects(read.written)
+    for _ in range(_PASSES_MAX):
+        memory, methods, cautions, problems = Memory(), [], [], []
+        growing: RulesProblem | None = None
+        for method in reversed(read.written):  # A helper needs to know what its callers pass.
+            source, knowledge.news = read.sources[method.name], None
+            frame = Frame(method, source.file, knowledge, memory, effects)
+            lowering = _Method(frame, source, liveness[method.name])
+            try:
+                methods.append(lowering.method(method))
+            except RefusedError as error:
+                problems.append(source.problem(*error.args))
+            cautions += lowering.cautions
+            if knowledge.news:
+                growing = source.problem(
+                    knowledge.news, "an array grows here without a bound", "give it a fixed length"
+                )
+        if problems:
+            raise RulesError(sorted(problems))
+        if growing is None:
+            temporaries, pools = memory.place([method.name for method in read.written])
+            lowered = replace(read, methods=tuple(reversed(methods)), temporaries=temporaries, pools=pools)
+            return replace(lowered, widths=_widths(read, knowledge), cautions=tuple(cautions))
+    assert growing
+    raise RulesError([growing])
+
+
+def _refuse_unassigned(read: ReadClass, liveness: dict[str, Liveness]) -> None:
+    fix = "assign it before the `if` or the loop, with the type that it has here"
+    problems = [
+        read.sources[method].problem(at, f"`{tree.stem(name)}` is not assigned on every path to this line", fix)
+        for method, live in liveness.items()
+        for name, at in live.unassigned.items()
+    ]
+    if problems:
+        raise RulesError(sorted(problems))
+
+
+def _widths(read: ReadClass, knowledge: Knowledge) -> dict[int, Expr]:
+    lists = [part for method in read.written for part in tree.inside(method) if is_operation(part, *BUILT)]
+    return {id(part): width for part in lists if (width := knowledge.get(("width", id(part))))}
+
+
+class _Method:
+    def __init__(self, frame: Frame, source: Source, liveness: Liveness) -> None:
+        self._frame, self._code, self._source, self._liveness = frame, frame.code, source, liveness
+        frame.lower, frame.lower_statement = partial(expressions.lower, frame), self._within_expression
+        self.cautions: list[RulesProblem] = []
+        self._assignments: Counter[str] = Counter()
+        self._jumps: list[Targets] = []  # for each open loop: where its `break` and `continue` came from
+
+    def method(self, method: tree.Method) -> tree.Method:
+        self._assignments.update(name for name, _ in method.arguments)
+        for name, kind in method.arguments:
+            if kind.endswith("[]") and (bound := self._frame.passed(name).bound):
+                self._code.bounds.note(tree.Length("u32", name, at=NOWHERE), Bound(bound))
+        for part in tree.inside(method):
+            match part:
+                case tree.Assign(target=tree.Local(name=name)) | tree.For(name=name):
+                    self._assignments[name] += 1
+        found = replace(method, body=self._block(method.body))
+        if not method.result.endswith("[]"):
+            return found
+        return replace(found, result="u32", arguments=(*method.arguments, (calls.RESULT, method.result)))
+
+    def _block(self, pieces: Sequence[Piece]) -> tuple[Piece, ...]:
+        frame, code = self._frame, self._code
+        with code.block() as body:
+            for piece in pieces:
+                code.statement = code.at = piece.at
+                code.forget()
+                frame.live, frame.called = self._liveness.before[id(piece)], set()
+                with frame.scope():
+                    self._statement(piece)
+        return tuple(body)
+
+    def _statement(self, piece: Piece) -> None:
+        code, variables = self._code, self._frame.variables
+        match piece:
+            case tree.If(test=test, then=then, other=other):
+                (condition,), before = self._head(piece, test), variables.targets
+                first, after = self._block(then), variables.targets
+                variables.targets = before
+                code.emit(tree.If(condition, first, self._block(other), at=piece.at))
+                variables.targets = joined(after, variables.targets)
+            case tree.For(name=name, first=first, end=end, body=body):
+                start, stop = self._head(piece, first, end)
+                if self._assignments[name] == 1 and (bound := code.bounds.certain(stop)):
+                    code.bounds.note(tree.Local("u32", name, at=NOWHERE), Bound(bound))
+                self._enter(piece)
+                code.emit(tree.For(name, start, stop, self._block(body), at=piece.at))
+                self._leave(piece)
+            case tree.While():
+                self._while(piece)
+            case tree.Break() | tree.Continue():
+                self._jumps[-1] = joined(self._jumps[-1], variables.targets)
+                code.emit(piece)
+            case _:
+                self._simple(piece)
+
+    def _head(self, piece: Piece, *values: Expr) -> list[Expr]:
+        """Lower the expressions that a branch or a loop begins with."""
+        self._check_writes(piece, values, self._frame.live, frozenset())
+        if any(map(needs_lowering, values)):
+            return [as_number(value) for value in self._frame.operands(values)]
+        self._note_calls(*values)
+        return [*values]
+
+    def _enter(self, loop: Piece) -> None:
+        frame = self._frame
+        frame.variables.targets = joined(frame.variables.targets, frame.knowledge.get(("loop", id(loop)), {}))
+        frame.loops += 1
+        self._jumps.append(frame.variables.targets)
+
+    def _leave(self, loop: Piece) -> None:
+        frame = self._frame
+        frame.loops -= 1
+        around = joined(self._jumps.pop(), frame.variables.targets)
+        frame.variables.targets = frame.knowledge.learn(("loop", id(loop)), around, joined, loop.at)
+
+    def _while(self, loop: tree.While) -> None:
+        code = self._code
+        self._enter(loop)
+        with code.block() as head:
+            (test,) = self._head(loop, loop.test)
+        body = self._block(loop.body)
+        self._leave(loop)
+        if head:
+            leave = tree.If(negate(test), (tree.Break(at=loop.at),), (), at=loop.at)
+            code.emit(tree.Loop(_TRUE, (*head, leave, tree.Take(ONE, at=loop.at), *body), at=loop.at))
+        else:
+            code.emit(tree.While(test, body, at=loop.at))
+
+    def _simple(self, piece: Piece) -> None:
+        frame, later = self._frame, self._liveness.after[id(piece)]
+        written: frozenset[Root] = frozenset()
+        if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Element):
+            written = frozenset({(piece.target.array.home, piece.target.array.name)})
+        if not needs_lowering(piece):
+            self._note_calls(piece)
+            self._code.emit(piece)
+            self._note_bound(piece)
+        elif isinstance(piece, Store):
+            self._check_update(piece, piece.target, piece.value)
+            written = stores.store(frame, piece).roots
+            self._warn_of_views(piece, later, written)
+        elif isinstance(piece, Bind):
+            stores.bind(frame, piece, later)
+        else:
+            self._of_numbers(piece)
+        self._check_writes(piece, [piece], set(later) - {piece.name} if isinstance(piece, Bind) else later, written)
+
+    def _within_expression(self, piece: Piece) -> None:
+        """Lower a statement that gives the variable of a comprehension its value."""
+        if isinstance(piece, Bind):
+            stores.bind(self._frame, piece, None)
+        else:
+            self._of_numbers(piece)
+
+    def _of_numbers(self, piece: Piece) -> None:
+        frame, code = self._frame, self._code
+        match piece:
+            case tree.Assign(target=target, value=value):
+                self._check_update(piece, target, value)
+                (found,) = frame.operands([value], later=[target])
+                lowered = tree.Assign(frame.number(target), as_number(found), at=piece.at)
+                code.emit(lowered)
+                self._note_bound(lowered)
+            case tree.Do(call=tree.Verb() | tree.Helper() as call):
+                calls.call(frame, call, keeps_result=False)
+            case tree.Do(call=call):
+                frame.lower(call)
+            case tree.Return(value=Expr() as value):
+                code.emit(tree.Return(frame.number(value), at=piece.at))
+
+    def _note_calls(self, *pieces: Piece) -> None:
+        for part in (part for piece in pieces for part in tree.inside(piece)):
+            if isinstance(part, tree.Helper):
+                calls.note_plain_call(self._frame, part)
+
+    def _note_bound(self, piece: Piece) -> None:
+        match piece:
+            case tree.Assign(target=tree.Local(type="u32") as local, value=value) if self._assignments[local.name] == 1:
+                self._code.bounds.note(local, self._code.bounds.of(value))
+
+    # --- what could differ from numpy ---------------------------------------------------------------------------------
+
+    def _check_update(self, piece: Piece, target: Expr, value: Expr) -> None:
+        """Refuse `a[k] += f()` if f could change k, because the target is computed again after the value."""
+        if isinstance(piece.at, ast.AugAssign) and self._frame.effects.changes(value):
+            inner = [part for part in tree.inside(target) if part is not target]
+            reads = [
+                one for one in inner if isinstance(one, tree.Field | tree.Element | Operation) and not is_array(one)
+            ]
+            if reads or is_operation(target, "gather"):
+                raise RefusedError(
+                    value.at, "has a side effect that may change its target", "assign it to a name first"
+                )
+
+    def _check_writes(
+        self, piece: Piece, parts: Sequence[Piece], live: Collection[str], written: frozenset[Root]
+    ) -> None:
+        """Refuse a change to an array that a live variable has only borrowed."""
+        frame = self._frame
+        for name, target in frame.variables.targets.items():
+            is_needed = bool(target.borrows) and name in live
+            if is_needed and (frame.origins(target.borrows) & frame.origins(written) or frame.effects.changes(*parts)):
+                raise changed_while_borrowed(piece.at)
+
+    def _warn_of_views(self, piece: Store, later: Collection[str], written: frozenset[Root]) -> None:
+        """Warn where an author may expect `self.a = x` to leave earlier views of the array as they were."""
+        if isinstance(piece.at, ast.AugAssign) or not isinstance(piece.target.at, ast.Attribute):
+            return
+        for name, target in self._frame.variables.targets.items():
+            if name in later and target.roots & written:
+                who = "a later value of this line" if "#" in name else f"`{tree.stem(name)}`"
+                what = f"this copies into the array, so it also changes {who}, which is a view of it"
+                fix = f"take a .copy() to keep the old values, or write {ast.unparse(piece.target.at)}[:] = ..."
+                self.cautions.append(self._source.problem(piece.at, what, fix))

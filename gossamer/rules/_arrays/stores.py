@@ -1,0 +1,112 @@
+"""Lower the two kinds of assignment of arrays: into an array, and to a variable."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays import calls, subscripts
+from gossamer.rules._arrays.elementwise import broadcast
+from gossamer.rules._arrays.frame import Frame, Value, changed_while_borrowed
+from gossamer.rules._arrays.numbers import ONE, compare, count_of, fact
+from gossamer.rules._arrays.values import WHOLE, Elements, View
+from gossamer.rules._operations import Bind, Operation, Store, form_of, is_operation
+from gossamer.rules._tree import Expr
+
+
+def store(frame: Frame, piece: Store) -> View:
+    """Lower `target[...] = value`, and return the array that it changes."""
+    target, value = piece.target, piece.value
+    is_scattered = is_operation(target, "gather")
+    if isinstance(value, Operation) and value.name == "message" and not (is_scattered or frame.effects.changes(target)):
+        return _store_message(frame, piece, value)
+    (source,) = frame.operands([value], later=[target])
+    if isinstance(target, Operation) and is_scattered:
+        return _scatter(frame, piece, target, source)
+    return _copy(frame, piece, _place(frame, target), source)
+
+
+def _place(frame: Frame, target: Expr) -> View:
+    outer, frame.code.at = frame.code.at, target.at
+    found = (
+        subscripts.part(frame, target)
+        if isinstance(target, Operation) and target.name == "index"
+        else frame.array(target)
+    )
+    frame.code.at = outer
+    return _writable(found, target)
+
+
+def _writable(array: Elements, written: Expr) -> View:
+    assert isinstance(array, View)
+    if array.borrows:
+        raise changed_while_borrowed(written.at)
+    return array
+
+
+def _copy(frame: Frame, piece: Store, view: View, source: Value) -> View:
+    array = broadcast(frame, source, piece.value, view, form_of(piece.target).axes)
+    if view.shape:
+        frame.code.take(count_of(view.shape))
+    frame.copy(view, array, piece.value.at)
+    return view
+
+
+def _store_message(frame: Frame, piece: Store, message: Operation) -> View:
+    """Lower `target = self.message(m)`, without a temporary if the target is certain to fit."""
+    code = frame.code
+    number = code.pin(frame.number(message.operands[0]))
+    code.emit(tree.Require(compare("<", number, fact("messages")), "MESSAGE", at=message.at))
+    view = _place(frame, piece.target)
+    is_apart = view.partition == WHOLE or ("node", "w") not in frame.origins(view.roots)
+    if (view.shape, view.strides) != ((fact("parameters"),), (ONE,)) or not is_apart:
+        return _copy(frame, piece, view, calls.new_message(frame, message, number))
+    calls.read_message(frame, message, number, view)
+    code.take(view.shape[0])
+    return view
+
+
+def _scatter(frame: Frame, piece: Store, target: Operation, source: Value) -> View:
+    """Lower `array[key] = value`. Of several values for one row, the last stays."""
+    code = frame.code
+    outer, code.at = code.at, target.at
+    array, rows = subscripts.rows_of(frame, target)
+    view, code.at = _writable(array, target), outer
+    like = Elements(element=view.element, shape=(*rows.shape, *view.shape[1:]), bounds=(*rows.bounds, *view.bounds[1:]))
+    values = broadcast(frame, source, piece.value, like, target.form.axes)
+    code.take(count_of(like.shape))
+    values, rows = (
+        frame.stored(one, at) if any(frame.overlap(read, view) for read, _ in one.reads) else one
+        for one, at in ((values, piece.value.at), (rows, target.operands[1].at))
+    )
+    with code.each(like.shape) as index:
+        code.assign(view.get((code.let(rows.get(index[:1]), "row"), *index[1:])), values.get(index))
+    return view
+
+
+def bind(frame: Frame, piece: Bind, later: Collection[str] | None) -> None:
+    """Lower `name = array`. `later` are the variables that are live afterwards, or None within a comprehension.
+
+    In a loop, `x = f(x)` reads the array that the same line stored before. Only a final copy may overwrite that.
+    """
+    value, since = piece.value, len(frame.held)
+    holders = None if later is None else set(later) - {piece.name}
+    if isinstance(value, Operation) and value.name == "store":
+        array = frame.array(value.operands[0])
+        frame.code.at = value.at
+        frame.code.take(count_of(array.shape))
+    else:
+        array = frame.array(value)
+        is_recycled = frame.loops > 0 and piece.name in frame.live and frame.is_private(array, since)
+        if isinstance(array, View) and not is_recycled:
+            _name(frame, piece, array)
+            return
+    view = frame.space_for(array, value.at, holders)
+    frame.copy(view, array, value.at)
+    _name(frame, piece, view)
+
+
+def _name(frame: Frame, piece: Bind, view: View) -> None:
+    if "#" not in piece.name:
+        frame.describe(view, tree.stem(piece.name))
+    frame.variables.bind(piece.name, view)

@@ -1,0 +1,166 @@
+"""The part of the typed tree that describes whole arrays. `_arrays` lowers it to the loops of `_tree.py`.
+
+The tree is hashed as it was read, so the names and fields of these classes, and the operations that the reader chooses
+for a given text, must not change.
+
+An operation's name says what its operands and `detail` are:
+
+| name | operands | detail |
+|---|---|---|
+| a key of ELEMENTWISE | numbers or arrays, which are broadcast | |
+| a member of REDUCTIONS, `sort`, `argsort` | an array | the axis, or None for all elements |
+| `variable` | | its name |
+| `array` | a named array, and its shape if it has two dimensions | |
+| `index` | an array, and the numbers that the parts name | a `Part` for each subscript |
+| `gather` | an array, and an array of row numbers or a mask | |
+| `reshape` | an array, and the given lengths | the position of -1, or None |
+| `length` | an array | the axis, or None for the size |
+| `full` | the lengths, and the value | |
+| `arange` | the first number and the end | |
+| `list`, `join` | the items; the arrays whose rows follow each other | |
+| `choice` | a condition and two arrays | |
+| `same`, `transpose`, `nonzero` | an array | |
+| `store`, `result` | an array that needs memory of its own; one that a helper returns | |
+| `message`, `call` | a message's number; a call of a helper that returns an array | |
+| `checked float`, `int` | a number whose conversion can be a fault | |
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._tree import Expr, Piece
+
+ARITHMETIC: Final = ("+", "-", "*", "/", "//", "%", "&", "|", "^", "<<", ">>")
+COMPARISONS: Final = ("<", "<=", ">", ">=", "==", "!=")
+ELEMENTWISE: Final = frozenset(
+    {
+        *ARITHMETIC,
+        *COMPARISONS,
+        *("negative", "~", "not", "and", "or", "copy", "float", "whole", "where", "fill"),
+        *("abs", "sign", "sqrt", "exp", "log", "finite", "isnan", "floor", "ceil", "rint"),
+        *("square", "power", "minimum", "maximum", "magnitude"),
+    }
+)
+# `least` and `greatest` are Python's `min` and `max`, which skip a NaN unless it comes first.
+EXTREMES: Final = ("min", "max", "argmin", "argmax", "least", "greatest")
+REDUCTIONS: Final = ("sum", "mean", "var", "median", *EXTREMES)
+BUILT: Final = ("list", "join", "comprehension")
+
+_OF_OPERAND: Final = ("index", "reshape", "transpose", "same")
+_IN_MEMORY: Final = (*BUILT, "variable", "array", "choice", "store", "message", "call", "sort", "argsort", "nonzero")
+
+
+class Form(NamedTuple):
+    """The type of a number or an array."""
+
+    element: str
+    axes: tuple[bool, ...] = ()  # for each dimension, whether it is an axis of length 1 that broadcasts
+    is_list: bool = False  # in Python, it is a list or a tuple
+    has_list_rows: bool = False  # so are its rows
+    is_signed: bool = False  # numpy would hold signed integers; the elements are f32 if they may be negative
+
+    @property
+    def rank(self) -> int:
+        """The number of dimensions."""
+        return len(self.axes)
+
+    @property
+    def type(self) -> str:
+        """The name of the type in the tree, such as "f32[]"."""
+        return self.element + "[]" * self.rank
+
+
+class Part(NamedTuple):
+    """One subscript: "at" an index, "back" from the end, a "slice", or a "new" axis."""
+
+    kind: str
+    has_first: bool = False
+    has_end: bool = False
+    step: int = 1
+
+
+@dataclass(eq=False, repr=False)
+class Operation(Expr):
+    """An operation on arrays, or one on numbers that the loops' tree lacks."""
+
+    name: str
+    operands: tuple[Expr, ...]
+    form: Form
+    detail: Any
+
+
+@dataclass(eq=False, repr=False)
+class Iteration(Piece):
+    """The head of a loop: `before` runs once, and `bindings` give the author's names their values in each pass."""
+
+    before: tuple[Piece, ...]
+    counter: str
+    first: Expr
+    end: Expr
+    bindings: tuple[Piece, ...]
+
+
+@dataclass(eq=False, repr=False)
+class Comprehension(Operation):
+    """A list of its one operand's values, for the passes in which all tests hold."""
+
+    iteration: Iteration
+    tests: tuple[Expr, ...]
+
+
+@dataclass(eq=False, repr=False)
+class Bind(Piece):
+    """Make a variable refer to an array that is in memory."""
+
+    name: str
+    value: Expr
+
+
+@dataclass(eq=False, repr=False)
+class Store(Piece):
+    """Copy a number or an array into an array, or into a part of one."""
+
+    target: Expr
+    value: Expr
+
+
+def form_of(value: Expr) -> Form:
+    """Return the type of any expression."""
+    if isinstance(value, Operation):
+        return value.form
+    return Form(value.type[:-2], (False,)) if value.type.endswith("[]") else Form(value.type)
+
+
+def is_array(value: Expr) -> bool:
+    """Tell whether an expression is an array or a list."""
+    return value.type.endswith("[]")
+
+
+def is_operation(value: Piece, *names: str) -> bool:
+    """Tell whether a piece is an operation with one of these names."""
+    return isinstance(value, Operation) and value.name in names
+
+
+def origin(value: Expr) -> Expr:
+    """Return the array that an expression is a view of, or the expression itself."""
+    while isinstance(value, Operation) and value.name in _OF_OPERAND:
+        value = value.operands[0]
+    return value
+
+
+def is_in_memory(value: Expr) -> bool:
+    """Tell whether the elements of an array are stored, and not computed when they are needed."""
+    return isinstance(found := origin(value), tree.Array) or is_operation(found, *_IN_MEMORY)
+
+
+def is_shared(value: Expr) -> bool:
+    """Tell whether an array may also be reached by another name."""
+    return isinstance(found := origin(value), tree.Array) or is_operation(found, "variable", "array", "choice")
+
+
+def needs_lowering(piece: Piece) -> bool:
+    """Tell whether a piece contains anything of this module."""
+    return any(isinstance(part, Operation | Bind | Store) for part in tree.inside(piece))

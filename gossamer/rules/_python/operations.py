@@ -1,0 +1,280 @@
+"""Compute the operations on arrays with numpy, with the bits, faults and steps of their C (SPEC.md 14.8)."""
+
+from __future__ import annotations
+
+import math
+import operator
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.rules.author import Rules, take_steps
+from gossamer.rules.errors import RulesFaultError
+from gossamer.spec import fmath
+
+Axes = tuple[bool, ...]
+Array = NDArray[Any]
+
+DTYPES: Final = {"f32": np.float32, "u32": np.uint32, "u16": np.uint16, "bool": np.bool_}
+_NEGATIVE: Final = 2**31
+_SIZE_MAX: Final = 2**28  # Numpy stores what C computes on the fly, but a greater array takes too many steps anyway.
+_BY_SQUARING_MAX: Final = 64
+_ONE, _TWO, _NAN = np.float32(1), np.float32(2), np.float32(np.nan)
+
+
+def to_whole(x: Any) -> Any:
+    """Convert as `u32` does."""
+    x = np.asarray(x)
+    if x.dtype == np.float32:
+        x = np.where(x > 0, np.minimum(x.astype(np.float64), 2**32 - 1), 0)
+    return x.astype(np.uint32)[()]
+
+
+def _by_squaring(base: Any, exponent: Any) -> Any:
+    result = np.ones(np.broadcast(base, exponent).shape, np.asarray(base).dtype)
+    for bit in range(int(np.max(exponent, initial=0)).bit_length()):
+        result, base = np.where((exponent >> np.uint32(bit)) & np.uint32(1), result * base, result), base * base
+    return result[()]
+
+
+def _power(x: Any, y: Any) -> Any:
+    if x.dtype == np.uint32:
+        return _by_squaring(x, y)
+    size, is_whole = np.abs(y), np.floor(y) == y
+    is_small = is_whole & (size <= _BY_SQUARING_MAX)
+    exact = _by_squaring(x, to_whole(np.where(is_small, size, np.float32(0))))
+    general = np.where(np.abs(x) == 1, _ONE, fmath.exp(y * fmath.log(np.abs(x))))
+    is_odd = is_whole & (size < 2**24) & (to_whole(size) % 2 == 1)
+    general = np.where((x < 0) & ~is_whole, _NAN, np.where((x < 0) & is_odd, -general, general))
+    return np.where(y == 0.5, np.sqrt(x), np.where(is_small, np.where(y < 0, _ONE / exact, exact), general))[()]
+
+
+def _where(test: Any, then: Any, other: Any) -> Any:
+    return np.where(test, then, other)[()]
+
+
+ELEMENTWISE: Final[dict[str, Callable[..., Any]]] = {
+    "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "//": operator.floordiv,
+    "%": operator.mod, "&": operator.and_, "|": operator.or_, "^": operator.xor, "<<": operator.lshift,
+    ">>": operator.rshift, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
+    "==": operator.eq, "!=": operator.ne, "negative": operator.neg, "~": operator.invert,
+    "not": np.logical_not, "and": np.logical_and, "or": np.logical_or,
+    "abs": np.abs, "sqrt": fmath.sqrt, "exp": fmath.exp, "log": fmath.log, "finite": np.isfinite, "isnan": np.isnan,
+    "floor": np.floor, "ceil": np.ceil, "rint": np.rint, "power": _power, "whole": to_whole, "where": _where,
+    "fill": lambda value, array, mask: _where(mask, value, array),
+    "copy": lambda x: np.array(x, np.uint32 if x.dtype == np.uint16 else None)[()],
+    "float": lambda x: np.asarray(x).astype(np.float32)[()],
+    "square": lambda x: x * x,
+    "sign": lambda x: _where(x == 0, np.float32(0), np.sign(x)),
+    "minimum": lambda a, b: _where((b < a) | (b != b), b, a),
+    "maximum": lambda a, b: _where((b > a) | (b != b), b, a),
+    "magnitude": lambda x: np.uint32(abs(signed(x))),
+}  # fmt: skip
+
+
+def each(name: str, axes: Sequence[Axes], *operands: Any) -> Any:
+    """Apply one of ELEMENTWISE. Only the axes that are marked are broadcast."""
+    lengths: dict[int, int] = {}
+    for operand, units in zip(operands, axes, strict=True):
+        for axis in range(-len(units), 0):
+            if not units[axis] and lengths.setdefault(axis, operand.shape[axis]) != operand.shape[axis]:
+                raise RulesFaultError("SHAPE")
+    _limit(*lengths.values())
+    return ELEMENTWISE[name](*operands)
+
+
+def _limit(*lengths: int) -> None:
+    if math.prod(lengths) > _SIZE_MAX:
+        raise RulesFaultError("STEPS")
+
+
+# --- numbers ----------------------------------------------------------------------------------------------------------
+
+
+def signed(number: Any) -> int:
+    """Return a whole number that may have wrapped around as Python's."""
+    return int(number) - 2**32 * bool(number >= _NEGATIVE)
+
+
+def back(number: Any) -> int:
+    """Return the index `-number`."""
+    return -int(number)
+
+
+def checked_float(number: Any) -> np.float32:
+    """Convert a whole number that must not have wrapped around."""
+    return np.float32(_natural(number))
+
+
+def to_int(x: Any) -> np.uint32:
+    """Convert as `int` does, if the result is a u32."""
+    if not -1 < float(x) < 2**32:
+        raise RulesFaultError("RANGE")
+    return np.uint32(int(x))
+
+
+def _natural(number: Any) -> int:
+    if number >= _NEGATIVE:
+        raise RulesFaultError("RANGE")
+    return int(number)
+
+
+# --- new arrays and views ---------------------------------------------------------------------------------------------
+
+
+def same(array: Array) -> Array:
+    """Return an array as it is. `array_loops.py` leaves a loop alone that has a call into this module."""
+    return array
+
+
+def length(array: Array, axis: int | None) -> np.uint32:
+    """Return the length of an axis, or the number of elements."""
+    return np.uint32(array.size if axis is None else array.shape[axis])
+
+
+def full(*lengths_and_value: Any) -> Array:
+    """Return an array with one value throughout."""
+    *lengths, value = lengths_and_value
+    _limit(*(shape := [_natural(number) for number in lengths]))
+    return np.full(shape, value)
+
+
+def arange(first: Any, end: Any) -> Array:
+    """Return successive whole numbers."""
+    _limit(len(range(_natural(first), _natural(end))))
+    return np.arange(int(first), int(end), dtype=np.uint32)
+
+
+def reshape(unknown: int | None, array: Array, *lengths: Any) -> Array:
+    """Give an array another shape, in which the length at the position `unknown` follows from the others."""
+    shape = [int(number) for number in lengths]
+    if unknown is not None and 0 not in shape:
+        shape.insert(unknown, array.size // math.prod(shape))
+    if math.prod(shape) != array.size or (unknown is not None and len(shape) == len(lengths)):
+        raise RulesFaultError("SHAPE")
+    return array.reshape(shape)
+
+
+def stored(rules: Rules, array: Array) -> Array:
+    """Return an array in memory of its own."""
+    take_steps(rules, array.size)
+    return np.array(array, order="C")
+
+
+def joined(rules: Rules, element: str, width: Any, parts: Sequence[Array]) -> Array:
+    """Return the rows of several matrices, or with a `width` of None the elements of vectors, one after the other."""
+    parts = [part for part in parts if len(part)]
+    if len({part.shape[1:] for part in parts}) > 1:
+        raise RulesFaultError("SHAPE")
+    found = np.concatenate(parts) if parts else np.zeros((0,) if width is None else (0, int(width)))
+    return stored(rules, found.astype(DTYPES[element], copy=False))
+
+
+def listed(rules: Rules, element: str, width: Any, items: Sequence[Any]) -> Array:
+    """Return a list of vectors, or with a `width` of None one of numbers, as an array."""
+    parts = [np.array(items, DTYPES[element])] if width is None else [item[None] for item in items]
+    return joined(rules, element, width, parts)
+
+
+def nonzero(rules: Rules, mask: Array) -> Array:
+    """Return the indices at which a mask is true."""
+    take_steps(rules, len(mask))
+    return np.flatnonzero(mask).astype(np.uint32)
+
+
+def _rows(rules: Rules, array: Array, key: Array) -> Array:
+    if key.dtype == np.bool_:
+        if len(key) != len(array):
+            raise RulesFaultError("SHAPE")
+        return nonzero(rules, key)
+    take_steps(rules, len(key))
+    if (key >= len(array)).any():
+        raise RulesFaultError("INDEX")
+    return key.copy()
+
+
+def gather(rules: Rules, array: Array, key: Array) -> Any:
+    """Return `array[key]` for a mask or an array of indices."""
+    return ELEMENTWISE["copy"](array[_rows(rules, array, key)])
+
+
+# --- assignments ------------------------------------------------------------------------------------------------------
+
+
+def _check_store(rules: Rules, value: Any, axes: Axes, shape: tuple[int, ...]) -> None:
+    if any(not axes[axis] and value.shape[axis] != shape[axis] for axis in range(-len(axes), 0)):
+        raise RulesFaultError("SHAPE")
+    take_steps(rules, math.prod(shape))
+
+
+def store(rules: Rules, axes: Axes, value: Any, target: Array) -> None:
+    """Do `target[...] = value`."""
+    _check_store(rules, value, axes, target.shape)
+    # Before it assigns, numpy looks for overlap only in the first axis.
+    target[...] = value.copy() if axes and np.may_share_memory(value, target) else value
+
+
+def scatter(rules: Rules, axes: Axes, value: Any, array: Array, key: Array) -> None:
+    """Do `array[key] = value` for a mask or an array of indices."""
+    rows = _rows(rules, array, key)
+    _check_store(rules, value, axes, (len(rows), *array.shape[1:]))
+    array[rows] = np.array(value)
+
+
+# --- reductions -------------------------------------------------------------------------------------------------------
+
+
+def reduce(rules: Rules, name: str, axis: int | None, array: Array, ddof: Any = 0) -> Any:
+    """Apply one of REDUCTIONS."""
+    lines = array.reshape(-1) if axis is None else np.moveaxis(array, axis, 0)
+    count = len(lines)
+    if name == "median":
+        _take_sort_steps(rules, array.size, count)
+        return _median(np.sort(lines, axis=0, kind="stable"))
+    if name not in ("sum", "mean", "var") and not count:
+        raise RulesFaultError("EMPTY")
+    take_steps(rules, array.size * (2 if name == "var" else 1))
+    if name == "sum":
+        return _sum(lines)
+    if name not in ("mean", "var"):
+        return _extreme(name, lines)
+    mean = _sum(lines) / np.float32(count)
+    return mean if name == "mean" else _sum(np.square(lines - mean)) / np.float32(max(count - int(ddof), 0))
+
+
+def _sum(lines: Array) -> Any:
+    """Add in the order of the indices, beginning with +0."""
+    zero = np.zeros(lines.shape[1:], lines.dtype)[()]
+    return np.add.accumulate(lines, axis=0, dtype=lines.dtype)[-1] + zero if len(lines) else zero
+
+
+def _extreme(name: str, lines: Array) -> Any:
+    is_least = name in ("min", "argmin", "least")
+    keys = lines
+    if name in ("least", "greatest") and lines.dtype == np.float32 and not np.isnan(lines[0]):
+        keys = np.where(np.isnan(lines), np.inf if is_least else -np.inf, lines)
+    position = keys.argmin(axis=0) if is_least else keys.argmax(axis=0)
+    if name.startswith("arg"):
+        return position.astype(np.uint32)
+    return np.take_along_axis(lines, np.expand_dims(position, 0), axis=0)[0]
+
+
+def _median(lines: Array) -> Any:
+    half, is_odd = divmod(len(lines), 2)
+    if not len(lines):
+        return np.full(lines.shape[1:], _NAN)[()]
+    return _where(np.isnan(lines[-1]), _NAN, lines[half] if is_odd else (lines[half - 1] + lines[half]) / _TWO)
+
+
+def sort(rules: Rules, name: str, axis: int | None, array: Array) -> Array:
+    """Apply `sort` or `argsort`."""
+    _take_sort_steps(rules, array.size, array.shape[axis or 0])
+    if name == "argsort":
+        return np.argsort(array, axis=axis or 0, kind="stable").astype(np.uint32, order="C")
+    return np.ascontiguousarray(np.sort(array, axis=axis or 0, kind="stable"))
+
+
+def _take_sort_steps(rules: Rules, size: int, count: int) -> None:
+    take_steps(rules, size * count.bit_length())

@@ -1,0 +1,156 @@
+"""Read assignments: to variables, fields, elements and parts of arrays, and to several of them at once."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Sequence
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._operations import Form, Operation, Store, form_of, is_array, is_operation, is_shared, origin
+from gossamer.rules._reading import operators, shapes
+from gossamer.rules._reading.expressions import ExpressionReader
+from gossamer.rules._reading.lookup import text_of
+from gossamer.rules._reading.typer import are_signed
+from gossamer.rules._reading.variables import Variables
+from gossamer.rules._table import SETTABLE
+from gossamer.rules._tree import Expr, Piece
+
+
+class Assignments:
+    """Read the assignments of one method. `statement` is always the one that the author wrote."""
+
+    def __init__(self, reader: ExpressionReader, variables: Variables) -> None:
+        self._reader, self._typer, self._variables = reader, reader.typer, variables
+
+    def plain(self, statement: ast.stmt, target: ast.expr, value: ast.expr) -> Sequence[Piece]:
+        """Read `target = value`."""
+        if isinstance(target, ast.Tuple | ast.List):
+            return self._several(statement, target.elts, value)
+        if isinstance(value, ast.IfExp):
+            return (self._either(statement, target, value),)
+        return (self.assign(statement, target, self._reader.read(value)),)
+
+    def _either(self, statement: ast.stmt, target: ast.expr, n: ast.IfExp) -> Piece:
+        """Read `target = a if c else b`. With arrays it becomes an `if`, which needs no array for the result."""
+        test, then, other = self._reader.test(n.test), self._reader.read(n.body), self._reader.read(n.orelse)
+        if not is_array(then) and not is_array(other):
+            return self.assign(statement, target, operators.choice(self._typer, n, test, then, other))
+        if isinstance(target, ast.Name) and form_of(then) != form_of(other):
+            return self.assign(statement, target, operators.choice(self._typer, n, test, then, other))
+        with self._variables.block():
+            first = self.assign(statement, target, then)
+        with self._variables.block():
+            return tree.If(test, (first,), (self.assign(statement, target, other),), at=statement)
+
+    def _several(self, statement: ast.stmt, targets: Sequence[ast.expr], n: ast.expr) -> Sequence[Piece]:
+        """Read `a, b = x, y`, which computes all values before it assigns any."""
+        written = n.elts if isinstance(n, ast.Tuple | ast.List) else None
+        values = [self._reader.read(item) for item in written] if written else shapes.lengths(self._reader, n)
+        is_flat = not any(isinstance(target, ast.Tuple | ast.List | ast.Starred) for target in targets)
+        if values is None or len(values) != len(targets) or not is_flat:
+            self.refuse(statement, "needs one value for each name", "write a, b = x, y")
+            return ()
+        self._typer.translations += 1
+        pieces: list[Piece] = []
+        for position, value in enumerate(values):
+            if not isinstance(value, tree.Literal):
+                piece, values[position] = self._variables.keep("value", value, statement)
+                pieces.append(piece)
+        return [*pieces, *(self.assign(statement, *pair) for pair in zip(targets, values, strict=True))]
+
+    def refuse(self, statement: ast.stmt, what: str, fix: str) -> None:
+        """Note a mistake in an assignment, and declare its names so that their uses are not reported too."""
+        self._typer.wrong(statement, what, fix)
+        for name in ast.walk(statement):
+            if isinstance(name, ast.Name) and isinstance(name.ctx, ast.Store) and name.id not in self._variables:
+                self._variables.declare(name.id, "?", name)
+
+    def augmented(self, statement: ast.AugAssign) -> Piece:
+        """Read `target += value` and its relatives, which change an array in place."""
+        typer, place = self._typer, self._reader.read(statement.target)
+        value = self._reader.read(statement.value)
+        if form_of(place).is_list:
+            fix = f"make `{text_of(statement.target)}` an array with np.array(...)"
+            return tree.Do(typer.wrong(statement, "calculates with a list", fix), at=statement)
+        if masked := _masked(place, value):
+            array, mask = masked
+            changed = operators.binary(typer, statement, statement.op, array, value)
+            return self._store(statement, array, changed, mask, is_update=True)
+        result = operators.binary(typer, statement, statement.op, place, value)
+        if isinstance(statement.target, ast.Name) and not is_array(place):
+            return self._variables.assign(statement.target.id, statement.target, result, statement)
+        return self._write(statement, statement.target, place, result)
+
+    def assign(self, statement: ast.stmt, target: ast.expr, value: Expr) -> Piece:
+        """Return the statement that assigns a value that has been read."""
+        if isinstance(target, ast.Name):
+            return self._variables.assign(target.id, target, value, statement)
+        place = self._reader.read(target)
+        if masked := _masked(place, value):
+            return self._store(statement, masked[0], value, masked[1])
+        return self._write(statement, target, place, value)
+
+    def _write(self, statement: ast.stmt, target: ast.expr, place: Expr, value: Expr) -> Piece:
+        wrong = self._typer.wrong
+        if isinstance(place, tree.Option) or (isinstance(place, tree.Fact) and place.name not in SETTABLE):
+            wrong(target, f"{text_of(target)} is read-only", "write to a kept or scratch field")
+        elif isinstance(place, tree.Literal) and place.type != "?":
+            wrong(target, "cannot be assigned", "write to a kept or scratch field")
+        elif isinstance(place, Operation | tree.Array):
+            is_row = is_operation(place, "index") and form_of(_operand(place)).is_list and is_array(place)
+            if not is_row or isinstance(statement, ast.AugAssign):
+                return self._store(statement, place, value)
+            wrong(target, "would replace an array in a list", f"write {text_of(target)}[:] = ..., or use np.array")
+        return tree.Assign(place, self._typer.settle(value, place.type), at=statement)
+
+    def _store(
+        self, statement: ast.stmt, place: Expr, value: Expr, mask: Expr | None = None, *, is_update: bool = False
+    ) -> Piece:
+        typer = self._typer
+        typer.translations += 1
+        array = _operand(place) if is_operation(place, "gather") else place
+        if not is_shared(array) or is_operation(origin(array), "choice"):
+            value = typer.wrong(place.at, "is a copy, so assigning to it has no effect", "assign to the array itself")
+        value = self._element_type(place, value)
+        if value.type != "?" and form_of(value).rank > form_of(place).rank:
+            value = typer.wrong(value.at, "has more dimensions than its target", "reduce it, or take a part of it")
+        if mask is not None:
+            operands = (mask, value, place) if is_update else (value, place, mask)
+            value = typer.elementwise(statement, "where" if is_update else "fill", form_of(value).element, *operands)
+        return Store(place, value, at=statement)
+
+    def _element_type(self, place: Expr, value: Expr) -> Expr:
+        """Convert a value for an array. Where numpy would truncate it, it is refused."""
+        typer, element = self._typer, form_of(place).element
+        is_whole = element in ("u32", "u16") or _holds_integers(place)
+        if value.type in ("?", "none"):
+            return typer.typed(value)
+        if is_whole and form_of(value).element == "f32" and (element != "f32" or not are_signed([value])):
+            fix = "create the array with floats, or convert the value to u32"
+            return typer.wrong(value.at, "is not a whole number of the array's type", fix)
+        if element == "f32":
+            return typer.to_float(value)
+        if not is_array(value):
+            return typer.settle(value, "bool" if element == "bool" else "u32")
+        if element == "bool" and form_of(value).element != "bool":
+            return typer.wrong(value.at, "is an array of numbers, not of conditions", "compare it with 0")
+        return value if element == "bool" else typer.to_number(value)
+
+
+def _operand(value: Expr) -> Expr:
+    assert isinstance(value, Operation)
+    return value.operands[0]
+
+
+def _holds_integers(place: Expr) -> bool:
+    """Tell whether a place lies in an array that numpy would give signed integers."""
+    form: Form = form_of(place if is_array(place) else _operand(place))
+    return form.is_signed
+
+
+def _masked(place: Expr, value: Expr) -> tuple[Expr, Expr] | None:
+    """Return the array and the mask of `array[mask]`, if a single value is assigned and both have one shape."""
+    if not isinstance(place, Operation) or place.name != "gather" or is_array(value):
+        return None
+    array, mask = place.operands
+    return (array, mask) if form_of(mask).element == "bool" and form_of(mask).axes == form_of(array).axes else None

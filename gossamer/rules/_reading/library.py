@@ -1,0 +1,226 @@
+"""The functions of Python, `math` and numpy that rules can call, and the methods of arrays."""
+
+from __future__ import annotations
+
+import ast
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+
+import numpy as np
+
+from gossamer.rules import _tree as tree
+from gossamer.rules import functions
+from gossamer.rules._operations import Form, form_of, is_array
+from gossamer.rules._reading import operators, reductions, shapes
+from gossamer.rules._reading.arguments import Arguments, RefusedError
+from gossamer.rules._reading.lookup import suggest, text_of
+from gossamer.rules._reading.subscripts import Reader
+from gossamer.rules._reading.typer import Typer, are_signed, is_negative
+from gossamer.rules._tree import Expr
+
+_Entry = tuple[str, Callable[[Arguments], Expr]]  # the parameters, and what types a call
+
+_CONDITIONS: Final = ("finite", "isnan")
+
+
+def of_floats(typer: Typer, at: ast.AST, name: str, value: Expr) -> Expr:
+    """Return a function of a float, or of each element."""
+    return typer.elementwise(at, name, "bool" if name in _CONDITIONS else "f32", typer.to_float(value))
+
+
+def magnitude(typer: Typer, at: ast.AST, value: Expr) -> Expr:
+    """Return `abs`. A whole number that has wrapped around counts as negative, so `abs(a - b)` is their distance."""
+    value = typer.to_number(typer.typed(value))
+    form = form_of(value)
+    name = "abs" if form.element == "f32" else "copy" if form.rank or not typer.is_difference(value) else "magnitude"
+    return typer.elementwise(at, name, form.element, value, is_signed=form.is_signed)
+
+
+def _by_element(call: Arguments, name: str) -> Expr:
+    return of_floats(call.typer, call.at, name, call.value("x"))
+
+
+def _of_number(call: Arguments, name: str) -> Expr:
+    return of_floats(call.typer, call.at, name, call.single("x", "use numpy's function"))
+
+
+def _together(call: Arguments, name: str, values: Sequence[Expr], *before: Expr) -> Expr:
+    """Return an operation that picks among values. A difference of whole numbers may be negative, so it is a float."""
+    typer = call.typer
+    is_signed = are_signed(values)
+    if any(isinstance(value, tree.Binary) and value.op == "-" for value in values):
+        values = [typer.to_float(value) for value in values]
+    kind, sides = typer.same_typed(values if name == "where" else [typer.to_number(value) for value in values])
+    return typer.elementwise(call.at, name, kind, *before, *sides, is_signed=is_signed and kind != "bool")
+
+
+def _extreme(call: Arguments, name: str) -> Expr:
+    return _together(call, name, [call.value("x1"), call.value("x2")])
+
+
+def _clip(call: Arguments) -> Expr:
+    found = call.value("a")
+    ends = [(name, key) for name, end in (("maximum", "min"), ("minimum", "max")) for key in (f"a_{end}", end)]
+    if not (ends := [(name, key) for name, key in ends if call.has(key)]):
+        call.refuse(call.at, "has no limit", "give the least or the greatest value")
+    for name, key in ends:
+        found = _together(call, name, [found, call.value(key)])
+    return found
+
+
+def _where(call: Arguments) -> Expr:
+    if not (call.has("x") and call.has("y")):
+        call.refuse(call.at, "gives a tuple of indices", "write np.flatnonzero(mask), or np.where(mask, x, y)")
+    test = reductions.as_mask(call.typer, call.value("condition"))
+    return _together(call, "where", [call.value("x"), call.value("y")], test)
+
+
+def _logical(call: Arguments, name: str) -> Expr:
+    masks = [reductions.as_mask(call.typer, call.value(key)) for key in ("x1", "x2") if call.has(key)]
+    return call.typer.elementwise(call.at, name, "bool", *masks)
+
+
+def _power(call: Arguments) -> Expr:
+    return operators.power(call.typer, call.at, call.value("x1"), call.value("x2"))
+
+
+def _float_power(call: Arguments) -> Expr:
+    sides = [call.typer.to_float(call.single(name, "write **")) for name in ("x1", "x2")]
+    return operators.power(call.typer, call.at, *sides)
+
+
+def _square(call: Arguments) -> Expr:
+    return operators.power(call.typer, call.at, call.value("x"), tree.Literal("whole", 2, at=call.at))
+
+
+def _float(call: Arguments) -> Expr:
+    written = call.text("x")
+    if isinstance(written, ast.Constant) and written.value in ("inf", "-inf", "nan"):
+        return tree.Literal("f32", float(written.value), at=call.at)
+    return call.typer.to_float(call.single("x", "write .astype(f32)"))
+
+
+def _int(call: Arguments, rounding: str | None = None) -> Expr:
+    typer, value = call.typer, call.single("x", "write .astype(u32)")
+    if value.type != "f32" and not is_negative(value):
+        return typer.settle(value, "u32")
+    value = of_floats(typer, call.at, rounding, value) if rounding else typer.to_float(value)
+    return typer.operation(call.at, "int", Form("u32"), value)
+
+
+def _len(call: Arguments) -> Expr:
+    array = call.value("obj")
+    if not is_array(array):
+        call.refuse(array.at, "has no length", "len is for arrays and lists")
+    return call.typer.operation(call.at, "length", Form("u32"), array, detail=0)
+
+
+def _reducing(name: str, parameters: str = "a axis? * keepdims?") -> _Entry:
+    return parameters, partial(reductions.reduction, name=name)
+
+
+_OF_ARRAYS: Final[dict[str, _Entry]] = {  # numpy has these as functions and as methods
+    **{name: _reducing(name) for name in ("sum", "mean", "min", "max", "argmin", "argmax", "any", "all")},
+    **{name: _reducing(name, "a axis? * ddof? keepdims?") for name in ("std", "var")},
+    "argsort": ("a axis? kind?", partial(reductions.sort, name="argsort")),
+    "clip": ("a a_min? a_max? * min? max?", _clip),
+    "copy": ("a", shapes.copy),
+    "dot": ("a b", reductions.dot),
+}
+_METHODS: Final[dict[str, _Entry]] = _OF_ARRAYS | {
+    "astype": ("a dtype", shapes.copy),
+    "copy": ("a", partial(shapes.copy, keeps_lists=True)),
+    "flatten": ("a", shapes.flatten),
+    "ravel": ("a", shapes.ravel),
+    "reshape": ("a rows columns?", shapes.reshape),
+}
+NUMPY: Final[dict[str, _Entry]] = _OF_ARRAYS | {
+    **{name: ("x", partial(_by_element, name=name)) for name in "sign sqrt exp log floor ceil rint isnan".split()},
+    **{name: ("x1 x2", partial(_extreme, name=name)) for name in ("minimum", "maximum")},
+    **{name: _reducing(name) for name in ("median", "count_nonzero")},
+    "abs": ("x", lambda call: magnitude(call.typer, call.at, call.value("x"))),
+    "round": ("x", partial(_by_element, name="rint")),
+    "isfinite": ("x", partial(_by_element, name="finite")),
+    "square": ("x", _square),
+    "power": ("x1 x2", _power),
+    "where": ("condition x? y?", _where),
+    "logical_and": ("x1 x2", partial(_logical, name="and")),
+    "logical_or": ("x1 x2", partial(_logical, name="or")),
+    "logical_not": ("x1", partial(_logical, name="not")),
+    "average": ("a axis? weights?", reductions.average),
+    "sort": ("a axis? kind?", partial(reductions.sort, name="sort")),
+    "zeros": ("shape dtype?", partial(shapes.full, number=0)),
+    "ones": ("shape dtype?", partial(shapes.full, number=1)),
+    "full": ("shape fill_value dtype?", partial(shapes.full, number=None)),
+    "zeros_like": ("a dtype?", partial(shapes.full, number=0, is_like=True)),
+    "ones_like": ("a dtype?", partial(shapes.full, number=1, is_like=True)),
+    "full_like": ("a fill_value dtype?", partial(shapes.full, number=None, is_like=True)),
+    "arange": ("start stop? * dtype?", shapes.arange),
+    "array": ("a dtype?", shapes.copy),
+    "asarray": ("a dtype?", shapes.asarray),
+    "stack": ("arrays axis?", shapes.stack),
+    "vstack": ("arrays", partial(shapes.concatenate, as_rows=True)),
+    "concatenate": ("arrays axis?", shapes.concatenate),
+    "append": ("arr values", shapes.append),
+    "outer": ("a b", shapes.outer),
+    "flatnonzero": ("a", shapes.flatnonzero),
+}
+_ENTRIES: Final[list[tuple[Any, _Entry]]] = [
+    *((getattr(np, name), entry) for name, entry in NUMPY.items()),
+    (np.linalg.norm, ("x ord? axis? keepdims?", reductions.norm)),
+    *((getattr(math, name), ("x", partial(_of_number, name=name))) for name in ("sqrt", "exp", "log", "isnan")),
+    *((getattr(math, name), ("x", partial(_int, rounding=name))) for name in ("floor", "ceil")),
+    *((getattr(functions, name), ("x", partial(_by_element, name=name))) for name in ("sqrt", "exp", "log", "finite")),
+    *((one, ("iterable", partial(reductions.built_in, name=one.__name__))) for one in (sum, min, max, any, all)),
+    (math.isfinite, ("x", partial(_of_number, name="finite"))),
+    (math.fabs, ("x", partial(_of_number, name="abs"))),
+    (math.pow, ("x1 x2", _float_power)),
+    (abs, NUMPY["abs"]),
+    (round, ("x", partial(_int, rounding="rint"))),
+    (int, ("x", _int)),
+    (float, ("x", _float)),
+    (len, ("obj", _len)),
+    (list, ("iterable?", shapes.as_list)),
+    (sorted, ("iterable * key? reverse?", reductions.sorted_list)),
+]
+_FUNCTIONS: Final = {id(function): entry for function, entry in _ENTRIES}
+TAKE_GENERATORS: Final = (sum, min, max, any, all, list, sorted)
+_INSTEAD: Final = {
+    "append": "write a comprehension, such as [... for m in range(self.messages)]",
+    "fill": "write a[:] = value",
+    "index": "write np.argmin or np.argmax",
+    "item": "write float(...)",
+    "sort": "write a = sorted(a), or a[:] = np.sort(a)",
+}
+
+
+def is_known(function: Any) -> bool:
+    """Tell whether rules can call a function."""
+    return id(function) in _FUNCTIONS
+
+
+def call_function(reader: Reader, n: ast.Call, function: Any, first: Expr | None = None) -> Expr:
+    """Type a call of a known function. `first` is its first argument, if that has been read."""
+    call = n if first is None else ast.copy_location(ast.Call(n.func, n.args[1:], n.keywords), n)
+    return _call(reader, call, _FUNCTIONS[id(function)], first, at=n)
+
+
+def call_method(reader: Reader, n: ast.Call, array: Expr, name: str) -> Expr:
+    """Type a call of an array's method."""
+    if name not in _METHODS:
+        fix = _INSTEAD.get(name) or suggest(name, [*_METHODS], f"arrays have {', '.join(_METHODS)}")
+        return reader.typer.wrong(n, f"rules cannot call `.{name}`", fix)
+    if form_of(array).is_list and name != "copy":
+        return reader.typer.wrong(n, f"a list has no `{name}`", f"write np.array({text_of(array.at)})")
+    return _call(reader, n, _METHODS[name], array, at=n)
+
+
+def _call(reader: Reader, n: ast.Call, entry: _Entry, first: Expr | None, at: ast.Call) -> Expr:
+    reader.typer.translations += 1
+    try:
+        return replace(entry[1](Arguments(reader, n, entry[0], first)), at=at)
+    except RefusedError:
+        return tree.Literal("?", 0, at=at)

@@ -1,0 +1,202 @@
+"""Give expressions their types, and convert between them wherever Python would."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._operations import Form, Iteration, Operation, form_of, is_array, is_in_memory
+from gossamer.rules._reading.lookup import text_of
+from gossamer.rules._tree import Expr, Piece
+from gossamer.rules.declare import f32, u32
+
+
+@dataclass
+class Rewrites:
+    """What the Python form changes, by the `id` of the author's piece of text."""
+
+    constants: dict[int, Any] = field(default_factory=dict)
+    widened: set[int] = field(default_factory=set)  # elements of u16
+    functions: dict[int, str] = field(default_factory=dict)  # what a call calls
+    prints: set[int] = field(default_factory=set)  # statements that call `print`
+    # Text that uses arrays or implicit conversions runs as it was typed.
+    expressions: dict[int, Expr] = field(default_factory=dict)
+    statements: dict[int, Sequence[Piece]] = field(default_factory=dict)
+    loops: dict[int, Iteration] = field(default_factory=dict)
+
+
+class Typer:
+    """Type the expressions of one method, and collect its mistakes.
+
+    `differences` are the variables that may hold the result of a subtraction.
+    """
+
+    def __init__(self, differences: Collection[str]) -> None:
+        self.rewrites = Rewrites()
+        self.problems: dict[tuple[int, int], tuple[ast.AST, str, str]] = {}
+        self.translations = 0  # counts what the Python form cannot run as it is written
+        self._differences = differences
+
+    def wrong(self, at: ast.AST, what: str, fix: str) -> Expr:
+        """Note a mistake, the first at each place, and go on."""
+        self.problems.setdefault((getattr(at, "lineno", 0), getattr(at, "col_offset", 0)), (at, what, fix))
+        return tree.Literal("?", 0, at=at)
+
+    def operation(self, at: ast.AST, name: str, form: Form, *operands: Expr, detail: Any = None) -> Expr:
+        """Return an operation, or the first operand that was refused."""
+        self.translations += 1
+        refused = next((operand for operand in operands if operand.type == "?"), None)
+        return refused or Operation(form.type, name, operands, form, detail, at=at)
+
+    def elementwise(self, at: ast.AST, name: str, element: str, *operands: Expr, is_signed: bool = False) -> Expr:
+        """Return an operation on each element, with numpy's alignment of the last axes."""
+        shapes = [form_of(operand).axes for operand in operands]
+        rank = max(map(len, shapes))
+        padded = [(True,) * (rank - len(axes)) + axes for axes in shapes]
+        axes = tuple(map(all, zip(*padded, strict=True)))
+        return self.operation(at, name, Form(element, axes, is_signed=is_signed and rank > 0), *operands)
+
+    def in_memory(self, value: Expr) -> Expr:
+        """Return an array whose elements are stored."""
+        return value if is_in_memory(value) else self.operation(value.at, "store", form_of(value), value)
+
+    def literal(self, at: ast.AST, kind: str, value: Any) -> Expr:
+        """Return a number or a condition that the author wrote."""
+        if kind == "f32":
+            with np.errstate(over="ignore"):
+                value = float(np.float32(value))
+        self.rewrites.constants[id(at)] = {"u32": u32, "f32": f32, "bool": bool}[kind](value)
+        return tree.Literal(kind, value, at=at)
+
+    def settle(self, value: Expr, kind: str) -> Expr:
+        """Return a single value as one of this type."""
+        if value.type == kind or "?" in (value.type, kind):
+            return value
+        text = text_of(value.at)
+        if value.type == "whole" and kind in ("u32", "f32"):
+            return self.take(value, kind)
+        if value.type == "none":
+            return self.wrong(value.at, "gives no value", "call it as a statement")
+        if is_array(value):
+            fix = "write np.any(...) or np.all(...)" if kind == "bool" else "take one element, or reduce it with np.sum"
+            return self.wrong(value.at, "is a whole array", fix)
+        if kind == "bool":
+            return self.wrong(value.at, "is a number, not a condition", f"write {text} != 0")
+        if kind == "f32":
+            return self.to_float(value)
+        if value.type == "bool":
+            return self.to_number(value)
+        return self.wrong(value.at, f"is {value.type}, not {kind}", f"write {kind}({text})")
+
+    def take(self, value: Expr, kind: str) -> Expr:
+        """Give a type to an expression of whole literals."""
+        match value:
+            case tree.Literal(value=number):
+                if (kind == "u32" and not 0 <= number < 2**32) or abs(number) >= 2**1023:
+                    return self.wrong(value.at, "does not fit a whole number", "use a value from 0 to 4294967295")
+                return self.literal(value.at, kind, number)
+            case tree.Unary(value=inner) if kind == "u32":
+                fix = "write a float (-1.0), or subtract"
+                return self.wrong(value.at, "whole numbers cannot be negative", fix) if inner.type != "?" else inner
+            case tree.Unary(value=inner):
+                return replace(value, type=kind, value=self.take(inner, kind))
+            case tree.Binary(left=left, right=right):
+                return replace(value, type=kind, left=self.take(left, kind), right=self.take(right, kind))
+            case tree.Choice(then=then, other=other):
+                return replace(value, type=kind, then=self.take(then, kind), other=self.take(other, kind))
+            case tree.Call(arguments=arguments):
+                return replace(value, type=kind, arguments=tuple(self.take(item, kind) for item in arguments))
+        return value
+
+    def typed(self, value: Expr) -> Expr:
+        """Return a value that has no other to take its type from. Whole literals are floats if one is negative."""
+        if value.type == "none":
+            return self.settle(value, "u32")
+        return self.take(value, "f32" if is_negative(value) else "u32") if value.type == "whole" else value
+
+    def to_number(self, value: Expr) -> Expr:
+        """Return conditions as 0 and 1, and 16-bit elements as u32."""
+        form = form_of(value)
+        if form.element not in ("bool", "u16"):
+            return value
+        return self.elementwise(value.at, "whole", "u32", value, is_signed=form.element == "bool")
+
+    def to_float(self, value: Expr) -> Expr:
+        """Return a number or an array as floats.
+
+        Whole arithmetic is redone in floats. Python's integers neither wrap nor overflow, so `(a - b) / 2` must not.
+        """
+        if value.type in ("whole", "none"):
+            return self.settle(value, "f32")
+        if form_of(value).element in ("f32", "?"):
+            return value
+        match value:
+            case tree.Binary(op="+" | "-" | "*", left=left, right=right):
+                return replace(value, type="f32", left=self.to_float(left), right=self.to_float(right))
+            case tree.Choice(type="u32", then=then, other=other):
+                return replace(value, type="f32", then=self.to_float(then), other=self.to_float(other))
+            case tree.Call(name="min" | "max", arguments=arguments):
+                return replace(value, type="f32", arguments=tuple(map(self.to_float, arguments)))
+            case Operation(type="u32", name="power" | "square" as name, operands=operands):
+                return self.elementwise(value.at, name, "f32", *map(self.to_float, operands))
+        if value.type == "u32" and self._may_wrap(value):
+            return self.operation(value.at, "checked float", Form("f32"), value)
+        return self.elementwise(value.at, "float", "f32", value)
+
+    def is_difference(self, value: Expr) -> bool:
+        """Tell whether a whole number may stem from a subtraction."""
+        parts = (part for part in tree.inside(value) if isinstance(part, Expr))
+        return any(self._may_wrap(part) or (isinstance(part, tree.Binary) and part.op == "-") for part in parts)
+
+    def _may_wrap(self, value: Expr) -> bool:
+        match value:
+            case tree.Local(name=name):
+                return python_name(name) in self._differences
+            case tree.Binary(op="//", left=left):
+                return any(isinstance(part, tree.Binary) and part.op == "-" for part in tree.inside(left))
+        return False
+
+    def same(self, sides: Sequence[Expr]) -> tuple[str, tuple[Expr, ...]]:
+        """Give several numbers or arrays one type of element, as numpy would. Whole literals stay untyped together."""
+        for side in sides:
+            if side.type in ("?", "none"):
+                return self.settle(side, "u32").type, tuple(sides)
+        kinds = {form_of(side).element for side in sides}
+        if kinds in ({"whole"}, {"bool"}):
+            return kinds.pop(), tuple(sides)
+        if "f32" in kinds or any(map(is_negative, sides)):
+            return "f32", tuple(map(self.to_float, sides))
+        return "u32", tuple(self.take(side, "u32") if side.type == "whole" else self.to_number(side) for side in sides)
+
+    def same_typed(self, sides: Sequence[Expr]) -> tuple[str, tuple[Expr, ...]]:
+        """Do the same, and give whole literals a type too."""
+        kind, found = self.same(sides)
+        if kind != "whole":
+            return kind, found
+        kind = "f32" if any(map(is_negative, found)) else "u32"
+        return kind, tuple(self.take(side, kind) for side in found)
+
+
+def is_negative(value: Expr) -> bool:
+    """Tell whether an expression of whole literals has a negative one."""
+    return value.type == "whole" and any(
+        part.type == "whole" and (isinstance(part, tree.Unary) or (isinstance(part, tree.Literal) and part.value < 0))
+        for part in tree.inside(value)
+        if isinstance(part, Expr)
+    )
+
+
+def are_signed(values: Sequence[Expr]) -> bool:
+    """Tell whether numpy would compute with signed integers on these values."""
+    forms = [form_of(value) for value in values]
+    return all(form.is_signed or form.element == "bool" or form.type in ("u32", "whole") for form in forms)
+
+
+def python_name(name: str) -> str:
+    """Return the name that a variable has in Python. In the tree, its later versions are `x'2` and so on."""
+    return name.partition("'")[0]
