@@ -11,6 +11,7 @@ from gossamer._util.text import counted
 from gossamer.errors import Problem
 from gossamer.experiment import Experiment
 from gossamer.models._dataset import Dataset
+from gossamer.models._last_activation import last_activation
 from gossamer.models._objects import Objects
 from gossamer.models.partition import Indices
 from gossamer.spec.nn import Shape, task_words
@@ -25,6 +26,8 @@ def for_task(experiment: Experiment, dataset: Dataset) -> Dataset:
         return replace(dataset, targets=np.zeros((len(dataset.x), 0), task.target_type))
     if task.has_grid and dataset.objects is not None:
         dataset = _on_grid(dataset, dataset.objects, *task.shape[:2])
+    if task.takes_logits and task.width == 1 and dataset.targets is None and dataset.classes == 2:
+        dataset = replace(dataset, targets=dataset.y[:, None], target_names=dataset.class_names[1:])
     if task.has_classes or dataset.targets is None:
         return dataset
     targets = dataset.targets.astype(task.target_type)
@@ -40,6 +43,20 @@ def _on_grid(dataset: Dataset, objects: Objects, rows: int, columns: int) -> Dat
         what = f"{lost:,} of {len(objects.label):,} objects share a cell of the {rows} x {columns} grid"
         notes += (f"{what} with a larger one, and count neither in training nor in F1; a larger input has more cells",)
     return replace(dataset, targets=targets, target_names=objects.names, notes=notes)
+
+
+def other_task(experiment: Experiment, dataset: Dataset) -> str:
+    """Return the end of the fix for a classifier with one output: the task for which one output is right."""
+    if experiment.network.classes != 1:
+        return ""
+    if dataset.classes != 2:
+        return ', or set train.task = "regression" to predict a number'
+    steps = ['set train.task = "multi_label"']
+    if last := last_activation(experiment.network):
+        steps.append(f"remove the last {last.name}, as that loss applies a sigmoid itself")
+    if experiment.data.set is None and dataset.class_names != ("0", "1"):
+        steps.insert(0, "give the labels as 0 and 1")
+    return f"; or, for a binary classifier with one output, {' and '.join(steps)}"
 
 
 def needs_detection(experiment: Experiment) -> Problem:
