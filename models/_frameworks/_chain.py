@@ -26,10 +26,15 @@ class Chain:
     def __init__(self, size: Shape, batch_norm: NormMode = None) -> None:
         self.input = Value(size)
         self.has_layers = False
-        self.problems: list[Problem] = []  # after the first, sizes and values mean nothing
         self._batch_norm = batch_norm
         self._owners: dict[int, object] = {}  # of weights, by identity
         self._softmax: str | None = None
+        self._refused: dict[tuple[str, str], list[str]] = {}  # the names of the calls, by their kind and the reason
+
+    @property
+    def has_refused(self) -> bool:
+        """Whether a call could not be appended. From then on, sizes and values mean nothing."""
+        return bool(self._refused)
 
     @contextmanager
     def reporting(self, name: str, kind: str) -> Iterator[None]:
@@ -37,7 +42,14 @@ class Chain:
         try:
             yield
         except UnsupportedLayerError as error:
-            self._refuse(f"layer {name!r} ({kind}) {error}")
+            self._refused.setdefault((kind, str(error)), []).append(name)
+
+    def reshape(self, value: Value, size: Shape) -> Value:
+        """Return the input in another shape, which nodes then read it in. Raises UnsupportedLayerError."""
+        if value is not self.input or self.has_layers:
+            raise UnsupportedLayerError(f"reshapes {value.size} to {size}, which nodes can do only before all layers")
+        self.input = Value(size)
+        return self.input
 
     def append(self, step: Step | BatchNorm, inputs: Sequence[Value], owner: object) -> Value:
         """Append a call, and return its result. `owner` identifies its weights. Raises UnsupportedLayerError."""
@@ -45,7 +57,7 @@ class Chain:
             raise UnsupportedLayerError("comes after softmax")
         self.has_layers = True
         if isinstance(step, BatchNorm):
-            if not self.problems and step.mean.values.size != inputs[0].size.channels:
+            if not self.has_refused and step.mean.values.size != inputs[0].size.channels:
                 raise UnsupportedLayerError(f"has {step.mean.values.size} channels, but gets {inputs[0].size}")
             step = step.as_step(self._batch_norm)
         if step.w or step.norm:
@@ -54,8 +66,10 @@ class Chain:
             self._owners[id(owner)] = owner
         if step.kind == "softmax":
             self._softmax = step.name
-        if self.problems or step.kind == "softmax":
+        if self.has_refused or step.kind == "softmax":
             return inputs[0]
+        if any(value.step is None and value is not self.input for value in inputs):
+            raise UnsupportedLayerError("reads the input without its reshaping, but nodes hold it in one shape")
         if any(value.kind == "pad" for value in inputs):
             inputs = _take_padding(step, inputs[0])
         if step.kind == "silu":
@@ -67,23 +81,28 @@ class Chain:
 
     def finish(self, result: Value | None, task: str) -> Taken:
         """Return the layers that the result depends on. Raises ExperimentError."""
-        if (result is None or result.kind == "pad") and not self.problems:
-            self._refuse("the model must return only the output of its last layer")
-        if self._softmax is not None and task == "detection":
-            what = f"layer {self._softmax!r} is a softmax, which the loss of detection applies itself"
-            self.problems.append(Problem("", "model", what, "end the model with its logits"))
-        elif self._softmax is not None and task != "classification":
-            self._refuse(f"layer {self._softmax!r} is a softmax, which the loss of {task} does not have")
-        steps = [] if self.problems or result is None else ordered_steps(result)
+        problems = list(self._refusals())
+        if (result is None or result.kind == "pad") and not problems:
+            problems.append(Problem("", "model", "the model must return only the output of its last layer", _KNOWN))
+        if self._softmax is not None and task != "classification":
+            how = "applies itself" if task == "detection" else "does not have"
+            what = f"layer {self._softmax!r} is a softmax, which the loss of {task} {how}"
+            fix = "end the model with its logits" if task == "detection" else "remove it"
+            problems.append(Problem("", "model", what, fix))
+        steps = [] if problems or result is None else ordered_steps(result)
         if len(steps) > DEEP_LAYERS_MAX:
-            self.problems.append(Problem("", "model", f"has {len(steps)} layers", f"allowed {DEEP_LAYERS_MAX}"))
-        if self.problems:
-            raise ExperimentError(self.problems)
+            problems.append(Problem("", "model", f"has {len(steps)} layers", f"allowed {DEEP_LAYERS_MAX}"))
+        if problems:
+            raise ExperimentError(problems)
         warnings = list(_folding_warnings(steps, self._batch_norm))
         return Taken(self.input.size, steps, warnings=warnings, has_softmax=self._softmax is not None)
 
-    def _refuse(self, what: str) -> None:
-        self.problems.append(Problem("", "model", what, _KNOWN))
+    def _refusals(self) -> Iterator[Problem]:
+        """Give each reason once, and the advice after the last."""
+        for number, ((kind, reason), names) in enumerate(self._refused.items(), 1):
+            first, *others = dict.fromkeys(names)
+            what = f"layer {first!r} ({kind}) {reason}" + f", and the same holds for {_listed(others)}" * bool(others)
+            yield Problem("", "model", what, _KNOWN if number == len(self._refused) else None)
 
 
 def _take_padding(step: Step, padded: Value) -> list[Value]:
@@ -122,17 +141,17 @@ def _output(step: Step, size: Shape) -> Shape:
 def _folding_warnings(steps: Sequence[Step], mode: NormMode) -> Iterator[str]:
     """Name the batch normalizations that nodes fold, although the framework would train them."""
     folded = [norm for step in steps for norm in step.folded]
-    if new := [norm for norm in folded if norm.is_new]:
+    if new := [norm.name for norm in folded if norm.is_new]:
         yield (
-            f"model: the batch normalization {_names(new)} has been trained on no data, and nodes only fold its "
+            f"model: the batch normalization {_listed(new)} has been trained on no data, and nodes only fold its "
             "statistics, so it normalizes nothing; give it a trainable scale and offset, or pretrain the model"
         )
-    if mode != "fold" and (trainable := [norm for norm in folded if norm.trainable and not norm.is_new]):
+    if mode != "fold" and (trainable := [norm.name for norm in folded if norm.trainable and not norm.is_new]):
         yield (
-            f"model: the pretrained batch normalization {_names(trainable)} is folded into its layer, so its "
+            f"model: the pretrained batch normalization {_listed(trainable)} is folded into its layer, so its "
             'statistics stay fixed; write {"layers": model, "batch_norm": "train"} to train it, or "fold" to confirm'
         )
 
 
-def _names(norms: Sequence[BatchNorm], most: int = 4) -> str:
-    return ", ".join(repr(norm.name) for norm in norms[:most]) + f" and {len(norms) - most} more" * (len(norms) > most)
+def _listed(names: Sequence[str], most: int = 4) -> str:
+    return ", ".join(map(repr, names[:most])) + f" and {len(names) - most} more" * (len(names) > most)

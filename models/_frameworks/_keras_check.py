@@ -89,13 +89,15 @@ def _observed(model: Any, taken: Taken) -> Iterator[dict[int, F32]]:
 
     def observing(layer: Any, call: Callable[..., Any]) -> Callable[..., Any]:
         weights = {id(weight) for weight in layer.weights}
+        # The output of a separable convolution is that of its pointwise half.
+        inner = {id(layer.depthwise_kernel)} if hasattr(layer, "pointwise_kernel") else set()
         mode = {"training": False} if "Dropout" in type(layer).__name__ or weights & folded else {}
 
         @wraps(call)
         def observed(*args: Any, **kwargs: Any) -> Any:
             output = call(*args, **kwargs | mode)
             if layer.get_config().get("activation") in (None, "linear", "relu"):  # others are layers of their own
-                seen.update(dict.fromkeys(weights, _array(output)))
+                seen.update(dict.fromkeys(weights - inner, _array(output)))
             return output
 
         return observed

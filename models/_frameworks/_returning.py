@@ -27,7 +27,7 @@ def load_into(model: Any, experiment: Experiment, interface: Interface, values: 
         try:
             taken = taking()
         except GossamerError as error:
-            reasons.append(str(error).partition(";")[0].removeprefix("model: "))
+            reasons.append(str(error).splitlines()[0].partition(";")[0].removeprefix("model: "))
             continue
         if (reason := _first_difference(taken, experiment.network)) is None:
             if keras.is_model(model):

@@ -6,6 +6,7 @@ reads the layers themselves, and works with every backend of Keras.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -37,6 +38,7 @@ _ACTIVATIONS: Final[dict[str, dict[str, Any]]] = {
     "swish": {"kind": "silu"},
     "leaky_relu": {"kind": "relu", "slope": 0.2},
 }
+_POINTWISE: Final = {"kernel_size": 1, "strides": 1, "padding": "valid", "groups": 1}
 
 
 def take(model: Any, task: str, batch_norm: NormMode = None) -> Taken:
@@ -48,6 +50,9 @@ def take(model: Any, task: str, batch_norm: NormMode = None) -> Taken:
         raise GossamerError(
             "the model has several inputs or outputs", "model", "give a model with one input and one output"
         )
+    if None in shapes[1:] or len(shapes) > 4:
+        fix = "give keras.Input up to three axes of fixed lengths"
+        raise GossamerError(f"the model's input has the shape {tuple(shapes[1:])}", "model", fix)
     chain = Chain(Shape(*([1] * (4 - len(shapes))), *shapes[1:]), batch_norm)
     taken = chain.finish(_call(chain, model, [chain.input]), task)
     found = differences(model, taken)
@@ -71,9 +76,23 @@ def _call(chain: Chain, layer: Any, inputs: list[Value]) -> Value:
     if hasattr(layer, "_nodes_by_depth") and len(layer.inputs) == len(layer.outputs) == 1:
         return _call_functional(chain, layer, inputs[0])
     with chain.reporting(layer.name, type(layer).__name__):
-        for step in _layer(layer, inputs[0].size):
-            inputs = [chain.append(step, inputs, owner=layer)]
+        if type(layer).__name__ == "Reshape" and hasattr(layer, "get_weights"):
+            return _reshaped(chain, inputs[0], layer.get_config()["target_shape"])
+        for number, step in enumerate(_layer(layer, inputs[0].size)):
+            inputs = [chain.append(step, inputs, owner=step if number else layer)]  # The first step claims the layer.
     return inputs[0]
+
+
+def _reshaped(chain: Chain, value: Value, target: Sequence[int]) -> Value:
+    """Follow a Reshape. Keras and nodes store a value in the same order, so no number moves."""
+    if math.prod(target[:-3]) != 1:
+        raise UnsupportedLayerError(f"makes {len(target)} axes, but nodes have only height, width and channels")
+    if chain.has_refused:
+        return value
+    free = value.size.numbers // abs(math.prod(target))
+    size = Shape(*(1, 1, *(free if length == -1 else length for length in target))[-3:])
+    flattens = len(target) == 1 and chain.has_layers  # dense layers read any shape
+    return value if size == value.size or flattens else chain.reshape(value, size)
 
 
 def _call_functional(chain: Chain, model: Any, given: Value) -> Value:
@@ -104,7 +123,11 @@ def _layer(layer: Any, size: Shape) -> Iterator[Step | BatchNorm]:
         case "InputLayer" | "Flatten" | "Activation" | "Identity":
             pass  # dense layers read any shape
         case "Dense" | "Conv" | "DepthwiseConv" | "GroupNormalization":
-            yield _weighted(layer, kind, options, axes)
+            yield _weighted(layer, name, kind, options, axes, _held(layer))
+        case "SeparableConv":
+            depthwise, *pointwise = _held(layer)
+            yield _weighted(layer, f"{name}.depthwise", "DepthwiseConv", options, axes, [depthwise])
+            yield _weighted(layer, f"{name}.pointwise", "Conv", options | _POINTWISE, axes, pointwise)
         case "BatchNormalization":
             yield _batch_norm(layer, options)
         case "Rescaling":
@@ -126,8 +149,6 @@ def _layer(layer: Any, size: Shape) -> Iterator[Step | BatchNorm]:
             yield Step(name, {"kind": "channel_dropout", "rate": float(options["rate"])})
         case "ZeroPadding":
             yield Step(name, {"kind": "pad", "padding": [0, 0, *np.ravel(options["padding"]).tolist()][-4:]})
-        case "Reshape" if (1, 1, *options["target_shape"])[-3:] == size:
-            pass
         case "Softmax" | "Add" | "Multiply":
             yield Step(name, {"kind": kind.lower()})
         case _:
@@ -162,8 +183,7 @@ def _held(layer: Any) -> list[Held]:
     return [Held.of(*both) for both in zip(layer.weights, layer.get_weights(), strict=True)]
 
 
-def _weighted(layer: Any, kind: str, options: dict[str, Any], axes: int) -> Step:
-    held = _held(layer)
+def _weighted(layer: Any, name: str, kind: str, options: dict[str, Any], axes: int, held: Sequence[Held]) -> Step:
     arrays = [one.order for one in held]
     own: dict[str, Any]
     if kind == "GroupNormalization":
@@ -176,7 +196,7 @@ def _weighted(layer: Any, kind: str, options: dict[str, Any], axes: int) -> Step
     else:
         require({"dilation_rate": (pair(options["dilation_rate"], axes), [1, 1])})
         own = {"kernel": pair(options["kernel_size"], axes), "stride": pair(options["strides"], axes)}
-        own["padding"] = options["padding"]
+        own["padding"] = [0, 0, own["kernel"][1] - 1, 0] if options["padding"] == "causal" else options["padding"]
         w = arrays[0] if axes == 2 else arrays[0][None]
         if kind.startswith("Conv"):
             own = {"kind": "conv", "filters": options["filters"], "groups": options["groups"], **own}
@@ -187,7 +207,7 @@ def _weighted(layer: Any, kind: str, options: dict[str, Any], axes: int) -> Step
     if len(arrays) > 2:
         raise UnsupportedLayerError("has more weights than a kernel and a bias")
     return weighted(
-        layer.name, own, replace(held[0], order=w), held[1] if len(held) == 2 else None, trainable=bool(layer.trainable)
+        name, own, replace(held[0], order=w), held[1] if len(held) == 2 else None, trainable=bool(layer.trainable)
     )
 
 

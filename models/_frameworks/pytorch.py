@@ -215,7 +215,7 @@ class _Walk:
             if called == "expand_as" and tensors:  # A product repeats its gate anyway.
                 return args[0]
             if called.lower() in _MOVING or called in _MEASURING or not tensors:
-                if self.chain.problems:  # shapes are unknown by now
+                if self.chain.has_refused:  # shapes are unknown by now
                     return self.given if called.lower() in _MOVING else _BATCH
                 return self._run(function, args, kwargs, tensors)
             return self._layer(Call.of(name, called, args[1:], kwargs, module), args[0], tensors)
@@ -243,7 +243,7 @@ class _Walk:
 
     def _layer(self, call: Call, given: Any, tensors: list[_Tensor]) -> _Tensor:
         chain, owner = self.chain, call.arguments.get("weight")
-        if chain.problems:  # only to name further calls
+        if chain.has_refused:  # only to name further calls
             return _Tensor(chain.append(call.step(None), [chain.input], owner), self.given.places)
         if call.kind in ("add", "mul", "multiply"):
             return self._join(call, given, call.arguments["other"])

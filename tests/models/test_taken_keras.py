@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+from sklearn.datasets import load_breast_cancer
 
 import gossamer as gs
 from gossamer._api._models import take
@@ -71,6 +72,17 @@ def test_all_layers_that_a_node_lacks_are_named(keras: Any) -> None:
         "model: layer 'bent' (Dense) has the activation 'gelu'",
         "model: layer 'last' (Dense) has the activation 'elu'",
     ]
+
+
+def test_each_refusal_and_the_advice_are_given_once(keras: Any) -> None:
+    layers = keras.layers
+    bent = [layers.Dense(4, "gelu", name=f"d{number}") for number in range(8)]
+    model = keras.Sequential([keras.Input((6, 2)), layers.LSTM(4, name="memory"), *bent, layers.Reshape((2, 2))])
+    with pytest.raises(gs.ExperimentError) as caught:
+        take(model, None, None, "classification")
+    first, second = str(caught.value).splitlines()
+    assert first == "model: layer 'memory' (LSTM) is not supported on nodes"
+    assert mentions(second, "'d0' (Dense)", "'gelu'", "'d1', 'd2', 'd3', 'd4' and 3 more; nodes train")
 
 
 def test_frozen_layers_stay_frozen(keras: Any) -> None:
@@ -197,3 +209,101 @@ def test_a_difference_that_only_training_shows_is_named(keras: Any, activation: 
     assert mentions(
         *warnings_with(lambda z, training: 2 * z - keras.ops.stop_gradient(z)), "'odd' gets another gradient"
     )
+
+
+def sensor_network(keras: Any, kind: str) -> Any:
+    layers = keras.layers
+    match kind:
+        case "separable 1-D":
+            shape, body = (17, 3), [layers.SeparableConv1D(5, 4, 2, "same", depth_multiplier=2, activation="relu")]
+            body += [layers.SeparableConv1D(4, 3, use_bias=False), layers.Activation("tanh")]
+        case "separable 2-D":
+            shape, body = (9, 7, 2), [layers.SeparableConv2D(4, (3, 2), 2, "same", depth_multiplier=3, use_bias=False)]
+            body += [layers.ReLU(), layers.ZeroPadding2D(1), layers.SeparableConv2D(3, (2, 3), activation="sigmoid")]
+        case "causal":
+            shape, body = (16, 2), [layers.Conv1D(4, 5, padding="causal", activation="relu")]
+            body += [layers.Conv1D(3, 4, strides=3, padding="causal"), layers.Conv1D(2, 1, padding="causal")]
+        case "flat input":
+            shape, body = (36,), [layers.Reshape((-1, 3)), layers.Conv1D(4, 3), layers.Reshape((-1,))]
+        case _:
+            shape, body = (12, 3), [layers.Reshape((12, 3, 1)), layers.Conv2D(4, (3, 2), activation="relu")]
+    return keras.Sequential([keras.Input(shape), *body, layers.Flatten(), layers.Dense(3)])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["separable 1-D", "separable 2-D", "causal", "flat input", "signal as image"])
+def test_a_step_of_a_sensor_network_is_that_of_keras(keras: Any, kind: str, tmp_path: Any) -> None:
+    model = sensor_network(keras, kind)
+    before = [RANDOM.normal(size=weights.shape, scale=0.4).astype(np.float32) for weights in model.weights]
+    model.set_weights(before)
+    x, y = RANDOM.normal(size=(18, *model.input_shape[1:])).astype(np.float32), np.arange(18) % 3
+    experiment = {
+        "experiment": {"nodes": 1, "rounds": 1},
+        "data": {"x": x[:12], "y": y[:12], "test": (x[12:], y[12:]), "validation": 0},
+        "model": model,
+        "train": {"batch": 12, "local_epochs": 1, "lr": 0.1},
+        "policy": {"name": "local"},
+        "topology": {"kind": "ring"},
+    }
+    run = gs.run(experiment, out=tmp_path / "run", show=False)
+    assert not run.warnings
+    model.compile(keras.optimizers.SGD(0.1), keras.losses.SparseCategoricalCrossentropy(from_logits=True))
+    model.train_on_batch(x[:12], y[:12])
+    learned = run.load_into(sensor_network(keras, kind), 0).get_weights()
+    for ours, theirs, start in zip(learned, model.get_weights(), before, strict=True):
+        assert np.abs(theirs - start).max() > 1e-4
+        assert ours == pytest.approx(theirs, abs=1e-6)
+    assert run.predict(x, 0, outputs=True) == pytest.approx(keras.ops.convert_to_numpy(model(x)), abs=1e-5)
+
+
+def test_a_separable_convolution_is_frozen_and_folded_as_a_whole(keras: Any) -> None:
+    layers = keras.layers
+    body = [layers.SeparableConv1D(4, 3, name="fixed", trainable=False), layers.SeparableConv1D(2, 2, name="free")]
+    body += [layers.BatchNormalization(), layers.Flatten(), layers.Dense(3, name="head")]
+    model = keras.Sequential([keras.Input((9, 2)), *body])
+    assert_same(keras, model)
+    taken = take(model, None, None, "classification", "fold")
+    assert taken.trainable() == ["free.depthwise", "free.pointwise", "head"] and not taken.warnings
+
+
+def test_what_separable_convolutions_and_reshapes_cannot_do_is_refused(keras: Any) -> None:
+    layers, given = keras.layers, keras.Input((6, 2))
+    twice, image = layers.SeparableConv1D(2, 1), layers.Reshape((6, 2, 1))(given)
+    branches = [layers.Dense(3)(layers.Flatten()(one)) for one in (image, given)]
+    for result, said in [
+        (twice(twice(given)), "shares its weights"),
+        (layers.SeparableConv1D(2, 2, dilation_rate=2)(given), "dilation_rate"),
+        (layers.Reshape((3, 4))(layers.Conv1D(2, 1)(given)), "1 x 6 x 2 to 1 x 3 x 4.*only before all layers"),
+        (layers.Reshape((2, 3, 2, 1))(given), "makes 4 axes"),
+        (layers.Add()(branches), "without its reshaping"),
+    ]:
+        with pytest.raises(gs.ExperimentError, match=said):
+            take(keras.Model(given, result), None, None, "classification")
+
+
+@pytest.mark.long
+def test_a_binary_classifier_needs_only_the_task_that_is_advised(keras: Any, tmp_path: Any) -> None:
+    x, y = load_breast_cancer(return_X_y=True)
+    keras.utils.set_random_seed(1)
+    model = keras.Sequential([keras.Input((30,)), keras.layers.Dense(8, "relu"), keras.layers.Dense(1, "sigmoid")])
+    data = {"x": x, "y": y, "scaling": "standard"}
+    experiment = {**OTHERS, "experiment": {"nodes": 4, "rounds": 20}, "data": data, "model": model}
+    experiment |= {"train": {"batch": 16, "local_steps": 5, "lr": 0.1}, "policy": {"name": "dpsgd"}}
+    with pytest.raises(gs.ExperimentError, match='task = "multi_label"'):
+        gs.check(experiment)
+    experiment["train"]["task"] = "multi_label"
+    run = gs.run(experiment, out=tmp_path / "run", show=False)
+    assert np.mean(run.predict(x, "mean").ravel() == y) > 0.96 and not run.warnings
+
+
+@pytest.mark.parametrize("shape", [(None, 3), (2, 2, 2, 3)])
+def test_an_input_that_nodes_cannot_hold_is_refused(keras: Any, shape: Any) -> None:
+    model = keras.Sequential([keras.Input(shape), keras.layers.Reshape((-1, 3)), keras.layers.Dense(2)])
+    with pytest.raises(gs.GossamerError, match="three axes of fixed lengths"):
+        take(model, None, None, "classification")
+
+
+def test_a_softmax_in_a_regression_is_refused(keras: Any) -> None:
+    model = keras.Sequential([keras.Input((6,)), keras.layers.Dense(2, "softmax")])
+    with pytest.raises(gs.ExperimentError, match="softmax, which the loss of regression does not have; remove it"):
+        take(model, None, None, "regression")
