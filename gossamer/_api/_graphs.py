@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gossamer.errors import ExperimentError, Problem
+from gossamer.experiment._explain import UNWEIGHTED, WEIGHTS_IN_RULE
 
 _MEND = "give a networkx graph, a square adjacency matrix, or a list of them"
 
@@ -56,8 +57,8 @@ def _read(value: Any, warned: list[str]) -> _Graph:
     if not _is_networkx(value):
         return _of_matrix(value.toarray() if hasattr(value, "toarray") else value)
     edges, labels = list(value.edges(data="weight", default=1)), list(value.nodes)
-    if len({weight for _, _, weight in edges}) > 1:
-        _warn("the edges' weights are ignored: the policy decides how much a message counts", warned)
+    if any(weight != 1 for _, _, weight in edges):
+        _warn(f"the edges' weights are ignored, because {UNWEIGHTED}; {WEIGHTS_IN_RULE}", warned)
     numbered = set(labels) == set(range(len(labels)))
     return _Graph(sorted(labels) if numbered else labels, [(a, b) for a, b, _ in edges], value.is_directed())
 
@@ -70,7 +71,7 @@ def _of_matrix(value: Any) -> _Graph:
     if matrix.ndim != 2 or matrix.shape[0] != matrix.shape[1]:
         raise _refusal(f"is an array of shape {list(matrix.shape)}", _MEND)
     if not np.isin(matrix, (0, 1)).all():
-        raise _refusal("the matrix has entries other than 0 and 1, but links have no weights", "give matrix != 0")
+        raise _refusal(f"the matrix has entries other than 0 and 1, but {UNWEIGHTED}", WEIGHTS_IN_RULE)
     arcs = [(a, b) for a, b in np.argwhere(matrix).tolist()]
     return _Graph(list(range(len(matrix))), arcs, bool((matrix != matrix.T).any()))
 

@@ -29,6 +29,16 @@ _UNSUPPORTED: Final[dict[Key, str]] = {  # what other libraries have; a similar 
     ("train", "loss"): 'the loss follows from train.task, such as "regression" for the squared error',
     ("train", "epochs"): "write train.local_epochs for the passes in each round, or train.local_steps for the batches",
 }
+_PART_OF_EPOCH: Final = (
+    "allowed a whole number; for part of an epoch, give train.local_steps instead, or keep local_epochs = 1 and let a "
+    "schedule's begin_round lower self.local_steps (docs/experiments/rules.md)"
+)
+# Dropping the weights alone would run another algorithm, so no message about them may suggest only that.
+UNWEIGHTED: Final = "links have no weights: a graph only says who sends to whom, and the policy decides the weights"
+WEIGHTS_IN_RULE: Final = (
+    "to mix with your own weights, write a rule that reads them from a constant table, such as "
+    "MIXING[self.node, self.peer(place)] in examples/rules/base_graph.py"
+)
 
 
 def explain(key: Key, detail: Mapping[str, Any], tag: str | None) -> Finding:
@@ -44,6 +54,14 @@ def explain(key: Key, detail: Mapping[str, Any], tag: str | None) -> Finding:
         return explain_choice(key, given, re.findall(r"'([^']*)'", context["expected"]) or numbers)
     if kind in ("float_type", "int_type") and isinstance(given, str) and re.fullmatch(r"-?\d+,\d+", given):
         return key, f"is {given}, with a comma", f"write {given.replace(',', '.')}"
+    if key == ("train", "local_epochs") and isinstance(given, float) and given > 0 and not given.is_integer():
+        return key, f"is {_shown(given)}", _PART_OF_EPOCH
+    if (
+        kind == "too_long"
+        and key[:2] in (("topology", "links"), ("topology", "sequence"))
+        and context["max_length"] == 2
+    ):
+        return key[:2], f"has a link of more than two entries, but {UNWEIGHTED}", WEIGHTS_IN_RULE
     if kind in _KINDS:
         return key, f"is {_shown(given)}", f"allowed {_KINDS[kind]}"
     if kind in _BOUNDS:

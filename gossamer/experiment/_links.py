@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from gossamer.errors import Problem
+from gossamer.experiment._explain import UNWEIGHTED, WEIGHTS_IN_RULE
 from gossamer.experiment._limits import read_text
 from gossamer.experiment._topologies import FileTopology
 
@@ -47,13 +48,16 @@ def read_links(
         if int(count) != nodes:
             what = f"the file is for {count} nodes, and experiment.nodes is {nodes}"
             problems.append(Problem(f"{shown}:{first}", "", what, "change one of them"))
+    if longer := [number for number, words in lines.items() if len(words) > 2]:
+        what = f"{' '.join(lines[longer[0]])!r} is more than two node ids, but {UNWEIGHTED}"
+        problems.append(Problem(f"{shown}:{longer[0]}", "", what, WEIGHTS_IN_RULE))
+        lines = {number: words for number, words in lines.items() if len(words) <= 2}
     written = Counter(tuple(words) for words in lines.values())
     both_ways = all(times == 1 and words[::-1] in written for words, times in written.items())
     links: dict[tuple[int, int], int] = {}
     for number, words in lines.items():
         if problem := _wrong(words, nodes) or (None if both_ways else _seen(words, links, directed)):
-            more = " (links have no weights or other data)" if len(words) > 2 else ""
-            problems.append(Problem(f"{shown}:{number}", "", problem, f"write two node ids, 0 .. {nodes - 1}{more}"))
+            problems.append(Problem(f"{shown}:{number}", "", problem, f"write two node ids, 0 .. {nodes - 1}"))
             continue
         links.setdefault(_ends(words, directed), number)
     return tuple(links), problems

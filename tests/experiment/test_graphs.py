@@ -156,6 +156,8 @@ def test_networkx_graphs_and_matrices_are_topologies() -> None:
     assert [peers(number, **any_nodes, topology=mixed) for number in (1, 2)] == [[[1], [0, 2], [1]], [[1], [2], []]]
     with pytest.warns(UserWarning, match="weights are ignored"):
         peers(**any_nodes, topology=nx.karate_club_graph())
+    with pytest.warns(UserWarning, match="weights are ignored.*constant table"):
+        peers(topology=nx.from_numpy_array(np.full((5, 5), 0.2)))
     with pytest.warns(UserWarning, match="taken as undirected"):
         peers(topology={"kind": "file", "links": nx.path_graph(5, nx.DiGraph).edges})
     with pytest.raises(gs.ExperimentError, match="the graphs have different nodes"):
@@ -182,7 +184,12 @@ DIRECTED = {"kind": "file", "links": UNEVEN, "directed": True}
             },
             "free-running nodes have no common rounds",
         ),
-        ({"topology": np.full((5, 5), 0.2)}, "other than 0 and 1"),
+        (
+            {"topology": np.full((5, 5), 0.2)},
+            "other than 0 and 1.*the policy decides the weights.*table.*base_graph.py$",
+        ),
+        ({"topology": {"kind": "file", "links": [[0, 1, 0.5], [1, 2, 0.5]]}}, "^topology.links: .*policy.*table.*$"),
+        ({"topology": {"kind": "file", "sequence": [[[0, 1, 2]]]}}, "^topology.sequence: .*policy.*table"),
         ({"topology": np.ones((4, 4))}, "the graph has 4 nodes, and experiment.nodes is 5"),
         ({"topology": [[0, 1], [1, 2], [2, 3]]}, r"is an array of shape \[3, 2\]"),
         ({"model": {"layers": [30, 2], "node_weights": starts(5).T}}, r"has shape \[5, 62\], not \[62, 5\]"),
@@ -193,7 +200,7 @@ DIRECTED = {"kind": "file", "links": UNEVEN, "directed": True}
             "to start from the same weights",
         ),
     ],
-    ids=range(15),
+    ids=range(17),
 )
 def test_what_cannot_work_is_refused(sections: dict[str, Any], said: str) -> None:
     with pytest.raises(gs.ExperimentError, match=said):
