@@ -82,6 +82,7 @@ def _experiment() -> Schema:
     # A fleet file as the data supplies the other tables, and the number of rounds.
     names_fleet = {"required": ["file"], "properties": {"file": {"type": "string", "pattern": r"\.toml$"}}}
     root["properties"]["experiment"]["required"].remove("rounds")
+    root["properties"]["experiment"]["required"].remove("name")  # The loader takes the file's name.
     return root | {
         "required": ["experiment", "data"],
         "if": {"properties": {"data": names_fleet}},
