@@ -80,6 +80,7 @@ def test_edge_lists_of_other_programs_are_read(text: str, tmp_path: Path) -> Non
     [
         ("0 1 {'weight': 3}\n", "links have no weights"),
         ("0 1\n1 2 0.5\n2 3 0.5\n", r"^\S*links.txt:2: '1 2 0.5' .*the policy decides.*constant table.*$"),
+        ("0 1 0.5\n2 9\n", "links.txt:2: there is no node 9"),
         ("96\n0 1\n1 0\n", "links.txt:1: the file is for 96 nodes, and experiment.nodes is 4"),
         ("0 1\n1 0\n1 2\n", "links.txt:2: the link 0 1 is already on line 1"),  # a directed graph
     ],

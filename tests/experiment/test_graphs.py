@@ -190,6 +190,7 @@ DIRECTED = {"kind": "file", "links": UNEVEN, "directed": True}
         ),
         ({"topology": {"kind": "file", "links": [[0, 1, 0.5], [1, 2, 0.5]]}}, "^topology.links: .*policy.*table.*$"),
         ({"topology": {"kind": "file", "sequence": [[[0, 1, 2]]]}}, "^topology.sequence: .*policy.*table"),
+        ({"link": {"between": [{"nodes": [0, 1, 2]}]}}, "nodes: has 3 entries; allowed at most 2"),
         ({"topology": np.ones((4, 4))}, "the graph has 4 nodes, and experiment.nodes is 5"),
         ({"topology": [[0, 1], [1, 2], [2, 3]]}, r"is an array of shape \[3, 2\]"),
         ({"model": {"layers": [30, 2], "node_weights": starts(5).T}}, r"has shape \[5, 62\], not \[62, 5\]"),
@@ -200,7 +201,7 @@ DIRECTED = {"kind": "file", "links": UNEVEN, "directed": True}
             "to start from the same weights",
         ),
     ],
-    ids=range(17),
+    ids=range(18),
 )
 def test_what_cannot_work_is_refused(sections: dict[str, Any], said: str) -> None:
     with pytest.raises(gs.ExperimentError, match=said):

@@ -65,6 +65,7 @@ def test_outputs_without_known_bounds_get_no_warning(ending):
 
 def test_only_targets_beyond_a_bound_count():
     assert not warnings_of("regression", ["tanh"], SHARES / 3)
+    assert warnings_of("regression", ["tanh"], SKEWED + 10_000)
     assert mentions(warnings_of("regression", ["tanh"], np.column_stack([SHARES, -SKEWED])), "'y[1]'", "-0.5 to")
 
 
