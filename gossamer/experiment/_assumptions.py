@@ -274,11 +274,25 @@ def _shared_layers(e: Setup) -> Breach:
     return f"policy.personal is {personal} and the model trains {layers}", "lower it, or train more layers"
 
 
+def _changes_dp_gaussian(program: Program) -> bool:
+    """Tell whether a class inherits from that method but behaves differently, which may void its accounting."""
+    from gossamer.rules import load
+    from gossamer.rules.methods import source_of
+
+    inherits = any(parent.__name__ == "DpGaussian" for parent in program.read.cls.__mro__[1:])
+    return inherits and program.hash != load(source_of("dp_gaussian")).hash
+
+
 def _secret_noise(e: Setup) -> Breach:
     from gossamer.rules.methods import DELTA, epsilon
 
     if (noise := e.own_values("policy").get("noise")) is None:
         return _PUBLIC_NOISE, "use it for simulations only"
+    if e.policy.program is not None and _changes_dp_gaussian(e.policy.program):
+        return (
+            _PUBLIC_NOISE,
+            "use it for simulations only; dp_gaussian's epsilon does not cover a changed class",
+        )
     rounds = e.experiment.rounds
     try:
         spent = f"epsilon = {epsilon(noise, rounds):.4g} at delta = {DELTA:g}"

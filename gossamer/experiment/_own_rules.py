@@ -82,6 +82,8 @@ class OwnRules(Section):
     hash: Digest | None = None
     """Filled in from the class; do not set it. It detects changes to the rule file after a run was recorded."""
     _only_read_in: Path | None = PrivateAttr(None)  # the folder that named the file, if the file must not run
+    # The parents and constants that the class had when the experiment was read; other processes and copies get these.
+    _addition: str = PrivateAttr("")
 
     def only_read(self, folder: Path) -> Self:
         """Return the same section, whose file is found from a folder and never run."""
@@ -91,9 +93,13 @@ class OwnRules(Section):
 
     def load(self, source: str, name: str) -> Program:
         """Read a class for the section `name`, which runs its file unless `only_read` says no. Raises RulesError."""
-        from gossamer.rules import load  # here, as most experiments need no compiler
+        from gossamer.rules.program import load_with  # here, as most experiments need no compiler
 
-        return load(source, self.folder, "policy" if name == "policy" else "schedule", run=self._only_read_in is None)
+        may_run = self._only_read_in is None
+        return load_with(self._added(), source, self.folder, "policy" if name == "policy" else "schedule", may_run)
+
+    def _added(self) -> str:
+        return str((self.__pydantic_private__ or {}).get("_addition", ""))  # The pickles of 0.24.0 have none.
 
     @property
     def folder(self) -> Path:
@@ -106,8 +112,14 @@ class OwnRules(Section):
         return dict(self.model_extra or {})
 
 
+def complete_copy(section: Section, file: Path) -> bytes:
+    """Return the file of a section's class, with all that is needed to read it without running it. Raises OSError."""
+    content, addition = file.read_bytes(), section._added().encode() if isinstance(section, OwnRules) else b""
+    return content.removesuffix(addition) + addition
+
+
 def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Section]:
-    """Copy the files of classes into a folder, unread; return the sections that name them there."""
+    """Copy the files of classes into a folder; return the sections that name them there."""
     kept: dict[str, Section] = {}
     taken: dict[str, bytes] = {}
     for name, tag in TAGS.items():
@@ -115,7 +127,7 @@ def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Secti
         if not isinstance(section, OwnRules):
             continue
         file, class_name = split(getattr(section, tag))
-        content, own_name = (section.folder / file).read_bytes(), file.name
+        content, own_name = complete_copy(section, section.folder / file), file.name
         if taken.setdefault(own_name, content) != content:
             own_name = f"{name}_{own_name}"
         (folder / own_name).write_bytes(content)
@@ -123,21 +135,30 @@ def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Secti
     return kept
 
 
-def as_recorded(policy: Section, recorded: Section, folder: Path) -> Section:
-    """Replace a shipped method that has changed by the copy in a run's folder, which is read but never run."""
+def as_recorded(section: Section, recorded: Section, folder: Path, name: str = "policy") -> Section:
+    """Replace a class whose shipped method or parent has changed by the copy in a run's folder, which is never run."""
     from gossamer.rules.methods import METHODS, source_of
+    from gossamer.rules.program import differ_only_in_parents
 
-    if not (isinstance(policy, OwnRules) and isinstance(recorded, OwnRules)) or policy.hash == recorded.hash:
-        return policy
-    source, copy = (getattr(section, TAGS["policy"]) for section in (policy, recorded))
-    if source not in map(source_of, METHODS) or short(source) != copy:
-        return policy
-    kept = policy.model_copy(update={TAGS["policy"]: f"{folder.resolve()}/{copy}", "hash": None}).only_read(folder)
+    if not (isinstance(section, OwnRules) and isinstance(recorded, OwnRules)) or section.hash == recorded.hash:
+        return section
+    source, copy = (getattr(one, TAGS[name]) for one in (section, recorded))
+    if split(source)[1] != split(copy)[1]:
+        return section
+    copy = f"{folder.resolve()}/{short(copy)}"
+    kept = section.model_copy(update={TAGS[name]: copy, "hash": recorded.hash}).only_read(folder)
+    kept._addition = ""
     try:
-        is_unchanged = f"{kept.load(getattr(kept, TAGS['policy']), 'policy').hash:08x}" == recorded.hash
+        now, then = section.load(source, name), kept.load(copy, name)
     except GossamerError:
-        is_unchanged = False
-    return kept.model_copy(update={"hash": recorded.hash}) if is_unchanged else policy
+        return section
+    is_shipped = source in map(source_of, METHODS) and short(source) == short(copy)
+    if f"{then.hash:08x}" != recorded.hash or not (is_shipped or differ_only_in_parents(now, then)):
+        return section
+    for option in now.options:  # An option that came later does not count, unless the experiment changes it.
+        if option.name not in recorded.own and kept.model_extra and kept.own.get(option.name) == option.value:
+            del kept.model_extra[option.name]
+    return kept
 
 
 def class_names(sections: Mapping[str, Section]) -> list[str]:
@@ -171,6 +192,7 @@ def short(source: str) -> str:
 def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[OwnRules, list[Finding]]:
     """Write out what the class of a section says; return also what is wrong with it."""
     from gossamer.rules import RulesError, option_count
+    from gossamer.rules.program import addition_of
 
     tag = TAGS[name]
     file, class_name = split(getattr(section, tag))
@@ -209,7 +231,9 @@ def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[O
         defaults, faults = _policy_defaults(section, program)
         known |= defaults
         wrong += faults
-    return section.model_copy(update={tag: source, "hash": digest, **known, **own, **section.own}), wrong
+    completed = section.model_copy(update={tag: source, "hash": digest, **known, **own, **section.own})
+    completed._addition = addition_of(program)
+    return completed, wrong
 
 
 def declared_defaults(program: Program) -> dict[str, Any]:

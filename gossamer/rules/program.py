@@ -36,8 +36,7 @@ from gossamer.rules._layout import (
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python.form import python_form
 from gossamer.rules._reading.classes import ReadClass, fits, has_own, problem_at, read_class
-from gossamer.rules._reading.file import read_file, read_text
-from gossamer.rules._reading.imported import imported_numbers
+from gossamer.rules._reading.file import RuleFile, read_text
 from gossamer.rules._reading.without_running import is_trusted
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules._tree import LANGUAGE_VERSION
@@ -91,9 +90,17 @@ class Plan:
 class Program:
     """A rule class that has been parsed and checked."""
 
-    def __init__(self, read: ReadClass, role: Role, source: str, path: Path | None, run: bool = True) -> None:
+    def __init__(
+        self,
+        read: ReadClass,
+        role: Role,
+        source: str,
+        path: Path | None,
+        run: bool = True,
+        _file: RuleFile | None = None,
+    ) -> None:
         self.read, self.role, self.source, self.path = read, role, source, path
-        self._run = run
+        self._run, self._file = run, _file
         self.name = read.cls.__name__
         self.text = "\n".join([*read.source.lines, ""])
         self.entries = frozenset(read.entries)
@@ -105,10 +112,10 @@ class Program:
         self.everybody = bool(read.cls.everybody)
 
     def __reduce__(self) -> Any:
-        """Travel to another process as the name of a file, which is read anew there."""
-        return (
-            (_again, (self.source, self.path, self.name, self.role, self._run)) if self.path else super().__reduce__()
-        )
+        """Travel to another process as the name of a file, which is read anew there, with the same constants."""
+        if not self.path:
+            return super().__reduce__()
+        return _again, (self.source, self.path, self.name, self.role, self._run, addition_of(self))
 
     @cached_property
     def hash(self) -> int:
@@ -288,8 +295,10 @@ class Program:
         except RulesError:
             raise
         except Exception as error:
-            line = traceback.extract_tb(error.__traceback__)[-1].lineno or 0
-            problem = self.read.source.problem(line, f"{name} ends with {type(error).__name__}: {error}", "correct it")
+            sources = {text.file: text.source for text in self.read.texts}
+            frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename in sources]
+            source, line = (sources[frames[-1].filename], frames[-1].lineno or 0) if frames else (self.read.source, 0)
+            problem = source.problem(line, f"{name} ends with {type(error).__name__}: {error}", "correct it")
             raise RulesError([problem]) from error
         return int(found) if isinstance(found, np.integer) else found
 
@@ -309,19 +318,37 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
         read = lower(read_class(source, {}, role))
         check(read)
         return Program(read, role, source.__name__, None)
+    return load_with("", source, folder, role, run)
+
+
+def load_with(addition: str, source: str, folder: Path | str, role: Role, run: bool) -> Program:
+    """Load a class with the parents and constants of an earlier `addition_of`, unless its file was edited since."""
     file, _, name = source.rpartition(":")
     if not file:
         raise RulesError([RulesProblem(source, 0, 0, 0, "", "names no class", f"write {source}:OnePeer")])
     path = (Path(folder) / file).resolve()
     text, run = read_text(path, source), run or is_trusted(path)
-    key = str(path), text, name, role, run, imported_numbers(text)
-    if key not in _LOADED:
-        read = lower(read_file(path, text, name, role, run))
+    known = _FILES.get((path, text, run), [])
+    opened = next((one for one in reversed(known) if one.fits(addition)), None) or RuleFile(path, text, run, addition)
+    if (key := (opened, name, role)) not in _LOADED:
+        read = lower(opened.read(name, role))
         check(read)
-        key = *key[:-1], imported_numbers(text)  # The file may have been the first to import a module.
-        _LOADED[key] = Program(read, role, source, path, run)
+        _LOADED[key] = Program(read, role, source, path, run, opened)
+        _FILES[path, text, run] = known if opened in known else [*known, opened]
     found = _LOADED[key]
-    return found if found.source == source else Program(found.read, role, source, path, run)
+    return found if found.source == source else Program(found.read, role, source, path, run, opened)
+
+
+def addition_of(program: Program) -> str:
+    """Return what makes a copy of a class's file complete when it is appended: its parents and computed constants."""
+    return program._file.addition if program._file else ""
+
+
+def differ_only_in_parents(program: Program, copy: Program) -> bool:
+    """Tell whether a copy was made of a file with the same text and the same constants of its own."""
+    if program._file is None or copy._file is None:
+        return False
+    return program._file.without_parents() == copy._file.without_parents()
 
 
 def _layers(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
@@ -334,8 +361,9 @@ def _layers(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
     ]
 
 
-def _again(source: str, path: Path, name: str, role: Role, run: bool = True) -> Program:
-    return Program(load(f"{path}:{name}", role=role, run=run).read, role, source, path, run)
+def _again(source: str, path: Path, name: str, role: Role, run: bool = True, addition: str = "") -> Program:
+    found = load_with(addition, f"{path}:{name}", ".", role, run)
+    return Program(found.read, role, source, path, run, found._file)
 
 
 def c_source(policy: Program | None, schedule: Program | None) -> str:
@@ -352,7 +380,8 @@ def rules_hash(policy: Program | None, schedule: Program | None) -> int:
     return _hash(repr((policy and policy.hash, schedule and schedule.hash)))
 
 
-_LOADED: dict[tuple[str, str, str, str, bool, str], Program] = {}
+_FILES: dict[tuple[Path, str, bool], list[RuleFile]] = {}
+_LOADED: dict[tuple[RuleFile, str, str], Program] = {}
 
 
 def _refuse(option: Option, value: Any) -> tuple[str, str] | None:

@@ -14,8 +14,10 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._weights.starting import read_given
+from gossamer.rules import load
 from tests.messages import mentions
 from tests.new.signals import CONVOLUTION, shakes
 
@@ -137,6 +139,30 @@ def test_a_rule_is_copied_unrun_and_the_project_needs_no_run(capsys):
     assert mentions(capsys.readouterr().err, "record of a fleet", "model.weights")
     assert main(["fleet", "build", "p/fleet.toml", "--out", "p/out"]) == 0
     assert main(["fleet", "build", "p/fleet.toml", "--package", "arduino", "--out", "library"]) == 0
+
+
+@pytest.mark.long
+def test_a_rule_takes_its_parent_and_its_values_to_the_project_and_the_fleets_folder(capsys):
+    np.save("k.npy", [0.75])
+    head = "import numpy as np\nfrom gossamer.rules.{} import {}\nK = np.load('k.npy')[0]\n"
+    policy = head.format("methods", "FedProx") + "class Some(FedProx):\n    def own_weight(self, others): return K\n"
+    schedule = (
+        head.format("schedules", "AdaStair") + "class Slow(AdaStair):\n    def see_loss(self, x): self.rate *= K\n"
+    )
+    Path("some.py").write_text(policy)
+    Path("slow.py").write_text(schedule)
+    hashes = run_on_table(policy={"name": "some.py:Some"}).experiment.policy.hash, load("slow.py:Slow").hash
+    new(capsys)
+    Path("k.npy").rename("away.npy")
+    assert main(["fleet", "build", "p/fleet.toml", "--out", "p/out"]) == 0
+    assert f"{FleetFolder.read(Path('p/out')).fleet.rules.policy.program.hash:08x}" == hashes[0]
+    Path("away.npy").rename("k.npy")
+    Path("p/some.py").write_text(policy)
+    Path("p/slow.py").write_text(schedule)
+    more = "--set", "schedule.policy=slow.py:Slow", "--set", "model.bursts=true"
+    assert main(["fleet", "build", "p/fleet.toml", "--out", "p/other", *more]) == 0
+    rules = FleetFolder.read(Path("p/other")).fleet.rules
+    assert (f"{rules.policy.program.hash:08x}", rules.schedule.program.hash) == hashes
 
 
 @pytest.mark.long

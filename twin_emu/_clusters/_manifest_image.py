@@ -144,11 +144,12 @@ def files_digest(folder: Path) -> str:
     return digest_of({path.name: path for path in (folder / DATA).glob("*") if path.is_file()})
 
 
-def digest_of(files: Mapping[str, Path | str]) -> str:
-    """Return the same for files that will have these names there. Raises OSError."""
+def digest_of(files: Mapping[str, Path | str | bytes]) -> str:
+    """Return the same for files, or contents, that will have these names there. Raises OSError."""
     digest = hashlib.sha256()
     for name in sorted(files):
-        with open(files[name], "rb") as file:
+        given = files[name]
+        with io.BytesIO(given) if isinstance(given, bytes) else open(given, "rb") as file:
             digest.update(f"{name}\0".encode() + hashlib.file_digest(file, "sha256").digest())
     return digest.hexdigest()[:16]
 

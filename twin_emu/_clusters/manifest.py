@@ -18,6 +18,7 @@ from gossamer import models
 from gossamer._util.pins import CONSTRAINTS, constraints
 from gossamer.errors import RunError
 from gossamer.experiment import BOX_FORMATS, Experiment
+from gossamer.experiment._own_rules import complete_copy
 from gossamer.job import Job
 from gossamer.spec.constants import KEY_BYTES, LAYERS_MAX
 from gossamer.twin_emu._clusters._manifest_docker import compose, swarm
@@ -128,7 +129,12 @@ def write(
     (folder / "runs").mkdir()  # else Docker makes it, for root
     if files:
         (folder / DATA).mkdir()
-        written += [Path(shutil.copyfile(path, folder / DATA / name)) for name, path in files.items()]
+        for name, taken in files.items():
+            written.append(copy := folder / DATA / name)
+            if isinstance(taken, bytes):
+                copy.write_bytes(taken)
+            else:
+                shutil.copyfile(taken, copy)
         (folder / DATA).chmod(0o755)
     for path in set(written) - {folder / name for name in secret}:
         path.chmod(0o644)  # whatever the umask: parts read them as other users. Here the folder's own mode guards them
@@ -137,17 +143,17 @@ def write(
     return [*written, folder / INSTALLER, folder / CODE]
 
 
-def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str], list[str]]:
-    """Return the experiment with its own files beside it; these files: name there, and path here; and the classes of
-    its policy and its schedule there, "" for a built-in one.
+def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str | bytes], list[str]]:
+    """Return the experiment with its own files beside it; these files: name there, and path here or content; and the
+    classes of its policy and its schedule there, "" for a built-in one.
     """
-    files: dict[str, str] = {}
+    files: dict[str, str | bytes] = {}
 
-    def take(path: str) -> str:
-        name = Path(path).name
-        if files.get(name, path) != path:
+    def take(path: str, content: bytes | None = None) -> str:
+        name, taken = Path(path).name, content or path
+        if files.get(name, taken) != taken:
             name = f"{len(files)}-{name}"
-        files[name] = path
+        files[name] = taken
         return f"{DATA}/{name}"
 
     data, model = experiment.data, experiment.model
@@ -172,7 +178,7 @@ def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str], lis
     for name, key in (("policy", "name"), ("schedule", "policy")):
         section = getattr(experiment, name)
         file, _, class_name = getattr(section, key).rpartition(":")
-        rules.append(f"{take(file)}:{class_name}" if file else "")
+        rules.append(f"{take(file, complete_copy(section, Path(file)))}:{class_name}" if file else "")
         if file:
             sections[name] = section.model_copy(update={key: rules[-1]})
     return experiment.model_copy(update=sections), files, rules

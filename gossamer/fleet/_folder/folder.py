@@ -22,6 +22,7 @@ from gossamer._util.files import write_together
 from gossamer._util.formats import check_format
 from gossamer._util.keys import read_key
 from gossamer.errors import RunError
+from gossamer.experiment._own_rules import complete_copy
 from gossamer.fleet._config.fleet import Fleet, load_stored_fleet
 from gossamer.fleet._config.front import STORED_BACKBONE
 from gossamer.fleet._esp_idf.cmake import OUT
@@ -120,11 +121,11 @@ class FleetFolder:
             files[STORED_BACKBONE] = backbone.path.read_bytes()
         if (rule_file := self.fleet.rule_file) is not None:
             if rule_file.exists():  # format 1 kept no copy
-                files[rule_file.name] = rule_file.read_bytes()
+                files[rule_file.name] = complete_copy(self.fleet.rules.policy, rule_file)
             policy = self.fleet.rules.policy
             info["policy"] = policy.model_dump(exclude={"name", "fifo", *policy.unused()}, exclude_none=True)
         if (schedule_file := self.fleet.schedule_file) is not None:
-            files[schedule_file.name] = schedule_file.read_bytes()
+            files[schedule_file.name] = complete_copy(self.fleet.rules.schedule, schedule_file)
         return {**files, _INFO: f"{json.dumps(info)}\n".encode()}
 
     def changed(self, overrides: Sequence[str]) -> Fleet:

@@ -15,6 +15,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._library import is_in_library
 from gossamer.rules._limits import CHAIN_MAX, make_room, too_deep, too_large
 from gossamer.rules._operations import Form, Operation
 from gossamer.rules._reading.expressions import Signature
@@ -444,6 +445,8 @@ def _find_text(cls: type, texts: Mapping[str, str]) -> ClassText | None:
         return known
     functions = [inspect.unwrap(value) for value in vars(cls).values() if isinstance(value, FunctionType)]
     if not functions:
+        if is_in_library(cls.__module__):  # The author's file may have a class of the same name.
+            texts = {(file := inspect.getfile(cls)): "".join(linecache.getlines(file))}
         for file, text in texts.items():
             if found := _class_in(text, cls.__name__, None):
                 return ClassText(Source.of(Path(file).name, text), found, {}, file)

@@ -1,7 +1,7 @@
 """Evaluate a small part of Python from its syntax tree: arithmetic, conditions, loops and plain functions.
 
 The text is never compiled. It reaches only numbers, strings, sequences of these, and the names that `MODULES` and
-`BUILTINS` offer, and it has a budget of steps.
+`BUILTINS` offer, and it has a budget of steps. It can name the other functions of numpy and math, but not call them.
 """
 
 from __future__ import annotations
@@ -10,23 +10,27 @@ import ast
 import math
 import operator
 from collections import ChainMap
-from collections.abc import Callable, Iterator, MutableMapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
-from types import ModuleType
+from types import MethodType, ModuleType
 from typing import Any, Final
 
 import numpy as np
 
 from gossamer.rules import declare, functions, gist, policies, rates
-from gossamer.rules._table import FUNCTIONS
+from gossamer.rules._table import FUNCTIONS, PLANS
 from gossamer.rules.author import Rules
 
 Scope = MutableMapping[str, Any]
 
+CLASS: Final = "#class"  # in the scope of a method, for `super()`; no author can write this name
+_ARGUMENTS_OF_CALL: Final = "#arguments"
 _STEPS: Final = 2_000_000
+_STEPS_EACH: Final = 200  # that a statement of the file has even when those before it have used up the budget
 _BITS_MAX: Final = 1024
 _TEXT_MAX: Final = 4096
 _NUMBER: Final = int | float | np.number | np.bool_
+_SEQUENCE: Final = tuple | list | range | np.ndarray  # Only stored constants are lists.
 _OPERATORS: Final[dict[type[ast.AST], Callable[..., Any]]] = {
     ast.Add: operator.add, ast.Sub: operator.sub, ast.Mult: operator.mul, ast.Div: operator.truediv,
     ast.FloorDiv: operator.floordiv, ast.Mod: operator.mod, ast.Pow: operator.pow, ast.LShift: operator.lshift,
@@ -64,6 +68,18 @@ MODULES: Final[dict[str, dict[str, Any]]] = {
 }
 _ALLOWED: Final = [*BUILTINS.values(), *(value for names in MODULES.values() for value in names.values())]
 _CALLABLE: Final = {id(value) for value in _ALLOWED if callable(value) and not is_rules(value)} - {id(declare.Array)}
+_PASSABLE: Final = {id(value) for value in _ALLOWED}
+_OF_THE_NODE: Final = [
+    getattr(Rules, name) for name in (*PLANS, "layer_start", "bias_start", "layer_end", "is_batch_norm")
+]
+
+
+class StandIn(ModuleType):
+    """Stand for a module with some of its names; `find` returns any other, or raises AttributeError."""
+
+    def __init__(self, name: str, members: Mapping[str, Any], find: Callable[[str], Any] | None = None) -> None:
+        super().__init__(name)
+        vars(self).update(members, **({"__getattr__": find} if find else {}))
 
 
 class NeedsPythonError(Exception):
@@ -79,6 +95,8 @@ class Unknown:
     """Stand for a value that only running the text at `at` would give."""
 
     at: ast.AST
+    # Of a table that was changed in place. Copies of 0.24.0 compute with it, as in `max(SIZES)` after a sort.
+    before: Any = None
 
 
 @dataclass(frozen=True)
@@ -89,11 +107,18 @@ class Function:
     scope: Scope
 
 
+_REACHED: Final = _NUMBER | complex | str | None | _SEQUENCE | StandIn | Function | Rules | declare.Declared
+
+
 class Evaluator:
     """Evaluate expressions and call functions within one budget of steps. All raise NeedsPythonError."""
 
     def __init__(self) -> None:
         self._steps = _STEPS
+
+    def begin_statement(self) -> None:
+        """Make sure that a long computation does not keep the classes after it from being read."""
+        self._steps = max(self._steps, _STEPS_EACH)
 
     def value(self, n: ast.expr, scope: Scope) -> Any:
         """Return the value of an expression."""
@@ -103,7 +128,11 @@ class Evaluator:
         except (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
             raise NeedsPythonError(n) from error
         if isinstance(found, Unknown):
-            raise NeedsPythonError(found.at)
+            if found.before is None:
+                raise NeedsPythonError(found.at)
+            found = found.before
+        if not (isinstance(found, _REACHED) or callable(found)):
+            raise NeedsPythonError(n)
         if isinstance(found, int) and found.bit_length() > _BITS_MAX:
             raise NeedsPythonError(n)
         return found
@@ -114,7 +143,8 @@ class Evaluator:
         names = [argument.arg for argument in node.args.args]
         if node.decorator_list or node.args.kwonlyargs or len(names) != len(arguments):
             raise NeedsPythonError(node)
-        returned = self._block(node.body, ChainMap(dict(zip(names, arguments, strict=True)), function.scope))
+        own = {_ARGUMENTS_OF_CALL: arguments, **dict(zip(names, arguments, strict=True))}
+        returned = self._block(node.body, ChainMap(own, function.scope))
         return returned[0] if returned else None
 
     def assign(self, n: ast.stmt, scope: Scope) -> None:
@@ -164,7 +194,7 @@ class Evaluator:
 
     def _each(self, target: ast.expr, items: ast.expr, scope: Scope) -> Iterator[None]:
         found = self.value(items, scope)
-        if not isinstance(found, tuple | range):
+        if not isinstance(found, _SEQUENCE):
             raise NeedsPythonError(items)
         for item in found:
             _bind(target, item, scope)
@@ -175,10 +205,14 @@ class Evaluator:
             case ast.Constant(value=int() | float() | str() | None as constant):
                 return constant
             case ast.Name(id=name):
-                return scope[name] if name in scope else BUILTINS[name]
+                is_numpys = name in BUILTINS and scope.get(name) is vars(np).get(name)  # after `from numpy import *`
+                return scope[name] if name in scope and not is_numpys else BUILTINS[name]
+            case ast.Attribute(value=ast.Call(func=ast.Name(id="super"), args=[]), attr=name) if name in PLANS:
+                return getattr(super(scope[CLASS], scope[_ARGUMENTS_OF_CALL][0]), name)
             case ast.Attribute(value=base, attr=name) if not name.startswith("_"):
                 owner = self.value(base, scope)
-                if isinstance(owner, ModuleType | Rules) or is_rules(owner):
+                is_size = isinstance(owner, np.ndarray) and name in ("shape", "size")
+                if isinstance(owner, StandIn | Rules) or is_rules(owner) or is_size:
                     return getattr(owner, name)
             case ast.Tuple(elts=items) | ast.List(elts=items):
                 return tuple(self.value(item, scope) for item in items)
@@ -198,7 +232,7 @@ class Evaluator:
                     return _OPERATORS[type(op)](a, b)
             case ast.Compare(left=left, ops=ops, comparators=others):
                 sides = [self.value(side, scope) for side in (left, *others)]
-                if not any(isinstance(side, tuple) for side in sides):
+                if not any(isinstance(side, tuple | list | np.ndarray) for side in sides):
                     return all(_OPERATORS[type(op)](a, b) for op, a, b in zip(ops, sides, sides[1:], strict=False))
             case ast.BoolOp(op=op, values=values):
                 for item in values:
@@ -230,11 +264,14 @@ class Evaluator:
         if isinstance(called, Function) and not named:
             return self.call(called, arguments)
         if isinstance(method := getattr(called, "evaluated", None), Function) and not named:
-            return self.call(method, [called.__self__, *arguments])
-        if id(called) not in _CALLABLE or "key" in named:
+            return self.call(method, [called.__self__, *arguments] if isinstance(called, MethodType) else arguments)
+        is_the_nodes = isinstance(called, MethodType) and called.__func__ in _OF_THE_NODE
+        if not (is_the_nodes or id(called) in _CALLABLE) or "key" in named:
             raise NeedsPythonError(n)
         for argument in (*arguments, *named.values()):
-            if isinstance(argument, tuple | range) and called is not len:
+            if callable(argument) and id(argument) not in _PASSABLE:
+                raise NeedsPythonError(n)
+            if isinstance(argument, _SEQUENCE) and called is not len:
                 self._take(len(argument), n)
                 if not all(isinstance(item, _NUMBER) for item in argument):
                     raise NeedsPythonError(n)

@@ -1,9 +1,18 @@
 """Published methods and Steady as rule files, which experiments select by name (docs/experiments/methods.md).
 
-Each file imports only `gossamer.rules`, so that the copy in a run's folder, or a user's own, is complete.
+The package also offers each class under its name, such as `FedProx`, for a rule file to inherit from. Copies of these
+files are read without running them, so a file imports only `gossamer.rules`, numpy, math and other files of this
+folder, by their absolute names.
 """
 
+from typing import Any
+
+from gossamer.rules._library import import_class
 from gossamer.rules.methods._names import METHODS, source_of
 from gossamer.rules.methods._privacy import DELTA, epsilon
 
 __all__ = ["METHODS", "epsilon", "source_of"]
+
+
+def __getattr__(name: str) -> Any:
+    return import_class(__name__, name)

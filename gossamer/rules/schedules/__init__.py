@@ -6,3 +6,12 @@ imports only `gossamer.rules`, so a copy of it is a complete schedule of your ow
 The core passes a class its words of the image and its part of the checkpoint as they are stored. The order of the
 options and of the kept fields therefore must not change.
 """
+
+from typing import Any
+
+from gossamer.rules._library import import_class
+
+
+def __getattr__(name: str) -> Any:
+    """Offer each class under its name, such as `AdaStair`, for a rule file to inherit from."""
+    return import_class(__name__, name)

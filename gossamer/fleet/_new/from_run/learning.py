@@ -15,6 +15,7 @@ from gossamer.fleet._config.config import FleetConfig
 from gossamer.fleet._config.converting import Rewriter
 from gossamer.fleet._config.weights import layer_options
 from gossamer.rules.methods import METHODS, source_of
+from gossamer.rules.program import addition_of, load
 
 _RATE_MAX: Final = 0.05  # Higher rates let a few lessons undo trained weights.
 _BITS: Final = 8
@@ -119,7 +120,7 @@ def _copy_rules(source: str, run: Path, project: Path) -> str:
     content = (run / file).read_bytes()
     for method in METHODS:
         shipped, shipped_member = split(source_of(method))
-        if shipped_member == member and shipped.read_bytes() == content:
+        if shipped_member == member and content == shipped.read_bytes() + addition_of(load(source_of(method))).encode():
             return method
     (project / file.name).write_bytes(content)
     return f"{file.name}:{member}"
