@@ -135,26 +135,29 @@ def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Secti
     return kept
 
 
-def as_recorded(section: Section, recorded: Section, folder: Path, name: str = "policy") -> Section:
-    """Replace a class whose shipped method or parent has changed by the copy in a run's folder, which is never run."""
+def as_recorded(policy: Section, recorded: Section, folder: Path, name: str = "policy") -> Section:
+    """Replace a class whose shipped method or parent has changed by the copy in a run's folder, which is never run.
+
+    With `name="schedule"`, the first two arguments are that section.
+    """
     from gossamer.rules.methods import METHODS, source_of
     from gossamer.rules.program import differ_only_in_parents
 
-    if not (isinstance(section, OwnRules) and isinstance(recorded, OwnRules)) or section.hash == recorded.hash:
-        return section
-    source, copy = (getattr(one, TAGS[name]) for one in (section, recorded))
+    if not (isinstance(policy, OwnRules) and isinstance(recorded, OwnRules)) or policy.hash == recorded.hash:
+        return policy
+    source, copy = (getattr(one, TAGS[name]) for one in (policy, recorded))
     if split(source)[1] != split(copy)[1]:
-        return section
+        return policy
     copy = f"{folder.resolve()}/{short(copy)}"
-    kept = section.model_copy(update={TAGS[name]: copy, "hash": recorded.hash}).only_read(folder)
+    kept = policy.model_copy(update={TAGS[name]: copy, "hash": recorded.hash}).only_read(folder)
     kept._addition = ""
     try:
-        now, then = section.load(source, name), kept.load(copy, name)
+        now, then = policy.load(source, name), kept.load(copy, name)
     except GossamerError:
-        return section
+        return policy
     is_shipped = source in map(source_of, METHODS) and short(source) == short(copy)
     if f"{then.hash:08x}" != recorded.hash or not (is_shipped or differ_only_in_parents(now, then)):
-        return section
+        return policy
     for option in now.options:  # An option that came later does not count, unless the experiment changes it.
         if option.name not in recorded.own and kept.model_extra and kept.own.get(option.name) == option.value:
             del kept.model_extra[option.name]
