@@ -9,7 +9,6 @@ import sys
 import textwrap
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import replace
 from types import FunctionType, ModuleType
 from typing import Any, Final
 
@@ -188,7 +187,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, tuple | list):
         return tuple(map(_plain, value)) if isinstance(value, tuple) else list(map(_plain, value))
     if isinstance(value, Declared):
-        return replace(value, **{name: _plain(getattr(value, name)) for name in ("value", "size", "low", "high")})
+        return Declared(**{name: _plain(part) for name, part in vars(value).items()})
     return value.item() if isinstance(value, np.generic) else value
 
 
@@ -208,8 +207,8 @@ def _literal(value: Any) -> str:
             return f"[{', '.join(map(_literal, value))}]"
         case Declared():
             kind = "bool" if value.type is bool else f"_declare.{TYPE_NAMES[value.type]}"
-            others = ", ".join(map(_literal, (value.value, value.size, value.low, value.high, value.metric)))
-            return f'_declare.Declared("{value.home}", {kind}, {others})'
+            parts = (f"{name}={kind if name == 'type' else _literal(part)}" for name, part in vars(value).items())
+            return f"_declare.Declared({', '.join(parts)})"
         case float() if not math.isfinite(value):
             return f'float("{value}")'
     return repr(value)

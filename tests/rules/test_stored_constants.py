@@ -155,6 +155,7 @@ def test_a_long_computation_leaves_the_class_readable(tmp_path):
         {"above": "x = np.zeros(3)", "inside": "unread = np.ones(2)", "read": "(lambda x: x)"},
         {"above": "x = np.zeros(3)", "below": "    def begin_round(self):\n        x = 1\n        x += 1"},
         {"above": "T = np.zeros(65537); U = np.zeros((1, 1, 1)); V = np.array(['a'])", "read": "T, U, V"},
+        {"below": "class Other(Rules):\n    rows = scratch(f32, ('peers', 2))"},
         {"inside": "k = option(u32, 2)", "below": "@(lambda cls: cls)\nclass Other(Rules):\n    k = option(u32, 2)"},
     ],
 )
@@ -223,7 +224,10 @@ def with_line(text, line):
         lambda text: with_line(text, '# value ["file", "K", [[[1]]]]'),
         lambda text: with_line(text, '# value ["file", "K", {"dtype": "O", "base64": "AAAAAAAAAAA="}]'),
         lambda text: with_line(text, '# value ["file", "K", {"dtype": "f8", "shape": [2], "base64": "AAAAAAAAAAA="}]'),
-        lambda text: with_line(text, '# value ["file", "Mine.k", {"option": ["f32", 1, null, "a", null, false]}]'),
+        lambda text: with_line(
+            text, '# value ["file", "Mine.k", {"declared": {"home": "kept", "type": "f32", "low": ""}}]'
+        ),
+        lambda text: with_line(text, '# value ["file", "Mine.k", {"declared": {"home": "kept", "type": "f64"}}]'),
     ],
 )
 def test_a_damaged_block_is_named(damage, tmp_path):

@@ -273,7 +273,7 @@ class Evaluator:
                 raise NeedsPythonError(n)
             if isinstance(argument, _SEQUENCE) and called is not len:
                 self._take(len(argument), n)
-                if not all(isinstance(item, _NUMBER) for item in argument):
+                if not all(isinstance(item, _NUMBER | str) for item in argument):
                     raise NeedsPythonError(n)
         return called(*arguments, **named)
 

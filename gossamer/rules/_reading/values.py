@@ -19,7 +19,7 @@ _DTYPES: Final = ("b1", "i1", "i2", "i4", "i8", "u1", "u2", "u4", "u8", "f2", "f
 def is_constant(value: Any) -> bool:
     """Tell whether a value can be stored: a number, a string, a declaration, or a table of up to two dimensions."""
     if isinstance(value, Declared):
-        parts = value.value, value.size, value.low, value.high, value.metric
+        parts = (part for name, part in vars(value).items() if name != "type")
         return isinstance(value.type, type) and value.type in TYPE_NAMES and all(map(is_constant, parts))
     return _elements(value, 2) <= ELEMENTS_MAX
 
@@ -52,8 +52,8 @@ def encoded(value: Any, marks_tuples: bool = True) -> Any:
             items = [encoded(item, marks_tuples) for item in value]
             return {"tuple": items} if marks_tuples and isinstance(value, tuple) else items
         case Declared():
-            others = value.value, value.size, value.low, value.high, value.metric
-            return {value.home: [TYPE_NAMES[value.type], *(encoded(one, marks_tuples) for one in others)]}
+            parts = vars(value) | {"type": TYPE_NAMES[value.type]}
+            return {"declared": {name: encoded(part, marks_tuples) for name, part in parts.items()}}
     return value
 
 
@@ -67,10 +67,10 @@ def decoded(given: Any) -> Any:
             return tuple(map(decoded, items))
         case list():
             return list(map(decoded, given))
-        case {"option": list(parts)} | {"kept": list(parts)} | {"scratch": list(parts)} if len(given) == 1:
-            kind, value, size, low, high, metric = map(decoded, parts)
-            if kind in _TYPES and all(isinstance(end, int | float | np.number | None) for end in (low, high)):
-                return Declared(next(iter(given)), _TYPES[kind], value, size, low, high, bool(metric))
+        case {"declared": {"home": "option" | "kept" | "scratch", "type": str(kind)} as parts} if kind in _TYPES:
+            found = Declared(**{str(name): decoded(part) for name, part in parts.items()} | {"type": _TYPES[kind]})
+            if all(isinstance(end, int | float | np.number | None) for end in (found.low, found.high)):
+                return found
         case bool() | int() | float() | str() | None:
             return given
     raise ValueError("it is of no known type")
