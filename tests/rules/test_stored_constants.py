@@ -92,6 +92,21 @@ def test_a_class_from_a_notebook_has_the_tables(text, wanted, tmp_path):
     assert_same(inside.read.cls.T, wanted)
 
 
+def test_a_class_from_a_notebook_keeps_its_plain_statements_and_may_take_its_parents_name(tmp_path):
+    line = "mu = option(f32, math.sqrt(K) * gossamer.rules.f32(1).item())"
+    text = rules("import gossamer.rules\nfrom gossamer.rules.methods import FedProx\nK = 4", line)
+    cls = cell(text.replace("Mine(Rules)", "FedProx(FedProx)"))["FedProx"]
+    (tmp_path / "cell.py").write_text(written := as_file(cls))
+    program = load("cell.py:FedProx", tmp_path)
+    assert line in written and "see_gradient" in program.entries and program.options[0].value == 2
+
+
+def test_only_the_files_own_text_has_the_limit_of_a_rule_file(tmp_path):
+    text = rules("K = np.hypot(3, 4)", weight="K")
+    copy = copied(tmp_path, text + "#" * (2**20 - len(text)))
+    assert copy.stat().st_size > 2**20 and scope(only_read(copy))["K"] == 5
+
+
 def test_a_class_from_a_notebook_has_its_imports_and_present_values(tmp_path):
     above = "from numpy.linalg import norm as length\nfrom math import tanh\nfrom numpy import abs, linalg\n"
     above += "rng = np.random.default_rng()\nBIG = math.inf"
