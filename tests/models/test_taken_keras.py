@@ -276,6 +276,7 @@ def test_what_separable_convolutions_and_reshapes_cannot_do_is_refused(keras: An
         (layers.Reshape((3, 4))(layers.Conv1D(2, 1)(given)), "1 x 6 x 2 to 1 x 3 x 4.*only before all layers"),
         (layers.Reshape((2, 3, 2, 1))(given), "makes 4 axes"),
         (layers.Add()(branches), "without its reshaping"),
+        (layers.ZeroPadding1D(1)(given), "must return only the output of its last layer"),
     ]:
         with pytest.raises(gs.ExperimentError, match=said):
             take(keras.Model(given, result), None, None, "classification")
