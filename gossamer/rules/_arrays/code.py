@@ -53,6 +53,8 @@ class Code:
 
     def let(self, value: Expr, hint: str = "value") -> Expr:
         """Compute a number now, and return what reads it later in this statement."""
+        if isinstance(value, tree.Convert) and isinstance(value.value, tree.Literal) and value.type == "f32":
+            return value
         if is_static(value) or isinstance(value, tree.Local):
             return value
         found = self.variable(hint, value)

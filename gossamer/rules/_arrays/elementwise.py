@@ -107,7 +107,7 @@ def conversion(frame: Frame, operation: Operation) -> Value:
 
 def full(frame: Frame, operation: Operation) -> Value:
     """Lower an array with one value throughout."""
-    *shape, value = (frame.code.pin(as_number(value), "count") for value in frame.operands(operation.operands))
+    *shape, value = (frame.code.pin(as_number(value)) for value in frame.operands(operation.operands))
     bounds = tuple(_checked_length(frame.code, length) for length in shape)
     return Lazy(element=operation.form.element, shape=tuple(shape), bounds=bounds, compute=lambda _: value)
 

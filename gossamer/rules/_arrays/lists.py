@@ -86,6 +86,7 @@ class _Items:
             counter, before = tree.Local("u32", head.counter, at=head.at), self.count
             bound = code.bounds.size(end)
             code.bounds.note(counter, Bound(bound) if bound else None)
+            code.emit(tree.Take(numbers.distance(first, end), at=head.at))
             kept = code.variable("count", before) if comprehension.tests else None
             with code.block() as body, ExitStack() as tests:
                 for piece in head.bindings:
@@ -96,7 +97,7 @@ class _Items:
                 self._add(comprehension.operands[0])
                 if kept:
                     code.assign(kept, add(kept, ONE))
-            code.emit(tree.For(head.counter, first, end, tuple(body), at=head.at))
+            code.emit(tree.Each(head.counter, first, end, tuple(body), at=code.statement))
         self.count = (
             code.variable("count", kept) if kept else code.let(add(before, numbers.distance(first, end)), "count")
         )
