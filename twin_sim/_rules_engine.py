@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 
+from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules.author import U32
 from gossamer.spec import cut_slices, nn, quant
 from gossamer.spec.constants import Unit
@@ -18,7 +20,7 @@ from gossamer.twin_sim.samples import Samples
 
 @dataclass
 class NodeEngine:
-    """Be the `gossamer.rules.author.Engine` of a node. The arrays are views of those that its rules see."""
+    """Be the `gossamer.rules.author.Engine` of one class of a node. The arrays are views of those that it sees."""
 
     settings: Settings
     network: Network
@@ -31,14 +33,19 @@ class NodeEngine:
     gradient: F32 = field(init=False)  # [P]
     batch: I64 = field(init=False)  # [B], columns of `samples`
     _soft: nn.Soft | None = None
+    after_compute: Callable[[], None] | None = field(default=None, init=False)  # shows a policy's to the schedule
+    _success: np.float32 = field(init=False)
 
-    def begin_targets(self) -> dict[str, F32]:
-        """Return `targets`, one-hot, and `outputs` of this step's batch, each [B * C], which `compute` then uses."""
-        targets = np.eye(self.network.model.classes, dtype=np.float32)[self.samples.take(self.batch)[1]]
-        outputs = np.empty_like(targets)
-        self._soft = nn.Soft(targets.T[:, :, None], outputs.T[:, :, None])
-        self.compute()
-        return {"targets": targets.reshape(-1), "outputs": outputs.reshape(-1)}
+    def begin_targets(self, policy: NodeEngine | None = None) -> dict[str, F32]:
+        """Compute and return the arrays of this step's batch, each [B * C], with the policy's targets if it has any."""
+        task, given = self.network.model.objective, policy._soft if policy else None
+        arrays = {name: np.empty((len(self.batch), task.outputs), np.float32) for name in BY_SAMPLE}
+        columns = {name: array.T[:, :, None] for name, array in arrays.items()}
+        x, labels = self.samples.take(self.batch[:, None])
+        columns["targets"][:] = given.targets if given else task.soft_targets(labels if task.has_targets else x)
+        self._soft = nn.Soft(columns["targets"], columns["outputs"], columns["logits"], columns["logit_gradient"])
+        self._write_gradient(self._soft)
+        return {name: array.reshape(-1) for name, array in arrays.items()}
 
     def received(self, values: F32, coordinates: slice | U32) -> F32:
         """Return what a receiver reads of some coordinates of an array [P] that the node packs."""
@@ -55,20 +62,35 @@ class NodeEngine:
 
     def compute(self) -> None:
         """Write the gradient of this step's batch anew, with the same dropout."""
+        self._write_gradient(self._soft)
+        if self.after_compute is not None:
+            self.after_compute()
+
+    def backward(self) -> None:
+        """Write it from the gradient by the logits that the rules have left."""
+        assert self._soft is not None
+        self._write_gradient(replace(self._soft, is_given=True))
+
+    def _write_gradient(self, soft: nn.Soft | None) -> None:
         dropout = Dropout(self.settings.seed, self.round, self.step, np.array([self.number]))
         x, labels = self.samples.take(self.batch[:, None])
-        self.gradient[:] = nn.gradient(self.network, self._column(), x, labels, dropout, self._soft)[1][:, 0]
+        self.gradient[:] = nn.gradient(self.network, self._column(), x, labels, dropout, soft)[1][:, 0]
 
     def validate(self) -> np.float32:
         """Return the validation loss of the weights."""
         samples, who = self.samples, [self.number]
-        loss, _ = nn.evaluate(
+        found = nn.measure(
             self.network,
             self._column(),
             lambda place: samples.take(samples.validation[place][:, who]),
             samples.n_val[who],
         )
-        return np.float32(loss[0])
+        self._success = np.float32(nn.success(self.network.model, found, samples.n_val[who])[0])
+        return np.float32(found.loss[0])
+
+    def validated_success(self) -> np.float32:
+        """Return the success of the weights that were validated last."""
+        return self._success
 
     def _column(self) -> F32:
         return np.ascontiguousarray(self.w[:, None])

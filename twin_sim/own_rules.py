@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -17,6 +18,7 @@ from gossamer.place import Row
 from gossamer.rules import Node, Policy, Program, Round, RulesFaultError
 from gossamer.rules.author import Message, Packed
 from gossamer.spec.constants import CORE_ERRORS
+from gossamer.spec.local import epoch_steps
 from gossamer.spec.merge import Arrivals
 from gossamer.spec.nn import F32, I64, Bool, Network
 from gossamer.spec.robust import liars, lie
@@ -54,6 +56,7 @@ class OwnRules(Policy):
                 self._programs.append(program)
                 self._options.append(job.experiment.own_values(name))
         self._planned_steps = self.local_steps = job.local_steps
+        self._epochs = int(job.config.get("epochs", 0))
         self._batteries = job.plan.batteries
         self._lies = liars(settings)
         self._peers: I64 = np.zeros((0, settings.nodes), np.int64)
@@ -63,7 +66,11 @@ class OwnRules(Policy):
     def connect(self, network: Network, samples: Samples) -> None:
         """Give the rules what `compute` and `validate` work with."""
         falsify = self._lies & (not self._programs[-1].needs["tells_lies"])
-        self._engines = [NodeEngine(self._settings, network, samples, *one) for one in enumerate(falsify.tolist())]
+        self._samples = samples
+        self._engines = [
+            [NodeEngine(self._settings, network, samples, *one) for one in enumerate(falsify.tolist())]
+            for _ in self._programs
+        ]
 
     def start(self) -> None:
         """Begin anew."""
@@ -118,50 +125,70 @@ class OwnRules(Policy):
             for number in _numbers(changed):
                 nodes[number].forget_peers()
 
-    def begin_round(self, round_: int, present: Bool, w: F32, n_train: I64, degree: I64, rate: F32) -> None:
-        """Begin a round of the present nodes, and set `local_steps`; `rate` [N] changes in place."""
+    def begin_round(self, round_: int, present: Bool, w: F32, n_train: I64, degree: I64, rate: F32) -> Samples:
+        """Begin a round of the present nodes, set `local_steps` and return the samples; `rate` [N] changes in place."""
         self._round, self.local_steps = round_, self._planned_steps.copy()
-        who = _numbers(present)
-        for nodes in self._nodes:
+        who, n_train = _numbers(present), n_train.copy()
+        for nodes, engines in zip(self._nodes, self._engines, strict=True):
             for number in who:
+                engines[number].round, engines[number].w, engines[number].samples = round_, w[:, number], self._samples
                 nodes[number].new_round()
-                nodes[number].connect(self._engines[number], self._peers[:, number].tolist())
+                nodes[number].connect(engines[number], self._peers[:, number].tolist())
                 nodes[number].begin(
                     round=round_ if self._plans is None else self._plans.counted(round_),
                     peers=degree[number],
-                    samples=n_train[number],
                     success=0,
                     validation_loss=0,
                     charge=1 if self._batteries.charge is None else self._batteries.charge[number],
                     w=w[:, number],
                     start=w[:, number],
                 )
-        for number in who:
-            self._engines[number].round, self._engines[number].w = round_, w[:, number]
+        are_steps_chosen = False
         for nodes in self._at("begin_round"):
             for number in who:
-                nodes[number].begin(local_steps=self.local_steps[number])
+                nodes[number].begin(local_steps=self.local_steps[number], samples=n_train[number])
                 self._move_rate([nodes], "begin_round", [number], rate)
-                if (chosen := nodes[number].chosen_steps) is not None and n_train[number]:
-                    self.local_steps[number] = chosen
+                if (chosen := nodes[number].chosen_steps) is not None:
+                    self.local_steps[number], are_steps_chosen = chosen, True
+                if nodes[number].samples < n_train[number]:
+                    n_train[number] = nodes[number].samples
+                    if self._epochs and not are_steps_chosen:
+                        steps = epoch_steps(self._epochs, int(n_train[number]), 0, self._settings.batch)
+                        self.local_steps[number] = min(self._settings.local_steps, steps)
+        self.local_steps[n_train == 0] = 0
         if self._plans is not None:
             self.local_steps[~self._plans.training(round_)] = 0
-        for nodes in self._nodes:
+        samples = self._samples.first(n_train)
+        for nodes, engines in zip(self._nodes, self._engines, strict=True):
             for number in who:
-                nodes[number].begin(local_steps=self.local_steps[number])
+                engines[number].samples = samples
+                nodes[number].begin(local_steps=self.local_steps[number], samples=n_train[number])
+        return samples
 
     def see_gradient(self, step: int, who: I64, batch: I64, w: F32, start: F32, gradient: F32, rate: F32) -> None:
         """Show the nodes `who` a local step: batch [B, n], the rest [P, n], which they change in place; `rate` [N]."""
-        if "see_gradient" not in self._programs[-1].entries:
-            return
-        for column, number in enumerate(who.tolist()):
-            node, engine = self._sharing[number], self._engines[number]
-            engine.step, engine.batch = step, batch[:, column]
-            engine.w, engine.gradient = w[:, column], gradient[:, column]
-            node.begin(w=engine.w, start=start[:, column], gradient=engine.gradient, rate=rate[number])
-            if self._programs[-1].needs["needs_targets"]:
-                node.begin(**engine.begin_targets())
-            self._call(node, number, "see_gradient")
+        classes = [which for which, program in enumerate(self._programs) if "see_gradient" in program.entries]
+        for column, number in enumerate(who.tolist() if classes else ()):
+            for which in classes:
+                node, engine = self._nodes[which][number], self._engines[which][number]
+                engine.step, engine.batch = step, batch[:, column]
+                engine.w, engine.gradient = w[:, column], gradient[:, column]
+                node.begin(w=engine.w, start=start[:, column], gradient=engine.gradient, rate=rate[number])
+            last = classes[-1]
+            self._begin_targets(last, number)
+            if len(classes) == 2:
+                self._engines[last][number].after_compute = partial(self._show_schedule, number)
+                self._show_schedule(number)
+            self._call(self._nodes[last][number], number, "see_gradient")
+
+    def _begin_targets(self, which: int, number: int, policy: NodeEngine | None = None) -> None:
+        if self._programs[which].needs["needs_targets"]:
+            self._nodes[which][number].begin(**self._engines[which][number].begin_targets(policy))
+
+    def _show_schedule(self, number: int) -> None:
+        """Let the schedule change a gradient before the policy gets it; the targets are the policy's."""
+        self._begin_targets(0, number, self._engines[1][number])
+        self._call(self._nodes[0][number], number, "see_gradient")
 
     def see_loss(self, state: Round, loss: F32, val_loss: F32, rate: F32) -> None:
         """Show each present node how it has trained; `rate` [N] changes in place."""
@@ -177,11 +204,11 @@ class OwnRules(Policy):
         self._move_rate(self._at("see_loss"), "see_loss", _numbers(state.present & (self.local_steps > 0)), rate, loss)
         for number in who:
             self._sharing[number].begin(rate=rate[number])
-            self._engines[number].w = state.w[:, number]
+            self._engines[-1][number].w = state.w[:, number]
 
     def report(self, rows: list[Row]) -> None:
         """Add the kept fields that are metrics, and steps that rules chose, to the rows of present nodes."""
-        chooses = any(program.sets_steps_at for program in self._programs)
+        chooses = any(program.varies_steps for program in self._programs)
         if chooses or any(program.metrics for program in self._programs):
             for row in filter(lambda row: row["present"], rows):
                 own = [nodes[row["node"]].metrics() for nodes in reversed(self._nodes)]

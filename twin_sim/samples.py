@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -36,6 +36,14 @@ class Samples:
         features = to_float(job, np.concatenate([x for x, _ in job.shards]))
         labels = settings.model.objective.columns(np.concatenate([y for _, y in job.shards]))
         return cls(features, labels, _pad(training), _pad(validation), _lengths(training), _lengths(validation))
+
+    def first(self, counts: I64) -> Samples:
+        """Keep the first counts [N] training samples of each shard; with 0, the shard is empty (SPEC.md 4.2)."""
+        training = self.training.copy()
+        for node in np.flatnonzero(counts < self.n_train):
+            own = self.training[: self.n_train[node], node]
+            training[: counts[node], node] = own[own < np.sort(own)[counts[node]]]
+        return replace(self, training=training, n_train=counts, n_val=np.where(counts > 0, self.n_val, 0))
 
     def take(self, columns: I64) -> tuple[F32, Array]:
         """Return features [d, ...] and targets of samples [...]."""

@@ -157,26 +157,7 @@ static gs_err_t take_shard(gs_node_t *node)
     if (!gs_task_takes(&config->model, node->samples.labels, samples)) {
         return GS_ERR_SHARD;
     }
-    for (uint32_t i = 0; i < samples; ++i) {
-        node->lists[i] = (uint16_t)i;
-    }
-    /* With bit 16 set, the word counts the validation samples with which the shard begins (SPEC.md 4.1). */
-    const bool is_count = config->val_permille > UINT16_MAX;
-    uint32_t held_out = is_count ? config->val_permille & UINT16_MAX : samples * config->val_permille / 1000;
-    if (config->val_permille > 0 && held_out == 0) {
-        held_out = 1;
-    }
-    node->listens = samples == 0;
-    node->n_val = node->listens ? 0 : gs_min_u32(held_out, samples - 1);
-    node->n_train = samples - node->n_val;
-    gs_rng_t rng;
-    gs_rng_init(&rng, config->seed, GS_STREAM_SPLIT, 0, node->id);
-    for (uint32_t t = 0; !is_count && t < node->n_val; ++t) {
-        const uint32_t j = t + gs_rng_below(gs_rng_at(&rng, t), samples - t);
-        const uint16_t chosen = node->lists[j];
-        node->lists[j] = node->lists[t];
-        node->lists[t] = chosen;
-    }
+    gs_node_split(node);
     node->provisioned = true;
     return GS_OK;
 }

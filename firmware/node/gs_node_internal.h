@@ -113,6 +113,9 @@ void gs_memory_save(gs_node_t *node);
 void gs_memory_find_checkpoints(gs_node_t *node);
 gs_err_t gs_memory_continue(gs_node_t *node, uint32_t rounds);
 
+/* List the validation and the training samples of the shard (SPEC.md 4.1). */
+void gs_node_split(gs_node_t *node);
+
 /* Take ROUND. */
 gs_err_t gs_round_begin(gs_node_t *node, uint32_t round);
 
@@ -174,12 +177,39 @@ static inline float gs_node_first_gradient(gs_node_t *node, const gs_batch_t *ba
 /* Evaluate the next few validation samples; returns whether all are done. */
 bool gs_node_validate_some(gs_node_t *node, uint32_t *cursor, float *loss, float sums[GS_SUMS]);
 
+/* The same for all of them. */
+static inline void gs_node_validate_all(gs_node_t *node, float *loss, float sums[GS_SUMS])
+{
+    uint32_t cursor = 0;
+    while (!gs_node_validate_some(node, &cursor, loss, sums)) {
+    }
+}
+
+/* How well weights did on the validation samples, of which there are some, from 0 to 1 (SPEC.md 4.3). */
+float gs_node_success(const gs_node_t *node, float loss, const float sums[GS_SUMS]);
+
 /* Mean loss and, of classification, correct predictions of w on the validation samples. */
 void gs_node_validate(gs_node_t *node, float *loss, uint32_t *correct);
 
 static inline uint32_t gs_min_u32(uint32_t a, uint32_t b)
 {
     return a < b ? a : b;
+}
+
+/* The steps of a round, unless an author's rules choose others (SPEC.md 4.2). */
+static inline uint32_t gs_round_planned_steps(const gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    if (config->model.plan && config->model.plan->local_steps > 0) {
+        return config->model.plan->local_steps;
+    }
+    size_t bytes;
+    const uint8_t *epochs = gs_config_block(config, GS_BLOCK_EPOCHS, &bytes);
+    if (!epochs) {
+        return node->listens && node->shard_total ? 0 : config->local_steps;
+    }
+    /* All three numbers are below 2^16, so nothing overflows. */
+    return gs_min_u32(config->local_steps, (gs_load_u32(epochs) * node->n_train + config->batch - 1) / config->batch);
 }
 
 #endif

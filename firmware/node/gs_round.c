@@ -91,22 +91,6 @@ static void tell_done(gs_node_t *node, uint32_t phase)
 
 /* --- a round (SPEC.md 4.3) -------------------------------------------------------------------------------------- */
 
-/* The steps of a round, unless an author's rules choose others (SPEC.md 4.2). */
-static uint32_t planned_steps(const gs_node_t *node)
-{
-    const gs_config_t *config = &node->config;
-    if (config->model.plan && config->model.plan->local_steps > 0) {
-        return config->model.plan->local_steps;
-    }
-    size_t bytes;
-    const uint8_t *epochs = gs_config_block(config, GS_BLOCK_EPOCHS, &bytes);
-    if (!epochs) {
-        return node->listens && node->shard_total ? 0 : config->local_steps;
-    }
-    /* All three numbers are below 2^16, so nothing overflows. */
-    return gs_min_u32(config->local_steps, (gs_load_u32(epochs) * node->n_train + config->batch - 1) / config->batch);
-}
-
 gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
 {
     if (round == node->round && (node->sharing_done || gs_round_is_committed(node))) {
@@ -119,6 +103,7 @@ gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
     if (!node->welcomed || !node->provisioned || round < node->state->rounds_done || round >= node->config.rounds) {
         return GS_ERR_STATE;
     }
+    gs_rules_restore_samples(node); /* The last round may have been abandoned. */
     memset(node->policy, 0, node->facts.memory_bytes);
     node->round = round;
     node->sharing_done = false;
@@ -136,7 +121,7 @@ gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
     if (node->average) {
         memset(node->average, 0, node->config.model.parameters * sizeof(float));
     }
-    node->local_steps = planned_steps(node);
+    node->local_steps = gs_round_planned_steps(node);
     node->train_loss = 0.0f;
     node->val_loss = 0.0f;
     memset(node->val_sums, 0, sizeof node->val_sums);
@@ -144,8 +129,8 @@ gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
     memset(node->test_sums, 0, sizeof node->test_sums);
     node->success = 0.0f;
     node->cursor = 0;
-    node->phase = node->listens ? GS_PHASE_SHARE : GS_PHASE_TRAIN;
     gs_rules_begin_round(node);
+    node->phase = node->listens ? GS_PHASE_SHARE : GS_PHASE_TRAIN;
     if (gs_rules_failed(node)) {
         node->phase = GS_PHASE_FAILED;
         return GS_ERR_RULES_FAULT;
@@ -265,8 +250,7 @@ static void learn_batch(gs_node_t *node, const gs_batch_t *batch)
 {
     const gs_config_t *config = &node->config;
     const gs_model_t *model = &config->model;
-    const float loss =
-        gs_rules_are_policy(config) ? gs_rules_gradient(node, batch) : gs_node_first_gradient(node, batch);
+    const float loss = gs_rules_exist(config) ? gs_rules_gradient(node, batch) : gs_node_first_gradient(node, batch);
     node->train_loss = node->train_loss + loss;
     if (model->plan && model->plan->gain > 0.0f) {
         gs_burst_plan_adapt(model->plan, node->w, model->parameters, node->gradient);
@@ -317,16 +301,6 @@ static void train_some(gs_node_t *node)
     }
 }
 
-/* How well the node did on its validation samples, from 0 to 1 (SPEC.md 4.3). */
-static float success_of(const gs_node_t *node)
-{
-    const gs_task_t *task = gs_task_of(&node->config.model);
-    if (task->is_fraction) {
-        return task->score(node->val_sums, (float)node->n_val);
-    }
-    return gs_is_finite(node->val_loss) ? 1.0f / (1.0f + node->val_loss) : 0.0f;
-}
-
 static void share(gs_node_t *node)
 {
     const gs_policy_t *policy = gs_policy_get(node->config.policy);
@@ -334,7 +308,7 @@ static void share(gs_node_t *node)
     if (node->listens && !gs_plan_has(plan, GS_PLAN_RELAYS)) {
         node->success = 0.0f;
     } else {
-        node->success = node->n_val && !node->listens ? success_of(node) : 1.0f;
+        node->success = node->n_val && !node->listens ? gs_node_success(node, node->val_loss, node->val_sums) : 1.0f;
         if (plan) {
             node->success = node->success * plan->evidence;
         }
@@ -417,6 +391,7 @@ static void evaluate_some(gs_node_t *node)
         gs_memory_save(node);
     }
     make_report(node);
+    gs_rules_restore_samples(node);
     gs_round_tell_metrics(node);
 }
 

@@ -10,6 +10,7 @@ from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._explain import Finding, Key
 from gossamer.experiment._group_learning import GroupLearning
 from gossamer.experiment._policies import PolicySection
+from gossamer.experiment._rules_needs import why_schedule_needs_memory
 from gossamer.experiment._setup import Setup
 from gossamer.spec import Method, Roles
 from gossamer.spec.constants import Among
@@ -61,7 +62,7 @@ def _methods(experiment: Setup, group: GroupLearning) -> list[Method]:
     layers = [block.layer for block in model.trainable]
     methods = [] if group.frugal_option else [(Method(), layers[0])]
     may_be_frugal = not (_obstacle(experiment.policy) or model.statistics.size or experiment.train.is_private)
-    if group.frugal is not False and may_be_frugal:
+    if group.frugal is not False and may_be_frugal and not why_schedule_needs_memory(experiment):
         among = Among[group.merge_among.upper()]
         for layer in layers if group.last_layers is None else layers[-group.last_layers :][:1]:
             methods.append((Method(frugal=True, lowest=layer if layer > layers[0] else 0, among=among), layer))
@@ -114,6 +115,8 @@ def why_not_frugal(experiment: Setup, group: GroupLearning) -> str | None:
     """Say what keeps a group from saving memory, unless its own options do."""
     if experiment.network.statistics.size:
         return "batch normalization keeps the activations of a whole batch: lower train.batch, or use group_norm"
+    if group.frugal is not False and (why := why_schedule_needs_memory(experiment)):
+        return f"nodes cannot save memory by being frugal, because {why}"
     if group.frugal is False or not (obstacle := _obstacle(experiment.policy)):
         return None
     return f"to let nodes save memory by being frugal, {obstacle[1]}"

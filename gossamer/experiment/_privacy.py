@@ -29,7 +29,7 @@ _DELTA: Final = 1e-5
 _CLIP: Final = 1.0
 _MTU_MIN: Final = HEADER_BYTES + Welcome.LAYOUT.size + SECRET_BYTES + TAG_BYTES
 # Through these names, rules would see the training samples without noise.
-_RAW_NAMES: Final = frozenset({"compute", "outputs", "targets", "see_loss"})
+_RAW_NAMES: Final = frozenset({"compute", "backward", "outputs", "targets", "logits", "logit_gradient", "see_loss"})
 _COMMON: Final = "set data.common_validation, which takes public samples from the test set"
 
 
@@ -122,6 +122,9 @@ def _check_rules(e: Setup) -> Iterator[Finding]:
         if program.sets_steps_at:
             what = f"{program.name} sets local_steps, so the epsilon of private training is not known"
             yield key, what, "choose other rules, or leave the steps to train.local_steps"
+        if program.needs["sets_samples"]:
+            what = f"{program.name} sets samples, so the epsilon of private training is not known"
+            yield key, what, "choose other rules, or train on all samples"
         if {"validate", "validation_loss"} & {*program.uses} and not e.data.common_validation:
             yield key, f"{program.name} validates, but cannot use a private node's own samples", _COMMON
 

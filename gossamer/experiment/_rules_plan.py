@@ -9,7 +9,14 @@ from typing import TYPE_CHECKING, Final
 from gossamer.experiment._assumptions import unmet_assumptions, unmet_requirements
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._own_rules import TAGS, OwnRules
-from gossamer.experiment._rules_needs import add_core_bytes, drains, reads_charge, unmet
+from gossamer.experiment._rules_needs import (
+    batch_bytes,
+    drains,
+    missed_senders,
+    reads_charge,
+    scores_of_another_loss,
+    unmet,
+)
 from gossamer.experiment._setup import Setup
 from gossamer.spec.constants import RULES_OPTIONS_MAX, RULES_WORDS
 
@@ -63,6 +70,8 @@ def rules_warnings(experiment: Setup) -> Iterator[str]:
             yield from _negative_weights(experiment, program)
     yield from unmet_assumptions(experiment)
     yield from _unmeant_lies(experiment)
+    yield from scores_of_another_loss(experiment)
+    yield from missed_senders(experiment)
     if reads_charge(experiment) and not drains(experiment):
         yield "the rules read `charge`, which is always 1 here; it needs energy.battery_mah, in lockstep"
 
@@ -130,11 +139,14 @@ def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:
             continue
         plan = plan_of(experiment, name, peers_max)
         options += program.words(experiment.own_values(name))
-        words |= {f"rules_{name}_kept": plan.kept, f"rules_{name}_scratch": plan.scratch}
+        scratch = plan.scratch + batch_bytes(experiment, program)
+        words |= {f"rules_{name}_kept": plan.kept, f"rules_{name}_scratch": scratch}
         if name == "policy":
             words |= {"rules_indexed": program.indexed, "rules_asks": program.asks}
             words |= {"rules_parts": plan.parts, "rules_values": plan.largest_part}
-            add_core_bytes(words, experiment, experiment.policy.fifo or most_messages(experiment, peers_max))
+            if program.needs["needs_senders"]:
+                fifo = experiment.policy.fifo or most_messages(experiment, peers_max)
+                words["rules_policy_kept"] += (fifo + 1) // 2 * 4
     assert len(options) <= RULES_OPTIONS_MAX
     words |= {f"rules_option{i}": word for i, word in enumerate(options)}
     return {name: int(words[name]) for name in RULES_WORDS}

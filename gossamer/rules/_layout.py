@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Any, Final, TypeGuard
 
 import numpy as np
 
@@ -73,13 +73,15 @@ def temporary_bytes(read: ReadClass, known: Mapping[str, int]) -> int:
 
 
 def uses(read: ReadClass) -> frozenset[str]:
-    """Return the node's facts, arrays and verbs that a class names, and "own values" if it packs an array."""
+    """Return the node's facts, arrays and verbs that a class names, and also "own values" and "set samples"."""
     found = set()
     for piece in (piece for method in read.methods for piece in tree.inside(method)):
         if isinstance(piece, tree.Fact | tree.Verb) or (isinstance(piece, tree.Array) and piece.home == "node"):
             found.add(piece.name)
         if isinstance(piece, tree.Verb) and piece.name in PACKS and isinstance(piece.arguments[-1], tree.Array):
             found.add("own values")
+        if _sets_samples(piece):
+            found.add("set samples")
     return frozenset(found)
 
 
@@ -88,7 +90,10 @@ def needs(read: ReadClass) -> dict[str, bool]:
     used = uses(read)
     return {
         "needs_senders": "sender" in used,
-        "needs_targets": not used.isdisjoint(BY_SAMPLE),
+        "needs_targets": not used.isdisjoint((*BY_SAMPLE, "backward")),
+        "needs_logits": "logits" in used,
+        "needs_logit_gradient": not used.isdisjoint(("logit_gradient", "backward")),
+        "sets_samples": "set samples" in used,
         "needs_start": "start" in used and "merge" in read.entries,
         "tells_lies": "lies" in used,
         "sends_to_all": sends_to_all(read.methods),
@@ -106,6 +111,27 @@ def sets_steps_at(read: ReadClass) -> str | None:
     if len(places) > 1:
         return f"{read.sources['begin_round'].file}:{read.authors['begin_round'].function.lineno}"
     return places.pop() if places else None
+
+
+def may_empty_shard(read: ReadClass) -> bool:
+    """Tell whether a class sets `samples` to a value whose text does not show that it is at least 1."""
+
+    def is_positive(value: tree.Expr) -> bool:
+        match value:
+            case tree.Literal():
+                return bool(value.value)
+            case tree.Binary(op="+", left=left, right=right):
+                return is_positive(left) or is_positive(right)
+            case tree.Call(name="max", arguments=arguments):
+                return any(map(is_positive, arguments))
+        return False
+
+    pieces = (piece for method in read.methods for piece in tree.inside(method))
+    return any(_sets_samples(piece) and not is_positive(piece.value) for piece in pieces)
+
+
+def _sets_samples(piece: tree.Piece) -> TypeGuard[tree.Assign]:
+    return isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Fact) and piece.target.name == "samples"
 
 
 def metrics(read: ReadClass) -> dict[str, int]:

@@ -73,16 +73,19 @@ FACTS: Final[dict[str, str]] = {
     "messages": "u32",
     "local_steps": "u32",
     "charge": "f32",
+    "validated_success": "f32",
 }
-SETTABLE: Final = ("rate", "local_steps")
+SETTABLE: Final = ("rate", "local_steps", "samples")
+CHANGING: Final = (*SETTABLE, "validated_success")  # within a call
 
 # The node's arrays. Those of BY_SAMPLE have a row for each sample of a batch, the others `parameters` elements.
-BY_SAMPLE: Final = ("outputs", "targets")
+BY_SAMPLE: Final = ("outputs", "targets", "logits", "logit_gradient")
 ARRAYS: Final[dict[str, str]] = {"order": "u32"} | dict.fromkeys(
     ("w", "start", "importance", "gradient", *BY_SAMPLE), "f32"
 )
-WRITABLE: Final = ("w", "importance", "gradient", "targets")
+WRITABLE: Final = ("w", "importance", "gradient", "targets", "logit_gradient")
 
+_KEYS: Final = tuple(("u32",) * words for words in range(1, 7))
 VERBS: Final[dict[str, Deed]] = {
     "draw": Deed("u32", (("u32",),)),
     "next": Deed("u32", ((),)),
@@ -99,6 +102,8 @@ VERBS: Final[dict[str, Deed]] = {
     "sender": Deed("u32", (("u32",),)),
     "arrived": Deed("f32", (("u32",),)),
     "compute": Deed("none", ((),)),
+    "backward": Deed("none", ((),)),
+    "common_draw": Deed("u32", (*_KEYS, *((*key, "f32[]") for key in _KEYS))),
     "validate": Deed("f32", ((),)),
     "peer": Deed("u32", (("u32",),)),
     "layer_start": Deed("u32", (("u32",),)),
@@ -110,28 +115,29 @@ VERBS: Final[dict[str, Deed]] = {
     "send_all": Deed("none", ((),)),
 }
 PACKS: Final = ("pack", "pack_part", "pack_units")
-_ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", "is_batch_norm"})
+COSTLY: Final = ("read", "message", "compute", "backward", "validate", "common_draw")  # They may take steps.
+_ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", "is_batch_norm", "common_draw"})
 
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {
     *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
-    *("local_steps", "charge", "arrived"),
-    *("message", "field", "send_all"),
+    *("local_steps", "charge", "arrived", "backward", "validated_success", "message", "field", "send_all"),
     *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
 }
 
 # Verbs that change nothing that rules can see; the others need a statement of their own.
-QUIET: Final = _ANYWHERE | {"draw", "asked", "sender", "arrived", "field"}
+# `common_draw` is quiet too, unless it is given an array.
+QUIET: Final = _ANYWHERE - {"common_draw"} | {"draw", "asked", "sender", "arrived", "field"}
 
 _DRAWS: Final = frozenset({"draw", "next", "choose", "normal"})
 _SENDS: Final = frozenset({"pack", "pack_part", "send"})
 _KEEPS: Final = _ANYWHERE | {"a field"}  # may write the class's own fields
 _ACTS: Final = _DRAWS | _KEEPS | {"w"}
-_MOVES: Final = _ACTS | {"set w", "validate"}
+_MOVES: Final = _ACTS | {"set w", "validate", "validated_success"}
 _RANKS: Final = frozenset({"importance", "order", "rank", "pack_units"})
 ENTRIES: Final[dict[str, Entry]] = {
-    "begin_round": Entry("none", (), _MOVES | {"set rate", "set local_steps"}),
-    "see_gradient": Entry("none", (), _MOVES | {"start", "gradient", "compute", *BY_SAMPLE}),
+    "begin_round": Entry("none", (), _MOVES | {"set rate", "set local_steps", "set samples"}),
+    "see_gradient": Entry("none", (), _MOVES | {"start", "gradient", "compute", "backward", *BY_SAMPLE}),
     "see_loss": Entry("none", ("f32",), _ACTS | {"start", "set rate"}),
     "share": Entry("none", (), _MOVES | _SENDS | _RANKS | {"start", "ask"}),
     "answer": Entry("none", (), _ACTS | _SENDS | {"asked"}),

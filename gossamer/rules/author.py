@@ -12,6 +12,7 @@ from typing import Any, ClassVar, Final, Protocol
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.rules._common_draws import hash_key, normals
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.functions import log, sqrt, unit
 from gossamer.spec import rng
@@ -65,8 +66,14 @@ class Engine(Protocol):
     def compute(self) -> None:
         """Write the gradient of this step's batch anew, and the outputs."""
 
+    def backward(self) -> None:
+        """Write the gradient of this step's batch anew, from that by the logits."""
+
     def validate(self) -> np.float32:
         """Return the validation loss of the weights."""
+
+    def validated_success(self) -> np.float32:
+        """Return the success of the weights that were validated last."""
 
 
 @dataclass
@@ -126,7 +133,7 @@ class Rules:
     parameters: np.uint32
     """The number of trainable parameters."""
     samples: np.uint32
-    """The number of samples that the node trains on."""
+    """The number of samples that the node trains on in this round. `begin_round` may lower it, also to 0."""
     success: np.float32
     """The fraction of its validation samples that the node predicts correctly; 1 without validation."""
     validation_loss: np.float32
@@ -159,9 +166,13 @@ class Rules:
     gradient: F32
     """The gradient of this step's batch, in `see_gradient`."""
     outputs: F32
-    """The class probabilities for this step's batch, one sample after the other."""
+    """The model's outputs for this step's batch, one sample after the other: probabilities, or standardized values."""
     targets: F32
-    """The target outputs that `compute` uses. They are one-hot at the start of each step."""
+    """The target outputs that `compute` uses. Each step begins with those of the labels, in the units of `outputs`."""
+    logits: F32
+    """The outputs before the softmax or sigmoid."""
+    logit_gradient: F32
+    """The gradient of each sample's loss with respect to its `logits`. Change it, and call `backward`."""
     start: F32
     """The weights before this round's training."""
     importance: F32
@@ -170,6 +181,12 @@ class Rules:
     """The indices of the parameters by descending importance, after a call of `rank`."""
 
     _state: State
+
+    @property
+    def validated_success(self) -> np.float32:
+        """What `success` would be with the weights of the last `validate()` in this call; 0 before the first."""
+        state = self._state
+        return state.engine.validated_success() if "validate" in state.costly_calls else np.float32(0)
 
     def largest_part(self) -> int:
         """Return the maximum number of values in a message. Override it to size the node's buffers.
@@ -208,6 +225,20 @@ class Rules:
             if 0 < radius < 1:
                 return x * sqrt(np.float32(-2) * log(radius) / radius)
 
+    def common_draw(self, *key: Any) -> Any:
+        """Return a random u32 that depends only on the seed and a key of one to six whole numbers.
+
+        Every node gets the same number in every round, so it is no secret; put `round` into the key for new ones.
+        Different keys give independent numbers. If an array of floats follows the key, it is filled with the key's
+        standard normal numbers.
+        """
+        out = key[-1] if np.ndim(key[-1]) else None
+        block = hash_key(self._state.seed, map(int, key if out is None else key[:-1]))
+        if out is not None:
+            take_steps(self, len(out))
+            out[:] = normals(self._state.seed, block, len(out))
+        return np.uint32(block[2])
+
     def peer(self, place: Any) -> Any:
         """Return the id of the peer at `place`.
 
@@ -236,12 +267,20 @@ class Rules:
         return _edge(self, layer, 3)
 
     def compute(self) -> None:
-        """Recompute `gradient` and `outputs` from `w`, this step's batch and `targets`."""
+        """Recompute `gradient`, `outputs`, `logits` and `logit_gradient` from `w`, this step's batch and `targets`.
+
+        If a policy calls it, the schedule's `see_gradient` then sees the new gradient.
+        """
         _charge(self, "compute")
         self._state.engine.compute()
 
+    def backward(self) -> None:
+        """Backpropagate `logit_gradient`, and set `gradient` to the mean over this step's batch."""
+        _charge(self, "compute")
+        self._state.engine.backward()
+
     def validate(self) -> Any:
-        """Return the validation loss of `w`.
+        """Return the validation loss of `w`, and set `validated_success`.
 
         The packed part is discarded, so pack again before the next `send`.
         """

@@ -117,6 +117,11 @@ class Node:
         return int(self._rules.local_steps) if self._state.sets_steps_at else None
 
     @property
+    def samples(self) -> int:
+        """The round's number of training samples, as last set by the rules."""
+        return int(self._rules.samples)
+
+    @property
     def steps_taken(self) -> int:
         """The number of steps that the loops of the last call took."""
         return self._budget - self._state.steps

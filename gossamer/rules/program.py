@@ -26,6 +26,7 @@ from gossamer.rules._layout import (
     by_peers,
     count,
     home_bytes,
+    may_empty_shard,
     metrics,
     needs,
     option_words,
@@ -108,6 +109,7 @@ class Program:
         self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
         self.metrics = {name: TYPE_NAMES[read.fields[name].type] for name in metrics(read)}  # with their types
         self.sets_steps_at = sets_steps_at(read)
+        self.may_empty_shard = may_empty_shard(read)
         self.prints = any(author.rewrites.prints for author in read.authors.values())
         self.everybody = bool(read.cls.everybody)
 
@@ -138,6 +140,11 @@ class Program:
     def tells_peers_apart(self) -> bool:
         """Whether the class asks which peer a message is from, or keeps something for each peer."""
         return bool("heard" in self.entries or self.needs["needs_senders"] or any(by_peers(self.read)))
+
+    @property
+    def varies_steps(self) -> bool:
+        """Whether the class can change a round's number of steps, by setting `local_steps` or `samples`."""
+        return bool(self.sets_steps_at or self.needs["sets_samples"])
 
     @property
     def learns(self) -> bool:

@@ -62,8 +62,14 @@ class _IdleEngine:
     def compute(self) -> None:
         pass
 
+    def backward(self) -> None:
+        pass
+
     def validate(self) -> np.float32:
         return np.float32(1)
+
+    def validated_success(self) -> np.float32:
+        return np.float32(0.5)
 
 
 class Rehearsal:
@@ -80,7 +86,7 @@ class Rehearsal:
         policy = self._programs.get("policy")
         self.ranks = policy is not None and policy.ranks
         self.merges = policy is not None and "merge" in policy.entries
-        self.learns = policy is not None and policy.learns
+        self.learns = any(program.learns for program in self._programs.values())
         self.habits = lru_cache(None)(self._rehearse)
 
     @classmethod
@@ -100,14 +106,16 @@ class Rehearsal:
         rounds = 1 if count >= _LARGE else self._rounds
         packed, sent, asked, values = 0, 0, 0, 0
         efforts: dict[str, Counter[str]] = {"training": Counter(), "sharing": Counter(), "merging": Counter()}
-        for name, program in self._programs.items():
+        # The policy comes first, because each of its calls of `compute` calls the schedule's `see_gradient` again.
+        for name, program in reversed(self._programs.items()):
+            gradients = settings.local_steps + efforts["training"]["compute"] // rounds
             node = self._node(name, program)
             for number in range(rounds):
                 node.new_round()
                 node.begin(**facts, round=number, w=start + wave, start=start, gradient=wave.copy())
                 merges = rounds * (number + 1 == rounds) if self._merges_once else 1
                 for entry, given, phase in _calls(program, degree, waiting if merges else []):
-                    times = {"see_gradient": settings.local_steps, "merge": merges}.get(entry, 1)
+                    times = {"see_gradient": gradients, "merge": merges}.get(entry, 1)
                     efforts[phase].update({what: times * n for what, n in self._effort(node, entry, given).items()})
                 packed, sent, asked = packed + len(node.packed), sent + len(node.sent), asked + len(node.asked_for)
                 values += sum(self._values(message) for message in node.packed)

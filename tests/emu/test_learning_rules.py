@@ -14,7 +14,10 @@ from gossamer.runs.places import open_place
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_learning_rules import tables
+from tests.rules.test_arriving_samples import arriving_job
+from tests.rules.test_common_draws import drawing_job
 from tests.rules.test_local_steps import choosing_job
+from tests.rules.test_losses import combined_job
 from tests.timing.pairs import on_batteries
 
 pytestmark = [pytest.mark.usefixtures("chain"), pytest.mark.long]
@@ -33,6 +36,27 @@ def test_the_bits_of_the_simulation_also_when_resumed(tmp_path: Path) -> None:
 def test_epochs_and_chosen_steps_give_the_bits_of_the_simulation(tmp_path: Path) -> None:
     job = choosing_job(tmp_path, rounds=2)
     with EmuPlace(job, tmp_path / "emu") as place:
+        place.start(0)
+        rows = [place.round(number) for number in range(2)]
+    assert first_difference(run(job, "numpy", tmp_path), rows) is None
+
+
+JOBS = {
+    "focal": lambda folder: combined_job(folder, "classes", "Focal", "gist"),
+    "evidential": lambda folder: combined_job(folder, "classes", "Evidential", "Watching"),
+    "huber": lambda folder: combined_job(folder, "one number", "Huber", "dpsgd"),
+    "labels": lambda folder: combined_job(folder, "labels", "Confident", "topk"),
+    "draws": drawing_job,
+    "samples": lambda folder: arriving_job(folder, experiment={"rounds": 2}),
+}
+
+
+@pytest.mark.slow(after=2)
+@pytest.mark.parametrize("wide_loads", [False, True])  # with them, the training code that is tuned for the chip
+@pytest.mark.parametrize("name", JOBS)
+def test_losses_draws_and_samples_give_the_bits_of_the_simulation(name: str, wide_loads: bool, tmp_path: Path) -> None:
+    job = JOBS[name](tmp_path)
+    with EmuPlace(job, tmp_path / "emu", wide_loads=wide_loads) as place:
         place.start(0)
         rows = [place.round(number) for number in range(2)]
     assert first_difference(run(job, "numpy", tmp_path), rows) is None

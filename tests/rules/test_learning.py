@@ -268,13 +268,8 @@ MERGE = "    def merge(self): pass\n"
             {},
             "mine.py:3: the class needs 556,000,000 bytes",
         ),
-        (
-            "    def see_gradient(self): self.targets[0] = 0.0",
-            {"train": {"task": "autoencoder"}, "model": {"layers": [32, 3, 32]}},
-            "Mine uses `outputs` or `targets`, which exist only in classification",
-        ),
     ],
-    ids=range(9),
+    ids=range(8),
 )
 def test_an_option_that_would_have_no_effect_is_refused(rules: str, changes: Any, said: str, tmp_path: Path) -> None:
     with pytest.raises(ExperimentError) as caught:

@@ -138,6 +138,8 @@
 #define GS_STREAM_FADE 20u
 #define GS_STREAM_PROBE 21u
 #define GS_STREAM_REHEARSAL 22u
+#define GS_STREAM_COMMON_KEY 23u
+#define GS_STREAM_COMMON 24u
 
 /* What a private node draws from its secret (SPEC.md 4.6). */
 #define GS_SECRET_SAMPLING 0u

@@ -106,7 +106,7 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
         float *z = gs_perceptron_forward(model, w, batch, scratch);
         for (uint32_t first = 0; first < batch->count; first += GS_LANES) {
             const gs_outputs_t out = some_of(model, batch, first, z);
-            gs_task_of(model)->gradient(&out, inv, &loss);
+            gs_task_gradient(&out, inv, &loss);
         }
         gs_perceptron_backward(model, w, batch, g, scratch);
         return loss / (float)batch->count;

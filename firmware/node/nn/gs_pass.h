@@ -464,7 +464,7 @@ static void begin_backward(const pass_t *pass, const gs_batch_t *batch, uint32_t
     const gs_model_t *model = pass->model;
     const gs_below_t last = below_of(pass, model->layers, readers);
     memcpy(pass->scratch, last.values, model->classes * sizeof *last.values);
-    gs_task_of(model)->gradient(&(gs_outputs_t){model, batch, s, 1, pass->scratch, 1}, inv, loss);
+    gs_task_gradient(&(gs_outputs_t){model, batch, s, 1, pass->scratch, 1}, inv, loss);
     gs_below_take(&last, 0, pass->scratch, model->classes);
 }
 

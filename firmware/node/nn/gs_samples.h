@@ -31,10 +31,14 @@ static inline void gs_samples_read(const gs_samples_t *samples, size_t at, uint3
     }
 }
 
+typedef struct gs_outputs gs_outputs_t; /* tasks/gs_task.h */
+
 /* Targets that take the place of a batch's classes in its gradient, and room for its probabilities; [count][classes] each. */
 typedef struct {
     const float *targets;
     float *outputs;
+    /* Replaces the task's function of this name. May be NULL in classification, the only task that knows soft targets. */
+    void (*gradient)(const gs_outputs_t *out, float share, float *loss);
 } gs_soft_t;
 
 /* A batch: samples[rows[0..count)], or samples first, first + 1, ... where rows is NULL. */
@@ -43,7 +47,7 @@ typedef struct {
     const uint16_t *rows;
     uint32_t first;
     uint32_t count;
-    const gs_soft_t *soft; /* of classification; NULL: the labels */
+    const gs_soft_t *soft; /* NULL: the labels */
 } gs_batch_t;
 
 /* The number of sample `s` of a batch. */

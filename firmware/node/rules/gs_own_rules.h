@@ -20,11 +20,28 @@ void gs_rules_forget_peers(gs_node_t *node);
 void gs_rules_begin_round(gs_node_t *node);
 void gs_rules_see_loss(gs_node_t *node);
 
+/* List all samples again, after a round in which the rules may have lowered `samples`. */
+void gs_rules_restore_samples(gs_node_t *node);
+
 /* Write the kept fields that are metrics, the policy's and then the schedule's, a word each, and the local steps if
    rules choose them; returns their end. */
 uint8_t *gs_rules_report(const gs_node_t *node, uint8_t *out);
 
-/* Whether the policy is an author's. Only then may the next three be called. */
+/* Whether there are any. In a build for one experiment without them, most of their code vanishes. */
+static inline bool gs_rules_exist(const gs_config_t *config)
+{
+#ifdef GS_WITHOUT_RULES
+    (void)config;
+    return false;
+#else
+    return config->rules.hash != 0;
+#endif
+}
+
+/* As gs_node_first_gradient, and let the rules, which must exist, see and change the result. */
+float gs_rules_gradient(gs_node_t *node, const gs_batch_t *batch);
+
+/* Whether the policy is an author's. Only then may the next two be called. */
 static inline bool gs_rules_are_policy(const gs_config_t *config)
 {
 #ifdef GS_WITHOUT_RULES
@@ -34,9 +51,6 @@ static inline bool gs_rules_are_policy(const gs_config_t *config)
     return config->policy == GS_POLICY_RULES;
 #endif
 }
-
-/* As gs_node_gradient, and let the rules see and change the result. */
-float gs_rules_gradient(gs_node_t *node, const gs_batch_t *batch);
 
 /* After a change of peers: if the rules use `sender`, evict the messages for which it would have no place to give. */
 void gs_rules_evict_strangers(gs_node_t *node);

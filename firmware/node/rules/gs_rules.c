@@ -2,17 +2,6 @@
 #include "../exchange/gs_reader.h"
 #include "gs_rules_internal.h"
 
-/* Whether there are any. In a build for one experiment without them, most of this file vanishes. */
-static bool has_rules(const gs_config_t *config)
-{
-#ifdef GS_WITHOUT_RULES
-    (void)config;
-    return false;
-#else
-    return config->rules.hash != 0;
-#endif
-}
-
 void gs_rules_names(const gs_rules_t *rules, char *text, size_t len)
 {
     const char *const parts[] = {rules->policy.name, rules->policy.name && rules->schedule.name ? ", " : NULL,
@@ -36,7 +25,7 @@ size_t gs_rules_kept_bytes(const gs_config_t *config)
 size_t gs_rules_scratch_bytes(const gs_config_t *config)
 {
     const gs_rules_config_t *rules = &config->rules;
-    return has_rules(config)
+    return gs_rules_exist(config)
                ? rules_aligned(sizeof(round_t)) + room_for(rules->scratch[0]) + room_for(rules->scratch[1])
                : 0;
 }
@@ -70,24 +59,61 @@ static void take_steps(gs_node_t *node, gs_rules_node_t *view, const char *where
     }
 }
 
+static bool choose_samples(const gs_rules_t *rules)
+{
+    return rules->policy.sets_samples || rules->schedule.sets_samples;
+}
+
 static bool choose_steps(const gs_rules_t *rules)
 {
-    return rules->policy.sets_steps_at || rules->schedule.sets_steps_at;
+    return rules->policy.sets_steps_at || rules->schedule.sets_steps_at || choose_samples(rules);
+}
+
+/* Whether the lists of samples change from round to round. A board of a fleet has no shard to restore them from. */
+static bool cuts_shard(const gs_node_t *node)
+{
+    return gs_rules_exist(&node->config) && choose_samples(node->port.rules) && node->shard_total;
+}
+
+/* Of the `all` training samples, list only the n_train that come first in the shard. They keep their order, so with all of
+   them nothing changes. Without any, the node is like one with an empty shard (SPEC.md 4.2). */
+static void list_first_samples(gs_node_t *node, uint32_t all)
+{
+    uint16_t *training = node->lists + node->n_val;
+    uint16_t *is_held_out = node->lists + node->config.shard_max; /* The deck is free until the first step. */
+    memset(is_held_out, 0, (node->n_val + all) * sizeof *is_held_out);
+    for (uint32_t i = 0; i < node->n_val; ++i) {
+        is_held_out[node->lists[i]] = 1;
+    }
+    uint32_t end = 0;
+    for (uint32_t found = 0; found < node->n_train; ++end) {
+        found += !is_held_out[end];
+    }
+    for (uint32_t i = 0, listed = 0; i < all; ++i) {
+        if (training[i] < end) {
+            training[listed++] = training[i];
+        }
+    }
+    if (node->n_train == 0) {
+        node->listens = true;
+        node->n_val = 0;
+    }
 }
 
 /* The rules of the schedule come first, then those of the policy. */
-#define FOR_EACH_CLASS(number) for (uint32_t number = CLASSES; has_rules(&node->config) && number-- > 0;)
+#define FOR_EACH_CLASS(number) for (uint32_t number = CLASSES; gs_rules_exist(&node->config) && number-- > 0;)
 
 bool gs_rules_fit(const gs_node_t *node)
 {
     const gs_rules_config_t *wanted = &node->config.rules;
     const gs_rules_t *rules = node->port.rules;
-    if (!has_rules(&node->config)) {
+    if (!gs_rules_exist(&node->config)) {
         return !wanted->hash;
     }
     if (!rules || rules->hash != wanted->hash ||
         (node->config.policy == GS_POLICY_RULES) != (rules->policy.name != NULL) ||
         (node->config.lr_policy == GS_LR_RULES) != (rules->schedule.name != NULL) ||
+        (rules->schedule.see_gradient && (!node->gradient || !node->start)) ||
         rules->policy.option_words + rules->schedule.option_words > GS_RULES_OPTIONS_MAX ||
         rules->policy.metric_count + rules->schedule.metric_count + choose_steps(rules) >
             2 * (GS_LAYERS_ROOM - trained_layers(&node->config.model))) { /* they take the room of CRCs */
@@ -107,7 +133,7 @@ bool gs_rules_fit(const gs_node_t *node)
 
 bool gs_rules_failed(const gs_node_t *node)
 {
-    return has_rules(&node->config) && round_of(node)->failed_at;
+    return gs_rules_exist(&node->config) && round_of(node)->failed_at;
 }
 
 const char *gs_rules_failed_at(const gs_node_t *node, const char **what)
@@ -128,7 +154,7 @@ const char *gs_rules_failed_at(const gs_node_t *node, const char **what)
 
 void gs_rules_start_anew(gs_node_t *node)
 {
-    if (has_rules(&node->config)) { /* free nodes hear messages ahead of their first round */
+    if (gs_rules_exist(&node->config)) { /* free nodes hear messages ahead of their first round */
         memset(round_of(node), 0, gs_rules_scratch_bytes(&node->config));
     }
     FOR_EACH_CLASS(number)
@@ -153,6 +179,8 @@ void gs_rules_forget_peers(gs_node_t *node)
 
 void gs_rules_begin_round(gs_node_t *node)
 {
+    const uint32_t all = node->n_train;
+    bool are_steps_chosen = false;
     FOR_EACH_CLASS(number)
     {
         if (class_of(node, number)->begin_round) {
@@ -165,8 +193,23 @@ void gs_rules_begin_round(gs_node_t *node)
             }
             take_rate(node, &view);
             take_steps(node, &view, class_of(node, number)->sets_steps_at);
+            are_steps_chosen = are_steps_chosen || class_of(node, number)->sets_steps_at;
+            if (cuts_shard(node) && view.samples < node->n_train) {
+                node->n_train = view.samples;
+                node->local_steps = are_steps_chosen ? node->local_steps : gs_round_planned_steps(node);
+            }
             keep(node, number, &view);
         }
+    }
+    if (node->n_train < all) {
+        list_first_samples(node, all);
+    }
+}
+
+void gs_rules_restore_samples(gs_node_t *node)
+{
+    if (cuts_shard(node)) {
+        gs_node_split(node);
     }
 }
 
@@ -185,13 +228,13 @@ void gs_rules_see_loss(gs_node_t *node)
 
 uint8_t *gs_rules_report(const gs_node_t *node, uint8_t *out)
 {
-    for (uint32_t number = 0; has_rules(&node->config) && number < CLASSES; ++number) {
+    for (uint32_t number = 0; gs_rules_exist(&node->config) && number < CLASSES; ++number) {
         const gs_rules_class_t *own = class_of(node, number);
         for (uint32_t i = 0; i < own->metric_count; ++i, out += 4) {
             memcpy(out, kept_of(node, number) + 4 * (size_t)own->metrics[i], 4);
         }
     }
-    if (has_rules(&node->config) && choose_steps(node->port.rules)) {
+    if (gs_rules_exist(&node->config) && choose_steps(node->port.rules)) {
         gs_store_u32(out, node->local_steps);
         out += 4;
     }

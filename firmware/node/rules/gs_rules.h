@@ -22,10 +22,11 @@ typedef struct {
     uint32_t round;
     uint32_t rounds;
     uint32_t parameters;
-    uint32_t samples; /* to train on */
+    uint32_t samples; /* to train on; `begin_round` may lower it */
     float success;    /* share of the validation samples that it gets right */
     float validation_loss;
-    float rate; /* the learning rate; rules may change it */
+    float validated_success; /* of the weights that gs_rules_validate saw last in this call; 0 before */
+    float rate;              /* the learning rate; rules may change it */
     float floor;
     float first_rate;
     uint32_t id;
@@ -41,9 +42,11 @@ typedef struct {
     float *w;                /* [parameters] */
     const float *start;      /* [parameters]: w before training, until gs_rules_rank */
     float *importance;       /* [parameters]; zeros ahead of `share` */
-    float *gradient;         /* [parameters], in `see_gradient`; so the next two */
-    float *outputs;          /* [batch_outputs] */
+    float *gradient;         /* [parameters], in `see_gradient`; so the next four */
+    float *outputs;          /* [batch_outputs]; NULL unless the class needs it; so the next three */
     float *targets;
+    float *logits;
+    float *logit_gradient;
     const uint32_t *order; /* [parameters], from gs_rules_rank on */
     gs_rng_t rng;          /* stream SHARE or SCHEDULE of this node and round */
     uint32_t next;         /* the next draw that rules need not number; 0 at the start of a round */
@@ -93,10 +96,14 @@ uint32_t gs_rules_bias_start(gs_rules_node_t *node, uint32_t layer, const char *
 uint32_t gs_rules_is_batch_norm(gs_rules_node_t *node, uint32_t layer, const char *where);
 uint32_t gs_rules_layer_end(gs_rules_node_t *node, uint32_t layer, const char *where);
 
-/* In `see_gradient`: make `gradient` and `outputs` anew, from `w`, the step's batch and `targets`. */
+/* In `see_gradient`: make `gradient`, `outputs`, `logits` and `logit_gradient` anew, from `w`, the step's batch and
+   `targets`. If the policy calls it, the schedule's `see_gradient` follows. */
 void gs_rules_compute(gs_rules_node_t *node, const char *where);
 
-/* The validation loss of `w`. What was packed is gone. */
+/* In `see_gradient`: make `gradient` anew, from `w`, the step's batch and `logit_gradient`. */
+void gs_rules_backward(gs_rules_node_t *node, const char *where);
+
+/* The validation loss of `w`; sets `validated_success`. What was packed is gone. */
 float gs_rules_validate(gs_rules_node_t *node, const char *where);
 
 /* In `merge`: write the coordinates that a waiting message holds to out[len], and return its weight field; return the place of
@@ -136,6 +143,9 @@ typedef struct {
     uint32_t metric_count;
     bool needs_senders;        /* the core keeps the sender of each waiting message behind `kept` */
     bool needs_targets;        /* the core has `outputs` and `targets` behind `scratch` */
+    bool needs_logits;         /* and `logits` behind those */
+    bool needs_logit_gradient; /* and `logit_gradient` last */
+    bool sets_samples;         /* `begin_round` may lower `samples` */
     bool needs_start;          /* `merge` reads `start`, so that must last the whole round */
     bool tells_lies;           /* a liar's own arrays are packed as they are */
     bool sends_to_all;         /* every message goes to all peers, so a fleet can broadcast it */

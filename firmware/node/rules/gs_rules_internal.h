@@ -54,7 +54,9 @@ static inline size_t senders_bytes(const gs_node_t *node, uint32_t number)
 static inline size_t targets_bytes(const gs_node_t *node, uint32_t number)
 {
     const gs_config_t *config = &node->config;
-    return class_of(node, number)->needs_targets ? 2 * sizeof(float) * config->batch * config->model.classes : 0;
+    const gs_rules_class_t *rules = class_of(node, number);
+    const size_t arrays = 2u * rules->needs_targets + rules->needs_logits + rules->needs_logit_gradient;
+    return arrays * sizeof(float) * config->batch * config->model.classes;
 }
 
 /* The id of the node that sent a waiting message. Ids, because places change with the list of peers. */

@@ -124,6 +124,47 @@ static inline float gs_rules_normal(gs_rules_node_t *node)
     }
 }
 
+/* Hash a key of `count` words into a block that comes as zeros (SPEC.md 14.3). */
+static inline void gs_rules_hash_key(const gs_rules_node_t *node, const uint32_t *key, uint32_t count,
+                                     uint32_t block[4])
+{
+    for (uint32_t i = 0; i < count; ++i) {
+        const uint32_t counter[4] = {key[i], GS_STREAM_COMMON_KEY, block[0], block[1]};
+        gs_rng_philox(node->rng.seed, counter, block);
+    }
+}
+
+static inline uint32_t gs_rules_common_draw(const gs_rules_node_t *node, const uint32_t *key, uint32_t count)
+{
+    uint32_t block[4] = {0};
+    gs_rules_hash_key(node, key, count, block);
+    return block[2];
+}
+
+/* The same, and fill out[len] with the key's standard normal numbers. */
+static inline uint32_t gs_rules_common_fill(gs_rules_node_t *node, const uint32_t *key, uint32_t count, float *out,
+                                            uint32_t len, const char *where)
+{
+    uint32_t block[4] = {0};
+    gs_rng_t rng;
+    gs_rules_hash_key(node, key, count, block);
+    gs_rng_init(&rng, node->rng.seed, GS_STREAM_COMMON, block[0], block[1]);
+    const uint32_t wanted = gs_rules_take(node, len, where) ? len : 0;
+    for (uint32_t filled = 0, index = 0; filled < wanted; index += 2) {
+        const float x = 2.0f * gs_rng_unit(gs_rng_at(&rng, index)) - 1.0f;
+        const float y = 2.0f * gs_rng_unit(gs_rng_at(&rng, index + 1)) - 1.0f;
+        const float radius = x * x + y * y;
+        if (radius > 0.0f && radius < 1.0f) {
+            const float factor = gs_sqrtf(-2.0f * gs_logf(radius) / radius);
+            out[filled++] = x * factor;
+            if (filled < wanted) {
+                out[filled++] = y * factor;
+            }
+        }
+    }
+    return block[2];
+}
+
 /* Choose `count` peers, or all, with draws `first` and following; `room` is what `out` holds. */
 static inline uint32_t gs_rules_choose_at(gs_rules_node_t *node, uint32_t count, uint32_t first, uint16_t *out,
                                           uint32_t room, const char *where)

@@ -1,4 +1,5 @@
 /* What an author's rules know of the model, and do in a local step (SPEC.md 14.1, 14.5). */
+#include "../nn/gs_squash.h"
 #include "gs_rules_internal.h"
 
 /* --- layers ----------------------------------------------------------------------------------------------------- */
@@ -40,6 +41,88 @@ uint32_t gs_rules_is_batch_norm(gs_rules_node_t *view, uint32_t number, const ch
     return layer && gs_layer_tracks(layer);
 }
 
+/* --- the loss --------------------------------------------------------------------------------------------------- */
+
+/* What a batch brings along for classes that see its outputs. */
+typedef struct {
+    gs_soft_t soft;                        /* It comes first, so that rules_loss_gradient finds the rest from it. */
+    const gs_rules_node_t *views[CLASSES]; /* whose arrays are filled; they may be the same */
+    const float *given;                    /* the gradient by the logits; NULL: that of the task's loss */
+} rules_loss_t;
+
+/* The derivative of one output's loss. *output comes as the logit and becomes the output, except in classification, whose
+   task has already made it a probability. */
+static float rules_slope(const gs_model_t *model, float *output, float target)
+{
+    const float z = *output;
+    if (model->task == GS_TASK_MULTI_LABEL) {
+        *output = gs_sigmoid(z);
+        return (1.0f - target) * *output - (target * model->constants[0]) * gs_sigmoid(-z);
+    }
+    const float error = z - target;
+    return model->task == GS_TASK_CLASSIFICATION ? error : error + error;
+}
+
+/* As a task's `gradient`, but of the rules' targets. The losses stay those of the stored targets. */
+static void rules_loss_gradient(const gs_outputs_t *out, float share, float *loss)
+{
+    const rules_loss_t *own = (const rules_loss_t *)(const void *)out->batch->soft;
+    const size_t outputs = out->model->classes;
+    const size_t first = out->first * outputs;
+    const float terms = out->model->task == GS_TASK_CLASSIFICATION ? 1.0f : (float)outputs; /* of a sample's mean */
+    for (size_t s = 0, at = first; s < out->count; ++s) {
+        for (float *z = out->z + s; at < first + (s + 1) * outputs; z += out->stride, ++at) {
+            if (own->given) {
+                *z = own->given[at] * share;
+                continue;
+            }
+            own->soft.outputs[at] = *z;
+            for (uint32_t c = 0; c < CLASSES; ++c) {
+                if (own->views[c]->logits) {
+                    own->views[c]->logits[at] = *z;
+                }
+            }
+        }
+    }
+    if (own->given) {
+        return;
+    }
+    gs_task_of(out->model)->gradient(out, share, loss);
+    for (size_t s = 0, at = first; s < out->count; ++s) {
+        for (float *z = out->z + s; at < first + (s + 1) * outputs; z += out->stride, ++at) {
+            float output = own->soft.outputs[at];
+            const float slope = rules_slope(out->model, &output, own->soft.targets[at]);
+            *z = slope * (share / terms);
+            for (uint32_t c = 0; c < CLASSES; ++c) {
+                if (own->views[c]->outputs) {
+                    own->views[c]->outputs[at] = output;
+                }
+                if (own->views[c]->logit_gradient) {
+                    own->views[c]->logit_gradient[at] = slope / terms;
+                }
+            }
+        }
+    }
+}
+
+/* Write a sample's target in the units that the loss sees, one for each output. */
+static void rules_write_target(const gs_model_t *model, const gs_samples_t *samples, size_t row, float *target)
+{
+    const uint32_t outputs = model->classes;
+    const uint8_t *stored = samples->labels + row * model->target_bytes;
+    if (model->task == GS_TASK_AUTOENCODER) {
+        gs_samples_read(samples, row * outputs, outputs, target);
+        return;
+    }
+    for (uint32_t i = 0; i < outputs; ++i) {
+        if (model->task == GS_TASK_REGRESSION) {
+            target[i] = (gs_load_f32(stored + 4 * i) - model->constants[1 + i]) / model->constants[1 + outputs + i];
+        } else {
+            target[i] = (model->task == GS_TASK_MULTI_LABEL ? stored[i] != 0 : *stored == i) ? 1.0f : 0.0f;
+        }
+    }
+}
+
 /* --- a step ----------------------------------------------------------------------------------------------------- */
 
 /* The greatest magnitude among the weights and the gradient, as bits. */
@@ -48,50 +131,95 @@ static uint32_t step_magnitude(const gs_node_t *node)
     return greatest_magnitude(node->w, node->gradient, node->config.model.parameters);
 }
 
-/* Place `outputs` and `targets` behind the class's scratch memory, and make the targets one-hot. */
-static gs_soft_t begin_targets(gs_rules_node_t *view, const gs_batch_t *batch)
+/* Show a step to a class: place the arrays of the batch behind its scratch memory, and write the targets. */
+static void begin_step(gs_rules_node_t *view, const gs_node_t *node, uint32_t number, const gs_batch_t *batch)
 {
-    const gs_node_t *node = view->node;
-    const uint32_t classes = node->config.model.classes;
-    view->outputs =
-        (float *)(void *)((uint8_t *)view->scratch + node->config.rules.scratch[0] - targets_bytes(node, 0));
-    view->targets = view->outputs + view->batch_outputs;
-    memset(view->targets, 0, view->batch_outputs * sizeof(float));
-    for (uint32_t s = 0; s < batch->count; ++s) {
-        view->targets[s * classes + batch->samples->labels[gs_batch_row(batch, s)]] = 1.0f;
+    const gs_rules_class_t *rules = class_of(node, number);
+    const gs_model_t *model = &node->config.model;
+    *view = seen(node, number);
+    view->samples_of_step = batch;
+    if (!rules->needs_targets) {
+        return;
     }
-    return (gs_soft_t){.targets = view->targets, .outputs = view->outputs};
+    uint8_t *end = (uint8_t *)view->scratch + node->config.rules.scratch[number];
+    view->outputs = (float *)(void *)(end - targets_bytes(node, number));
+    view->targets = view->outputs + view->batch_outputs;
+    view->logits = rules->needs_logits ? view->targets + view->batch_outputs : NULL;
+    view->logit_gradient = rules->needs_logit_gradient ? (float *)(void *)end - view->batch_outputs : NULL;
+    for (uint32_t s = 0; s < batch->count; ++s) {
+        rules_write_target(model, batch->samples, gs_batch_row(batch, s), view->targets + s * model->classes);
+    }
 }
 
-float gs_rules_gradient(gs_node_t *node, const gs_batch_t *labelled)
+/* Write the gradient of the step's batch and fill the arrays of both views, whose targets are equal; returns the loss. */
+static float write_gradient(const gs_rules_node_t *one, const gs_rules_node_t *other, const float *given, bool is_first)
 {
-    const gs_rules_class_t *rules = class_of(node, 0);
-    if (!rules->see_gradient) {
-        return gs_node_first_gradient(node, labelled);
-    }
-    gs_rules_node_t view = seen(node, 0);
-    gs_batch_t batch = *labelled;
-    gs_soft_t soft;
-    if (rules->needs_targets) {
-        soft = begin_targets(&view, labelled);
-        batch.soft = &soft;
-    }
-    view.samples_of_step = &batch;
-    const float loss = gs_node_first_gradient(node, &batch);
+    const gs_rules_node_t *owner = one->targets ? one : other;
+    const rules_loss_t loss = {{owner->targets, owner->outputs, rules_loss_gradient}, {one, other}, given};
+    gs_batch_t batch = *(const gs_batch_t *)one->samples_of_step;
+    batch.soft = owner->targets ? &loss.soft : NULL;
+    return is_first ? gs_node_first_gradient(one->node, &batch) : gs_node_gradient(one->node, &batch);
+}
+
+static void call_see_gradient(gs_rules_node_t *view, uint32_t number)
+{
+    const gs_node_t *node = view->node;
+    const gs_rules_class_t *rules = class_of(node, number);
     /* Training that diverges is no fault of the rules, and what overflows in them is found with it (SPEC.md 4.3). */
     const bool was_finite = rules->see_gradient_writes_at && step_magnitude(node) < INFINITY_BITS;
-    rules->see_gradient(&view);
+    rules->see_gradient(view);
     if (was_finite && step_magnitude(node) > INFINITY_BITS) {
-        gs_rules_fail(&view, GS_RULES_FAULT_GRADIENT, rules->see_gradient_writes_at);
+        gs_rules_fail(view, GS_RULES_FAULT_GRADIENT, rules->see_gradient_writes_at);
     }
-    keep(node, 0, &view);
+    keep(node, number, view);
+}
+
+/* Write the gradient that the policy gets: that of its targets, as the schedule leaves it. Returns the loss. */
+static float write_policy_gradient(const gs_rules_node_t *policy, bool is_first)
+{
+    if (!class_of(policy->node, 1)->see_gradient) {
+        return write_gradient(policy, policy, NULL, is_first);
+    }
+    gs_rules_node_t schedule;
+    begin_step(&schedule, policy->node, 1, policy->samples_of_step);
+    if (schedule.targets && policy->targets) {
+        memcpy(schedule.targets, policy->targets, policy->batch_outputs * sizeof(float));
+    }
+    const float loss = write_gradient(&schedule, policy, NULL, is_first);
+    call_see_gradient(&schedule, 1);
+    return loss;
+}
+
+float gs_rules_gradient(gs_node_t *node, const gs_batch_t *batch)
+{
+    if (!class_of(node, 0)->see_gradient && !class_of(node, 1)->see_gradient) {
+        return gs_node_first_gradient(node, batch);
+    }
+    gs_rules_node_t policy;
+    begin_step(&policy, node, 0, batch);
+    const float loss = write_policy_gradient(&policy, true);
+    if (class_of(node, 0)->see_gradient) {
+        call_see_gradient(&policy, 0);
+    }
     return loss;
 }
 
 void gs_rules_compute(gs_rules_node_t *view, const char *where)
 {
+    if (!gs_rules_take(view, view->parameters, where)) {
+        return;
+    }
+    if (view->rng.stream == GS_STREAM_SCHEDULE) { /* So the policy's call leads to this function only once more. */
+        (void)write_gradient(view, view, NULL, false);
+    } else {
+        (void)write_policy_gradient(view, false);
+    }
+}
+
+void gs_rules_backward(gs_rules_node_t *view, const char *where)
+{
     if (gs_rules_take(view, view->parameters, where)) {
-        (void)gs_node_gradient(view->node, view->samples_of_step);
+        (void)write_gradient(view, view, view->logit_gradient, false);
     }
 }
 
@@ -99,9 +227,10 @@ float gs_rules_validate(gs_rules_node_t *view, const char *where)
 {
     gs_node_t *node = view->node;
     float loss = 0.0f;
-    uint32_t correct;
+    float sums[GS_SUMS] = {0};
     if (gs_rules_take(view, view->parameters, where)) {
-        gs_node_validate(node, &loss, &correct);
+        gs_node_validate_all(node, &loss, sums);
+        view->validated_success = node->n_val ? gs_node_success(node, loss, sums) : 1.0f;
         forget_part(node); /* the activations have taken its place */
     }
     return loss;

@@ -195,7 +195,7 @@ bool gs_trainer_train(const gs_trainer_data_t *data, const gs_trainer_plan_t *pl
 
     const bool is_sharded = plan->shards > 1;
     const gs_samples_t samples = {(const uint8_t *)features, labels, GS_FEATURE_F32, 1.0f, 0.0f};
-    const gs_soft_t soft = {trainer.targets, trainer.outputs};
+    const gs_soft_t soft = {.targets = trainer.targets, .outputs = trainer.outputs};
     trainer.batch = (gs_batch_t){&samples, NULL, 0, plan->batch, is_sharded ? &soft : NULL};
     for (size_t step = 0; step < plan->steps; ++step) {
         const uint8_t *present = plan->present + step * plan->shards;

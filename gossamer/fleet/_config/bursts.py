@@ -10,7 +10,6 @@ from typing import Any, Final, Self
 from gossamer.experiment._checks import exact
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._load import Tables
-from gossamer.experiment._model import Experiment
 from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.fleet._config.config import RECORD_BYTES, SAMPLES_BYTES, FleetConfig
@@ -206,10 +205,3 @@ def _check_means(config: FleetConfig) -> Iterator[Finding]:
         yield ("train", "lr"), f"is {config.train.lr:g}, at which training from means can diverge", "set it below 2"
     if isinstance(config.policy, GistPolicy) and config.policy.success == "verified":
         yield ("policy", "success"), "cannot verify weights that start from means", f"remove it, {instead}"
-
-
-def check_rules_with_means(settings: Experiment) -> Iterator[Finding]:
-    """Yield a finding if a rule file changes the softmax, which training from means does not use."""
-    if (program := settings.policy.program) is not None and program.needs["needs_targets"]:
-        what = f"{program.name} uses the targets of a softmax, but training from means has none"
-        yield ("policy", "name"), what, "replace model.means with bursts = true"

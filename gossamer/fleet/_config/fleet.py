@@ -38,7 +38,6 @@ from gossamer.fleet._config.bursts import (
     add_merge_momentum,
     can_adapt_training,
     check_bursts,
-    check_rules_with_means,
     stated_training,
 )
 from gossamer.fleet._config.config import (
@@ -58,13 +57,13 @@ from gossamer.fleet._config.device import DeviceSection
 from gossamer.fleet._config.front import FrontSection, complete_front
 from gossamer.fleet._config.named_boards import complete_boards
 from gossamer.fleet._config.quantity import (
-    check_rules_with_target,
     check_target,
     complete_target,
     target_policy,
     widen_layers,
 )
 from gossamer.fleet._config.rows import check_rows, complete_rows
+from gossamer.fleet._config.rule_classes import check_rule_classes
 from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._config.trial import TrialSection
 from gossamer.fleet._config.typed import check_typed
@@ -369,9 +368,8 @@ class FleetLoader(OtherLoader):
         if self._run_files and isinstance(config.policy, RulesPolicy):
             for finding in list(unfit_for_fleets(settings, config.fleet.peers_max)) or misplanned(settings):
                 self._note(*finding)
-            for finding in check_rules_with_means(settings) if config.model.means else ():
-                self._note(*finding)
-            for finding in check_rules_with_target(settings) if config.fleet.target else ():
+        if self._run_files and not self._problems:
+            for finding in check_rule_classes(config, settings):
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))

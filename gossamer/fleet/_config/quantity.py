@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._load import Tables
-from gossamer.experiment._model import Experiment
 from gossamer.experiment._quantity_layers import count_inputs, widened
 from gossamer.fleet._config.config import FleetConfig
 from gossamer.spec import learner_named
@@ -103,10 +102,3 @@ def check_target(config: FleetConfig) -> Iterator[Finding]:
             yield key, _NOT_WITH_TARGET, "remove it"
     if len(fleet.traces.label) > 1:
         yield ("fleet", "traces", "label"), "names several columns, but a fleet learns one number", "remove it"
-
-
-def check_rules_with_target(settings: Experiment) -> Iterator[Finding]:
-    """Yield a finding if a rule file changes the softmax, which a squared error does not have."""
-    if (program := settings.policy.program) is not None and program.needs["needs_targets"]:
-        what = f"{program.name} uses the targets of a softmax, but a fleet with fleet.target has none"
-        yield ("policy", "name"), what, "choose another policy"

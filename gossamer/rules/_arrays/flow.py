@@ -12,7 +12,7 @@ from gossamer.rules._tree import Expr, Piece
 
 _Live = dict[str, ast.AST]  # the variables that may be read before they are assigned, each with such a place
 
-_WITHOUT_WRITES = (*QUIET, "next", "normal", "send", "ask", "validate", "pack", "pack_part")
+_WITHOUT_WRITES = (*QUIET, "next", "normal", "send", "ask", "validate", "pack", "pack_part", "common_draw")
 
 
 class Liveness:

@@ -6,7 +6,7 @@ import ast
 from typing import Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._table import SETTABLE
+from gossamer.rules._table import CHANGING
 from gossamer.rules._tree import Expr
 
 NOWHERE: Final = ast.Pass(lineno=0, col_offset=0)
@@ -104,7 +104,7 @@ def is_constant(value: Expr) -> bool:
     if isinstance(value, tree.Binary):
         return is_constant(value.left) and is_constant(value.right)
     return isinstance(value, tree.Literal | tree.Option) or (
-        isinstance(value, tree.Fact) and value.name not in SETTABLE
+        isinstance(value, tree.Fact) and value.name not in CHANGING
     )
 
 

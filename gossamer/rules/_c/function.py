@@ -15,7 +15,7 @@ import numpy as np
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment, docstring, quoted, remarks, without_comments
 from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
-from gossamer.rules._table import FUNCTIONS, PACKS, SETTABLE
+from gossamer.rules._table import CHANGING, COSTLY, FUNCTIONS, PACKS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.errors import Source
 
@@ -233,7 +233,7 @@ class Function:
     def _fixed(self, side: Expr, changed: set[str], depth: int) -> str:
         """Return the end of a range as something that stays what it is while the loop runs."""
         stays = isinstance(side, tree.Literal | tree.Option | tree.Length) or (
-            isinstance(side, tree.Fact) and side.name not in SETTABLE
+            isinstance(side, tree.Fact) and side.name not in CHANGING
         )
         if stays or (isinstance(side, tree.Local) and side.name not in changed):
             return self._value(side)
@@ -306,7 +306,7 @@ class Function:
                 return self._length(name), ATOM
             case tree.Capacity(name=name):
                 return self._write(self._temporaries[name].size, store)
-            case tree.Fact(name=name) if name in SETTABLE:
+            case tree.Fact(name=name) if name in CHANGING:
                 return f"node->{name}", ATOM
             case tree.Fact(name=name):
                 return self._once(name, f"const {C_TYPES[value.type]} {{}} = node->{_MEMBERS.get(name, name)};"), ATOM
@@ -374,6 +374,12 @@ class Function:
                 return f"gs_rng_at(&node->rng, {texts[0]})"
             case "next" | "normal" | "rank":
                 return f"gs_rules_{value.name}(node)"
+            case "common_draw":
+                words = sum(not isinstance(one, tree.Array) for one in value.arguments)
+                key = f"(const uint32_t[]){{{', '.join(texts[:words])}}}, {words}u"
+                if words == len(texts):
+                    return f"gs_rules_common_draw(node, {key})"
+                name, texts = "gs_rules_common_fill", [key, *texts[words:]]
             case "choose":
                 name = "gs_rules_choose" if len(value.arguments) == 2 else "gs_rules_choose_at"
             case "pack":
@@ -508,7 +514,7 @@ def text(value: str) -> str:
 
 def _counts(piece: Piece) -> bool:
     """Tell whether a piece may take steps."""
-    costly = isinstance(piece, tree.Verb) and piece.name in ("read", "message", "compute", "validate")
+    costly = isinstance(piece, tree.Verb) and piece.name in COSTLY
     return costly or isinstance(piece, tree.For | tree.While | tree.Helper | tree.Take)
 
 

@@ -23,6 +23,7 @@ _CANNOT: Final = {
     "a field": "change fields",
     "set rate": "set the rate",
     "set local_steps": "set local_steps",
+    "set samples": "set samples",
     "set w": "change the weights",
 }
 
@@ -57,7 +58,9 @@ class _Checks:
         self._read = read
         self._summaries: dict[str, _Summary] = {}
         self._writes = Writes(read.methods)
+        self._logit_write: tuple[tree.Method, ast.AST] | None = None  # the first one to `logit_gradient`
         self.called = read.entries  # by the node
+        self._reads_validated = any(_is_validated(piece) for method in read.methods for piece in tree.inside(method))
 
     def method(self, method: tree.Method) -> None:
         summary = self._summaries[method.name] = _Summary()
@@ -79,6 +82,7 @@ class _Checks:
         def use(name: str) -> None:
             summary.uses.setdefault(name, (method.name, piece.at))
 
+        is_fill = isinstance(piece, tree.Verb) and piece.name == "common_draw"
         for array in self._writes.by(piece):
             if array.home in ("option", "table") or (array.home == "node" and array.name not in WRITABLE):
                 is_written = isinstance(piece, tree.Assign) and not isinstance(piece.target, tree.Item)
@@ -87,15 +91,17 @@ class _Checks:
                 self.wrong(method, at, f"{name} is read-only", "write to a .copy() of it, or to a scratch array")
             elif (array.home, array.name) == ("node", "w"):
                 use("set w")
-            elif array.home in ("kept", "scratch") and not isinstance(piece, tree.Verb):
+            elif (array.home, array.name) == ("node", "logit_gradient"):
+                self._logit_write = self._logit_write or (method, array.at)
+            elif array.home in ("kept", "scratch") and (is_fill or not isinstance(piece, tree.Verb)):
                 use("a field")
         match piece:
             case tree.Verb(name=name):
                 use(name)
                 summary.draws |= name in (*_DRAWING, "choose")
-                summary.changes |= name not in (*QUIET, *_DRAWING, "message")
-            case tree.Fact(name="messages"):
-                use("messages")
+                summary.changes |= not _is_quiet(piece) and name not in (*_DRAWING, "message")
+            case tree.Fact(name="messages" | "validated_success" as name):
+                use(name)
             case tree.Helper(name=name, arguments=arguments):
                 called = self._summaries[name]
                 for given in (root for one in arguments if isinstance(one, tree.Array) for root in tree.roots(one)):
@@ -127,11 +133,15 @@ class _Checks:
                 elif use == "set w" and self._read.role == "schedule":
                     what = "a schedule cannot change the weights"
                     self.wrong(self._method(where), at, what, "name the class in [policy]")
+            self._validates_first(name)
         uses = {use: place for summary in self._summaries.values() for use, place in summary.uses.items()}
         if "rank" in uses and "merge" in self.called and "start" in self._summaries["merge"].uses:
             where, at = self._summaries["merge"].uses["start"]
             what = "`start` is not available in merge, because rank() has overwritten it with its order"
             self.wrong(self._method(where), at, what, "copy it to a scratch array first")
+        if self._logit_write and "backward" not in uses:
+            what = "has no effect on `gradient`, because the class never calls backward()"
+            self.wrong(*self._logit_write, what, "call self.backward() after changing it")
         self._not_both(
             uses, _DRAWING, ("draw",), "two draws with the same number give the same value; number all draws, or none"
         )
@@ -142,6 +152,13 @@ class _Checks:
         if "send" in reached and not self.problems and reached.keys().isdisjoint(PACKS):
             where, at = reached["send"]
             self.wrong(self._method(where), at, "sends, but nothing is ever packed", "call self.pack(weight) first")
+
+    def _validates_first(self, entry: str) -> None:
+        uses = self._summaries[entry].uses
+        if "validated_success" in uses and "validate" in ENTRIES[entry].may and "validate" not in uses:
+            where, at = uses["validated_success"]
+            what = f"is always 0, because {entry} does not call validate()"
+            self.wrong(self._method(where), at, what, "call it first, or keep the value in a field")
 
     def _method(self, name: str) -> tree.Method:
         return next(method for method in self._read.methods if method.name == name)
@@ -190,7 +207,7 @@ class _Checks:
     def _loud(self, value: Expr) -> Iterator[Expr]:
         for piece in tree.inside(value):
             match piece:
-                case tree.Verb(name=name) if name not in QUIET:
+                case tree.Verb() if not _is_quiet(piece):
                     yield piece
                 case tree.Helper(name=name) if self._summaries[name].draws or self._summaries[name].changes:
                     yield piece
@@ -209,9 +226,21 @@ class _Checks:
                     piece for piece in tree.inside(whole) if isinstance(piece, tree.Array) and piece.name == "order"
                 ]
                 return any(piece not in tree.inside(call) for piece in reads)
+            case tree.Verb(name="validate") if self._reads_validated:
+                return any(_is_validated(piece) or isinstance(piece, tree.Helper) for piece in tree.inside(whole))
             case tree.Verb(name=name):
                 return name not in (*_DRAWING, "pack", "pack_part", "read", "validate")
         return False
+
+
+def _is_quiet(verb: tree.Verb) -> bool:
+    if verb.name == "common_draw":
+        return not any(isinstance(one, tree.Array) for one in verb.arguments)
+    return verb.name in QUIET
+
+
+def _is_validated(piece: Piece) -> bool:
+    return isinstance(piece, tree.Fact) and piece.name == "validated_success"
 
 
 def _is_seen(array: tree.Array, call: Expr, whole: Expr) -> bool:

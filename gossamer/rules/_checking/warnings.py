@@ -6,6 +6,7 @@ import ast
 from collections.abc import Iterator
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._checking.writes import Writes
 from gossamer.rules._reading.classes import ReadClass, called_names
 from gossamer.rules._table import ENTRIES, PLANS
 from gossamer.rules.errors import RulesProblem
@@ -13,8 +14,8 @@ from gossamer.rules.errors import RulesProblem
 
 def warnings_of(read: ReadClass) -> list[RulesProblem]:
     """Return the warnings about a class, in the order of its lines."""
-    finders = (_uncalled, _weights_beside_merge, _parts_for_numbers, _wrapped)
-    return sorted({*read.cautions, *(warning for find in finders for warning in find(read))})
+    finders = _uncalled, _weights_beside_merge, _parts_for_numbers, _wrapped, _success_after_validate, _mixed_keys
+    return sorted({*read.cautions, *(problem for find in finders for problem in find(read))})
 
 
 def _uncalled(read: ReadClass) -> Iterator[RulesProblem]:
@@ -75,3 +76,43 @@ def _is_open_difference(value: tree.Expr) -> bool:
     if not isinstance(value, tree.Binary) or value.op != "-":
         return False
     return not any(isinstance(part, tree.Call) and part.name in ("min", "max") for part in tree.inside(value))
+
+
+def _success_after_validate(read: ReadClass) -> Iterator[RulesProblem]:
+    """Yield each `success` that follows a validate() in its method, if the class may have put other weights into w."""
+    writes = Writes(read.methods)
+    facts = {piece.name for method in read.methods for piece in tree.inside(method) if isinstance(piece, tree.Fact)}
+    if "validated_success" in facts or not any(("node", "w") in writes.of(method.name) for method in read.methods):
+        return
+    validating: set[str] = set()
+    for method in read.methods:
+        pieces = list(tree.inside(method))
+        lines = [
+            getattr(piece.at, "lineno", 0)
+            for piece in pieces
+            if (isinstance(piece, tree.Verb) and piece.name == "validate")
+            or (isinstance(piece, tree.Helper) and piece.name in validating)
+        ]
+        if not lines:
+            continue
+        validating.add(method.name)
+        for piece in (piece for piece in pieces if isinstance(piece, tree.Fact) and piece.name == "success"):
+            if getattr(piece.at, "lineno", 0) >= min(lines):
+                what = "is the score of the node's own training, which validate() does not change"
+                mend = "read self.validated_success for the weights that were validated"
+                yield read.sources[method.name].problem(piece.at, what, mend)
+
+
+def _mixed_keys(read: ReadClass) -> Iterator[RulesProblem]:
+    """Yield each word of a key that combines two variables so that different pairs give the same word."""
+    for method in read.methods:
+        for verb in tree.inside(method):
+            for word in verb.arguments if isinstance(verb, tree.Verb) and verb.name == "common_draw" else ():
+                if (
+                    isinstance(word, tree.Binary)
+                    and word.op in ("+", "*", "^", "|")
+                    and not any(isinstance(side, tree.Literal | tree.Binary) for side in (word.left, word.right))
+                ):
+                    what = "gives the same key, and so the same draws, for different pairs of values"
+                    mend = "pass them as two arguments; for a link, pass min(a, b), max(a, b)"
+                    yield read.sources[method.name].problem(word.at, what, mend)

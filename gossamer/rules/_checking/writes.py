@@ -50,7 +50,7 @@ class Writes:
                 f"{read.sources[method].file}:{getattr(array.at, 'lineno', 0)}"
                 for method in self._reached[entry]
                 for array in self._own[method]
-                if array.home == "node" and array.name in ("w", "gradient", "targets")
+                if array.home == "node" and array.name in ("w", "gradient", "targets", "logit_gradient")
             }
             if places:
                 head = f"{read.sources[entry].file}:{read.authors[entry].function.lineno}"

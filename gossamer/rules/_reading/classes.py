@@ -30,6 +30,7 @@ from gossamer.rules.errors import RulesError, RulesProblem, Source
 
 SETTINGS: Final = ("everybody", "parts", "indexed")  # of the class, which are no constants for its methods
 TEXT: Final = "__rules_text__"  # the `ClassText` of a class that was built without running its file
+_OF_SCHEDULES: Final = ("begin_round", "see_gradient", "see_loss")
 _SIZES: Final = ("peers", "nodes", "parameters", "layers")
 
 
@@ -141,7 +142,8 @@ class _ClassReader:
             return False
         found = self._find(name)
         typed = found and found[1].args.args[1:] and all(one.annotation for one in found[1].args.args[1:])
-        return self._role == "schedule" or bool(typed) or name in called_names(filter(None, self._texts.values()))
+        is_foreign = self._role == "schedule" and name not in _OF_SCHEDULES
+        return is_foreign or bool(typed) or name in called_names(filter(None, self._texts.values()))
 
     # --- declarations -------------------------------------------------------------------------------------------------
 
@@ -196,7 +198,7 @@ class _ClassReader:
         if not written:
             self._wrong_line(None, "has no method that a node calls", f"write one of {_entries(self._role)}")
         for name in written:
-            if self._role == "schedule" and name not in ("begin_round", "see_loss"):
+            if self._role == "schedule" and name not in _OF_SCHEDULES:
                 self._wrong_line(name, f"a schedule has no `{name}`", "name the class in [policy]")
         if "see_gradient" in written and self.has("gradient"):
             self._wrong_line("gradient", "hides the node's `gradient` from see_gradient", "choose another name")
@@ -409,7 +411,7 @@ def fits(kind: str, value: Any) -> bool:
 
 
 def _entries(role: str) -> str:
-    return "begin_round, see_loss" if role == "schedule" else ", ".join(ENTRIES)
+    return ", ".join(_OF_SCHEDULES if role == "schedule" else ENTRIES)
 
 
 def _size(size: int | str, options: set[str], facts: Sequence[str], at: ast.AST) -> tree.Expr | None:

@@ -14,7 +14,7 @@ import numpy as np
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Comprehension, Form, form_of, is_array, is_shared
 from gossamer.rules._reading import library, operators, shapes
-from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of
+from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of, way_of
 from gossamer.rules._reading.loops import iteration
 from gossamer.rules._reading.subscripts import subscript
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables, table
@@ -339,7 +339,7 @@ class ExpressionReader:
         self, n: ast.Call, name: str, ways: tuple[tuple[str, ...], ...], arguments: Sequence[Expr]
     ) -> tuple[Expr, ...]:
         """Give the arguments of a call the types that it wants."""
-        way = next((way for way in ways if len(way) == len(arguments)), None)
+        way = way_of(ways, arguments)
         if way is None:
             wanted = " or ".join(str(len(way)) for way in ways)
             written = " or ".join(f"{name}({', '.join(way)})" for way in ways)

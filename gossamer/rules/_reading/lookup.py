@@ -54,6 +54,13 @@ def _type_of(found: Any) -> str | None:
     return {**TYPE_NAMES, int: "u32", float: "f32"}.get(found) if isinstance(found, type) else None
 
 
+def way_of(ways: Sequence[tuple[str, ...]], arguments: Sequence[Expr]) -> tuple[str, ...] | None:
+    """Return the way to call a verb with so many arguments; of several, the one whose arrays are where theirs are."""
+    arrays = [one.type.endswith("[]") for one in arguments]
+    fitting = [way for way in ways if len(way) == len(arguments)]
+    return max(fitting, key=lambda way: [kind.endswith("[]") for kind in way] == arrays, default=None)
+
+
 def is_zero(value: Expr) -> bool:
     return isinstance(value, tree.Literal) and value.value == 0
 

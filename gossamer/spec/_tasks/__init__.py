@@ -82,6 +82,18 @@ class TaskDefinition(ABC):
     def gradient(self, outputs: F32, targets: Array, share: np.float32) -> tuple[F32, F32]:
         """Return each sample's loss [B, N], and its gradient by the outputs times `share` [C, B, N]."""
 
+    def soft_targets(self, targets: Array) -> F32:
+        """Return the targets in the units that the loss sees, one for each output, [C, B, N] (SPEC.md 14.5)."""
+        return targets.astype(np.float32)
+
+    def soft_slopes(self, logits: F32, targets: F32) -> tuple[F32, F32, int]:
+        """Return what rules see as outputs, the derivatives of the loss's terms, and the divisor of their sum.
+
+        The default is for a mean squared error.
+        """
+        errors = logits - targets
+        return logits, errors + errors, len(logits)
+
     @abstractmethod
     def evaluate(self, outputs: F32, targets: Array) -> tuple[F32, ...]:
         """Return each sample's loss, and its term of each of up to four sums; all [B, N]."""

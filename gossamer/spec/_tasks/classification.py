@@ -36,6 +36,14 @@ class Classification(TaskDefinition):
         is_label = np.arange(len(p))[:, None, None] == targets
         return losses, np.where(is_label, p - np.float32(1), p) * share
 
+    def soft_targets(self, targets: I64) -> F32:
+        return np.asarray(np.arange(self.outputs)[:, None, None] == targets, np.float32)
+
+    def soft_slopes(self, logits: F32, targets: F32) -> tuple[F32, F32, int]:
+        _, _, exps, total = softmax_loss(logits, np.zeros((1, 1), np.int64))
+        p = exps / total
+        return p, p - targets, 1
+
     def evaluate(self, outputs: F32, targets: I64) -> tuple[F32, F32]:
         losses, best, _, _ = softmax_loss(outputs, targets)
         return losses, (best == targets).astype(np.float32)

@@ -39,6 +39,10 @@ class MultiLabel(TaskDefinition):
         slopes = np.where(targets, -weight, weight) * fmath.sigmoid(wrong)
         return ordered_sum(losses) / count, slopes * (share / count)
 
+    def soft_slopes(self, logits: F32, targets: F32) -> tuple[F32, F32, int]:
+        p, weight = fmath.sigmoid(logits), np.float32(self.constants[0])
+        return p, (_ONE - targets) * p - (targets * weight) * fmath.sigmoid(-logits), len(logits)
+
     def evaluate(self, outputs: F32, targets: Array) -> tuple[F32, F32, F32]:
         predicted = self.predict(outputs)
         found, errors = ((terms.sum(axis=0)).astype(np.float32) for terms in (predicted & targets, predicted ^ targets))

@@ -52,10 +52,13 @@ class Regression(TaskDefinition):
         """Return the means and the deviations, [2, T, 1, 1]."""
         return np.array(self.constants[1:], np.float32).reshape(2, self.width, 1, 1)
 
-    def _errors(self, outputs: F32, targets: F32) -> F32:
+    def soft_targets(self, targets: F32) -> F32:
         mean, deviation = self._scaling
-        errors: F32 = outputs - (targets - mean) / deviation
-        return errors
+        standardized: F32 = (targets - mean) / deviation
+        return standardized
+
+    def _errors(self, outputs: F32, targets: F32) -> F32:
+        return outputs - self.soft_targets(targets)
 
     def gradient(self, outputs: F32, targets: F32, share: np.float32) -> tuple[F32, F32]:
         errors = self._errors(outputs, targets)

@@ -16,7 +16,6 @@ import numpy as np
 
 from gossamer.spec import rng
 from gossamer.spec._tasks import Array
-from gossamer.spec._tasks.classification import softmax_loss
 from gossamer.spec.constants import LayerKind, Stream
 from gossamer.spec.nn import _batch_norm
 from gossamer.spec.nn import _layers as run
@@ -158,10 +157,25 @@ def activations(network: Network, flat: F32, x: F32) -> list[F32]:
 
 @dataclass(frozen=True, eq=False)
 class Soft:
-    """Hold targets that take the place of a batch's classes in its gradient, and room for its probabilities."""
+    """Hold targets that take the place of a batch's own in its gradient, and room for its outputs (SPEC.md 14.5)."""
 
     targets: F32  # [C, B, N]
-    outputs: F32  # likewise; `gradient` writes it
+    outputs: F32  # likewise; `gradient` writes it, and the next two
+    logits: F32 | None = None
+    logit_gradient: F32 | None = None
+    is_given: bool = False  # `gradient` only reads `logit_gradient`, and writes nothing
+
+    def by_logits(self, model: Model, logits: F32, share: np.float32) -> F32:
+        """Fill the arrays, and return the gradient of the batch's loss by the logits."""
+        if self.is_given:
+            assert self.logit_gradient is not None
+            return self.logit_gradient * share
+        self.outputs[:], slopes, terms = model.objective.soft_slopes(logits, self.targets)
+        if self.logits is not None:
+            self.logits[:] = logits
+        if self.logit_gradient is not None:
+            self.logit_gradient[:] = slopes / np.float32(terms)
+        return slopes * (share / np.float32(terms))
 
 
 class Trained(NamedTuple):
@@ -194,9 +208,7 @@ def train_batch(
     share = np.float32(1) / np.float32(samples)
     losses, d = task.gradient(_flat(done.values[-1]), labels if task.has_targets else x, share)
     if soft is not None:
-        _, _, exps, total = softmax_loss(_flat(done.values[-1]), labels)
-        soft.outputs[:] = exps / total
-        d = (soft.outputs - soft.targets) * share
+        d = soft.by_logits(model, _flat(done.values[-1]), share)
     loss = ordered_sum(losses) / np.float32(samples)
 
     result = np.zeros_like(flat)

@@ -8,13 +8,27 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
+from gossamer.errors import ExperimentError
+from gossamer.experiment import load_fleet
 from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.messages import mentions
-from tests.rules.test_learning import LEARNING, mistakes
+from tests.rules.test_learning import HEAD, LEARNING, mistakes
 
 pytestmark = pytest.mark.long
+
+SILENCED = """
+from gossamer.rules import *
+class Silenced(Rules):
+    before, after = kept(f32, metric=True), kept(f32, metric=True)
+    def see_gradient(self):
+        for i in range(len(self.logit_gradient)):
+            self.before += abs(self.logit_gradient[i])
+            self.logit_gradient[i] = 0.0
+        self.backward()
+        for i in range(self.parameters): self.after += abs(self.gradient[i])
+"""
 
 
 def fleet_with(rules: str, folder: Path) -> Path:
@@ -50,3 +64,28 @@ def test_arrays_that_a_board_has_no_room_for_are_named(tmp_path: Path, capfd: py
     (tmp_path / "big.py").write_text(rules)
     assert main(["fleet", "build", str(fleet_with("../big.py:Big", tmp_path)), "-o", str(tmp_path / "out")]) == 2
     assert mentions(capfd.readouterr().err, "rules", "400,000 bytes")
+
+
+def test_boards_train_with_the_loss_of_a_schedule(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    file, out = write_fleet(tmp_path / "fleet", 170, labelled=(0, 1), lessons=20), tmp_path / "boards"
+    (file.parent / "loss.py").write_text(SILENCED)
+    file.write_text(f'{file.read_text()}[schedule]\npolicy = "loss.py:Silenced"\n')
+    main(["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(out)])
+    assert main(["fleet", "replay", str(out)]) == 0 and "the same bits" in capfd.readouterr().out
+    run = read_run(next(out.rglob("metrics.jsonl")).parent)
+    assert np.nanmax(run.extra["before"]) > 0 and np.nanmax(run.extra["after"]) == 0
+
+
+@pytest.mark.parametrize(
+    ("method", "sets", "words"),
+    [
+        ("begin_round(self): self.samples = 3", [], ("sets samples", "remove")),
+        ("see_gradient(self): self.backward()", ["model.means=true", "model.layers=[17, 2]"], ("model.means",)),
+    ],
+)
+def test_a_schedule_that_a_fleet_cannot_run_is_refused(method: str, sets: list[str], words, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 10, labelled=(0,))
+    (file.parent / "mine.py").write_text(f"{HEAD}    def {method}")
+    with pytest.raises(ExperimentError) as caught:
+        load_fleet(file, ["schedule.policy=mine.py:Mine", *sets])
+    assert mentions(str(caught.value), "schedule.policy", *words)

@@ -64,7 +64,8 @@ void gs_classes_count(gs_fleet_t *fleet, uint64_t members)
 /* Rules that change the targets of a batch would not see the stand-ins. */
 static bool classes_can_rehearse(const gs_fleet_t *fleet)
 {
-    const bool has_own_targets = gs_rules_are_policy(fleet->config) && fleet->port.rules->policy.needs_targets;
+    const bool has_own_targets = fleet->config->rules.hash != 0 &&
+                                 (fleet->port.rules->policy.needs_targets || fleet->port.rules->schedule.needs_targets);
     return gs_network_of(fleet)->coach.rehearsal.absent && !has_own_targets;
 }
 

@@ -150,7 +150,6 @@ bool gs_sparse_gradient(const gs_model_t *model, const float *w, const gs_batch_
     if (!begin_sample(&sample, model, w, batch, scratch)) {
         return false;
     }
-    const gs_task_t *task = gs_task_of(model);
     const float share = 1.0f / (float)batch->count;
     float sum = *loss;
     gs_loop_clear(g, model->parameters);
@@ -158,7 +157,7 @@ bool gs_sparse_gradient(const gs_model_t *model, const float *w, const gs_batch_
         if (!forward_sample(&sample, gs_batch_row(batch, s))) {
             return false;
         }
-        task->gradient(&(gs_outputs_t){model, batch, s, 1, sample.vector, 1}, share, &sum);
+        gs_task_gradient(&(gs_outputs_t){model, batch, s, 1, sample.vector, 1}, share, &sum);
         if (!backward_sample(&sample, g)) {
             return false;
         }

@@ -9,14 +9,14 @@
 
 /* A model's outputs for samples first .. first + count - 1 of a batch; output i of the s-th is z[i * stride + s].
    The samples fill at most one vector. With two or more, each output has room for a whole one. */
-typedef struct {
+struct gs_outputs {
     const gs_model_t *model;
     const gs_batch_t *batch;
     uint32_t first;
     uint32_t count;
     float *z;
     size_t stride;
-} gs_outputs_t;
+};
 
 typedef struct {
     /* Set model->target_bytes. Returns false if the model's outputs or its constants do not suit the task. */
@@ -44,6 +44,13 @@ extern const uint32_t gs_task_count;
 static inline const gs_task_t *gs_task_of(const gs_model_t *model)
 {
     return gs_tasks[model->task];
+}
+
+/* Call the task's `gradient`, or the one that the batch brings along. */
+static inline void gs_task_gradient(const gs_outputs_t *out, float share, float *loss)
+{
+    const gs_soft_t *soft = out->batch->soft;
+    (soft && soft->gradient ? soft->gradient : gs_task_of(out->model)->gradient)(out, share, loss);
 }
 
 /* Tell whether the first `count` samples have valid targets. */

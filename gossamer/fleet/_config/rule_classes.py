@@ -1,0 +1,28 @@
+"""Find what rule classes can do in an experiment's training, but not in a fleet's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gossamer.experiment import Experiment
+from gossamer.experiment._explain import Finding
+from gossamer.experiment._rules_needs import unmet_in_training
+from gossamer.fleet._config.config import FleetConfig
+
+
+def check_rule_classes(config: FleetConfig, settings: Experiment) -> Iterator[Finding]:
+    """Yield the classes that change a loss which the fleet does not have, or that choose its samples."""
+    policy, schedule = settings.policy.program, settings.schedule.program
+    yield from unmet_in_training(settings)
+    for key, program in (("policy", "name"), policy), (("schedule", "policy"), schedule):
+        if program is None:
+            continue
+        if program.needs["needs_targets"] and config.model.means:
+            what = f"{program.name} uses the targets of a softmax, but training from means has none"
+            yield key, what, "replace model.means with bursts = true"
+        if program.needs["needs_targets"] and config.fleet.target:
+            what = f"{program.name} uses the targets of a softmax, but a fleet with fleet.target has none"
+            yield key, what, f"choose another {key[0]}"
+        if program.needs["sets_samples"]:
+            what = f"{program.name} sets samples, but a board trains on the samples that it has been taught so far"
+            yield key, what, "remove the assignment"
