@@ -193,6 +193,13 @@ def test_a_class_keeps_its_own_names_and_helpers(tmp_path):
     assert load("mine.py:Mine", tmp_path, "schedule").entries == {"begin_round"}
 
 
+@pytest.mark.parametrize("method", ["merge(self)", "see_gradient(self, by: f32)"])
+def test_a_node_calls_no_other_methods_of_a_schedule(method, tmp_path):
+    (tmp_path / "mine.py").write_text(f"{HEAD}    def begin_round(self): pass\n    def {method}: pass")
+    program = load("mine.py:Mine", tmp_path, "schedule")
+    assert program.entries == {"begin_round"} and "nothing calls" in program.warnings[0].what
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("place", ["numpy", "native"])
 def test_nan_in_a_loss_names_its_line(place, tmp_path):
