@@ -20,7 +20,7 @@ def test_the_example_of_the_page_works(tmp_path: Path, capsys: pytest.CaptureFix
     page = read_section("experiments/rules.md", "Adding a policy")
     (rules,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     (policy,) = re.findall(r"```toml\n(.*?)```", page, re.DOTALL)
-    (tmp_path / "one_peer.py").write_text(rules, "utf-8")
+    (tmp_path / "fed_prox.py").write_text(rules, "utf-8")
     plain = (ROOT / "examples" / "digits_gist.toml").read_text("utf-8")
     mine = re.sub(r"\[policy\].*?(?=\[topology\])", policy, plain, flags=re.DOTALL)
     (tmp_path / "mine.toml").write_text(mine, "utf-8")

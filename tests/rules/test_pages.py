@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.rules import load
+from gossamer.rules._reading.library import NUMPY
 from gossamer.rules._table import ARRAYS, ENTRIES, FACTS, FUNCTIONS, VERBS
 from tests.pages import read_until
 
@@ -36,8 +37,8 @@ def test_the_tables_name_everything() -> None:
         assert f"| `{name}` |" in members, name
     for name in VERBS:
         assert re.search(rf"\| (`|<code>){name}\(", members), name
-    for name in FUNCTIONS:
-        assert re.search(rf"`{name}[(`]", RULES), name
+    for name in (*FUNCTIONS, *NUMPY):
+        assert re.search(rf"`{name.removesuffix('_like')}[(`]|`.{name}`", RULES), name
     for name in ENTRIES:
         assert f"| `{name}(self" in RULES, name
 
@@ -48,15 +49,9 @@ def test_the_message_of_the_page(tmp_path: Path) -> None:
     lines = [
         "from gossamer.rules import *",
         "class Mine(Rules):",
-        "    total, count = kept(f32), kept(u32)",
-        "",
-        "",
-        "",
-    ]
-    lines += [
-        "    def see_loss(self, loss):",
-        "        self.count += 1",
-        "        self.total = self.total + self.count",
+        "    def merge(self):",
+        "        distances = [abs(self.message(m) - self.w).max() for m in range(self.messages)]",
+        "        doubled = 2 * distances",
         "",
     ]
     (tmp_path / "mine.py").write_text("\n".join(lines), "utf-8")
