@@ -122,7 +122,7 @@ def _check_rules(e: Setup) -> Iterator[Finding]:
         if program.sets_steps_at:
             what = f"{program.name} sets local_steps, so the epsilon of private training is not known"
             yield key, what, "choose other rules, or leave the steps to train.local_steps"
-        if program.needs["sets_samples"]:
+        if program.sets_samples:
             what = f"{program.name} sets samples, so the epsilon of private training is not known"
             yield key, what, "choose other rules, or train on all samples"
         if {"validate", "validation_loss"} & {*program.uses} and not e.data.common_validation:

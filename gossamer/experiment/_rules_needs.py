@@ -45,7 +45,7 @@ def why_schedule_needs_memory(experiment: Setup) -> str | None:
         return None
     if "see_gradient" in program.entries:
         return f"{program.name} defines see_gradient"
-    return f"{program.name} sets samples" if program.needs["sets_samples"] else None
+    return f"{program.name} sets samples" if program.sets_samples else None
 
 
 def unmet_in_training(experiment: Setup) -> Iterator[Finding]:
@@ -62,7 +62,7 @@ def unmet_in_training(experiment: Setup) -> Iterator[Finding]:
         if "validated_success" in program.uses and program is schedule and not experiment.data.validation:
             yield ("data", "validation"), f"is 0, but {program.name} calls validate()", "set it to 0.2, for example"
         sets_steps = program.name if program.sets_steps_at else sets_steps
-        if program.needs["sets_samples"] and sets_steps and experiment.train.local_epochs:
+        if program.sets_samples and sets_steps and experiment.train.local_epochs:
             what = f"cannot follow the samples that {program.name} sets, because {sets_steps} also sets local_steps"
             yield ("train", "local_epochs"), what, "replace it with local_steps, and compute the steps in the class"
     if why := why_schedule_needs_memory(experiment):
@@ -78,7 +78,7 @@ def _conflicts_of_classes(policy: Program, schedule: Program) -> Iterator[Findin
         what = f"{policy.name} calls backward(), which would discard the gradient that {schedule.name} leaves"
         yield ("schedule", "policy"), what, "write the whole loss in one of the two classes"
     seen = sorted(_OF_SAMPLES & {*schedule.uses, *schedule.entries})
-    if schedule.needs["sets_samples"] and seen and "secret noise" in assumed_by(policy):
+    if schedule.sets_samples and seen and "secret noise" in assumed_by(policy):
         what = (
             f"{schedule.name} uses `{seen[0]}` and sets samples, so whether a node sends at all could reveal its data, "
             f"which the noise of {policy.name} does not cover"

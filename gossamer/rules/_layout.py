@@ -93,7 +93,6 @@ def needs(read: ReadClass) -> dict[str, bool]:
         "needs_targets": not used.isdisjoint((*BY_SAMPLE, "backward")),
         "needs_logits": "logits" in used,
         "needs_logit_gradient": not used.isdisjoint(("logit_gradient", "backward")),
-        "sets_samples": "set samples" in used,
         "needs_start": "start" in used and "merge" in read.entries,
         "tells_lies": "lies" in used,
         "sends_to_all": sends_to_all(read.methods),

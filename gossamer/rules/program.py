@@ -109,7 +109,7 @@ class Program:
         self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
         self.metrics = {name: TYPE_NAMES[read.fields[name].type] for name in metrics(read)}  # with their types
         self.sets_steps_at = sets_steps_at(read)
-        self.may_empty_shard = may_empty_shard(read)
+        self.sets_samples, self.may_empty_shard = "set samples" in self.uses, may_empty_shard(read)
         self.prints = any(author.rewrites.prints for author in read.authors.values())
         self.everybody = bool(read.cls.everybody)
 
@@ -144,7 +144,7 @@ class Program:
     @property
     def varies_steps(self) -> bool:
         """Whether the class can change a round's number of steps, by setting `local_steps` or `samples`."""
-        return bool(self.sets_steps_at or self.needs["sets_samples"])
+        return bool(self.sets_steps_at or self.sets_samples)
 
     @property
     def learns(self) -> bool:

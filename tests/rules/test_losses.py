@@ -12,6 +12,7 @@ from gossamer.errors import CoreError, ExperimentError
 from gossamer.experiment import load_experiment
 from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.rules import RulesError, load
+from gossamer.rules._c.classes import ClassWriter
 from gossamer.spec.constants import PHASES
 from gossamer.timing import predict
 from tests.conformance.random_experiments import to_toml
@@ -155,6 +156,20 @@ def test_looking_at_a_batch_changes_no_bit(case, tmp_path):
     plain = run(combined_job(tmp_path, case, None, "gist"), "numpy", tmp_path)
     job = combined_job(tmp_path, case, "Looking", "gist")
     assert first_difference(plain, run(job, "native", tmp_path)) is None
+
+
+@pytest.mark.long
+def test_c_that_an_earlier_release_generated_still_gets_its_targets(tmp_path, monkeypatch):
+    table, rows = ClassWriter.table, []
+
+    def earlier(writer):
+        rows.append(table(writer))
+        return rows[-1].replace(".write_targets = gs_rules_write_targets,", "")
+
+    monkeypatch.setattr(ClassWriter, "table", earlier)
+    job = combined_job(tmp_path, "classes", None, "Smoothed")
+    assert first_difference(run(job, "numpy", tmp_path), run(job, "native", tmp_path)) is None
+    assert "gs_rules_write_targets," in rows[0]
 
 
 def scheduled(folder, rules, name="dpsgd", **changes):

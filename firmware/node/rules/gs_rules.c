@@ -61,7 +61,7 @@ static void take_steps(gs_node_t *node, gs_rules_node_t *view, const char *where
 
 static bool choose_samples(const gs_rules_t *rules)
 {
-    return rules->policy.sets_samples || rules->schedule.sets_samples;
+    return rules->policy.lower_samples || rules->schedule.lower_samples;
 }
 
 static bool choose_steps(const gs_rules_t *rules)
@@ -75,28 +75,32 @@ static bool cuts_shard(const gs_node_t *node)
     return gs_rules_exist(&node->config) && choose_samples(node->port.rules) && node->shard_total;
 }
 
-/* Of the `all` training samples, list only the n_train that come first in the shard. They keep their order, so with all of
-   them nothing changes. Without any, the node is like one with an empty shard (SPEC.md 4.2). */
-static void list_first_samples(gs_node_t *node, uint32_t all)
+/* List only the training samples that come first in the shard. They keep their order (SPEC.md 4.2). */
+void gs_rules_lower_samples(gs_rules_node_t *view)
 {
+    gs_node_t *node = view->node;
+    if (!cuts_shard(node) || view->samples >= node->n_train) {
+        return;
+    }
     uint16_t *training = node->lists + node->n_val;
     uint16_t *is_held_out = node->lists + node->config.shard_max; /* The deck is free until the first step. */
-    memset(is_held_out, 0, (node->n_val + all) * sizeof *is_held_out);
+    memset(is_held_out, 0, node->config.shard_max * sizeof *is_held_out);
     for (uint32_t i = 0; i < node->n_val; ++i) {
         is_held_out[node->lists[i]] = 1;
     }
     uint32_t end = 0;
-    for (uint32_t found = 0; found < node->n_train; ++end) {
+    for (uint32_t found = 0; found < view->samples; ++end) {
         found += !is_held_out[end];
     }
-    for (uint32_t i = 0, listed = 0; i < all; ++i) {
+    for (uint32_t i = 0, listed = 0; i < node->n_train; ++i) {
         if (training[i] < end) {
             training[listed++] = training[i];
         }
     }
-    if (node->n_train == 0) {
-        node->listens = true;
-        node->n_val = 0;
+    node->n_train = view->samples;
+    const gs_rules_t *rules = node->port.rules;
+    if (!rules->schedule.sets_steps_at && (is_schedule(view) || !rules->policy.sets_steps_at)) {
+        node->local_steps = gs_round_planned_steps(node);
     }
 }
 
@@ -179,8 +183,6 @@ void gs_rules_forget_peers(gs_node_t *node)
 
 void gs_rules_begin_round(gs_node_t *node)
 {
-    const uint32_t all = node->n_train;
-    bool are_steps_chosen = false;
     FOR_EACH_CLASS(number)
     {
         if (class_of(node, number)->begin_round) {
@@ -193,16 +195,15 @@ void gs_rules_begin_round(gs_node_t *node)
             }
             take_rate(node, &view);
             take_steps(node, &view, class_of(node, number)->sets_steps_at);
-            are_steps_chosen = are_steps_chosen || class_of(node, number)->sets_steps_at;
-            if (cuts_shard(node) && view.samples < node->n_train) {
-                node->n_train = view.samples;
-                node->local_steps = are_steps_chosen ? node->local_steps : gs_round_planned_steps(node);
+            if (class_of(node, number)->lower_samples) {
+                class_of(node, number)->lower_samples(&view);
             }
             keep(node, number, &view);
         }
     }
-    if (node->n_train < all) {
-        list_first_samples(node, all);
+    if (cuts_shard(node) && node->n_train == 0) { /* It is now like a node with an empty shard. */
+        node->listens = true;
+        node->n_val = 0;
     }
 }
 

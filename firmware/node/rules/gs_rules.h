@@ -14,6 +14,8 @@ enum { GS_RULES_FAULTS(GS_RULES_FAULT_MEMBER) };
 
 #define GS_RULES_LAST UINT32_MAX /* for gs_rules_send: what was packed last */
 
+struct gs_outputs; /* the core's */
+
 /* A node as one class of its rules sees it, during one call. */
 typedef struct {
     uint32_t peers;
@@ -54,8 +56,9 @@ typedef struct {
     uint32_t steps;        /* that loops may still take */
     uint32_t fault;        /* GS_RULES_FAULT_..., 0: none */
     const char *failed_at; /* "one_peer.py:12"; NULL: nowhere */
-    void *node;            /* the core's; so the next */
+    void *node;            /* the core's; so the next two */
     const void *samples_of_step;
+    void (*loss_gradient)(const struct gs_outputs *out, float share, float *loss);
     float weight_decay;    /* a fact; the optimizer adds it times w to what `see_gradient` leaves */
     uint32_t local_steps;  /* of this round; `begin_round` may change it */
     float charge;          /* of the battery when the round began, from 0 to 1 */
@@ -145,12 +148,18 @@ typedef struct {
     bool needs_targets;        /* the core has `outputs` and `targets` behind `scratch` */
     bool needs_logits;         /* and `logits` behind those */
     bool needs_logit_gradient; /* and `logit_gradient` last */
-    bool sets_samples;         /* `begin_round` may lower `samples` */
     bool needs_start;          /* `merge` reads `start`, so that must last the whole round */
     bool tells_lies;           /* a liar's own arrays are packed as they are */
     bool sends_to_all;         /* every message goes to all peers, so a fleet can broadcast it */
     const char *sets_steps_at; /* where `begin_round` sets `local_steps`; NULL: it does not */
+
+    /* Parts of the core that are linked only if a class names them here. */
+    void (*write_targets)(gs_rules_node_t *node); /* with needs_targets; NULL: classification, without logits */
+    void (*lower_samples)(gs_rules_node_t *node); /* if `begin_round` sets `samples` */
 } gs_rules_class_t;
+
+void gs_rules_write_targets(gs_rules_node_t *node);
+void gs_rules_lower_samples(gs_rules_node_t *node);
 
 /* All rules of an experiment; gs_port_t names them to a node. */
 typedef struct {

@@ -131,6 +131,11 @@ static inline gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
     return view;
 }
 
+static inline bool is_schedule(const gs_rules_node_t *view)
+{
+    return view->rng.stream == GS_STREAM_SCHEDULE;
+}
+
 /* Keep what a call leaves behind. */
 static inline void keep(const gs_node_t *node, uint32_t number, const gs_rules_node_t *view)
 {

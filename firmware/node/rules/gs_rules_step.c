@@ -123,6 +123,16 @@ static void rules_write_target(const gs_model_t *model, const gs_samples_t *samp
     }
 }
 
+void gs_rules_write_targets(gs_rules_node_t *view)
+{
+    const gs_model_t *model = &((const gs_node_t *)view->node)->config.model;
+    const gs_batch_t *batch = view->samples_of_step;
+    for (uint32_t s = 0; s < batch->count; ++s) {
+        rules_write_target(model, batch->samples, gs_batch_row(batch, s), view->targets + s * model->classes);
+    }
+    view->loss_gradient = rules_loss_gradient;
+}
+
 /* --- a step ----------------------------------------------------------------------------------------------------- */
 
 /* The greatest magnitude among the weights and the gradient, as bits. */
@@ -146,8 +156,14 @@ static void begin_step(gs_rules_node_t *view, const gs_node_t *node, uint32_t nu
     view->targets = view->outputs + view->batch_outputs;
     view->logits = rules->needs_logits ? view->targets + view->batch_outputs : NULL;
     view->logit_gradient = rules->needs_logit_gradient ? (float *)(void *)end - view->batch_outputs : NULL;
+    if (rules->write_targets) {
+        rules->write_targets(view);
+        return;
+    }
+    /* C that was generated before release 0.25.0 names no such function. */
+    memset(view->targets, 0, view->batch_outputs * sizeof(float));
     for (uint32_t s = 0; s < batch->count; ++s) {
-        rules_write_target(model, batch->samples, gs_batch_row(batch, s), view->targets + s * model->classes);
+        view->targets[s * model->classes + batch->samples->labels[gs_batch_row(batch, s)]] = 1.0f;
     }
 }
 
@@ -155,7 +171,7 @@ static void begin_step(gs_rules_node_t *view, const gs_node_t *node, uint32_t nu
 static float write_gradient(const gs_rules_node_t *one, const gs_rules_node_t *other, const float *given, bool is_first)
 {
     const gs_rules_node_t *owner = one->targets ? one : other;
-    const rules_loss_t loss = {{owner->targets, owner->outputs, rules_loss_gradient}, {one, other}, given};
+    const rules_loss_t loss = {{owner->targets, owner->outputs, owner->loss_gradient}, {one, other}, given};
     gs_batch_t batch = *(const gs_batch_t *)one->samples_of_step;
     batch.soft = owner->targets ? &loss.soft : NULL;
     return is_first ? gs_node_first_gradient(one->node, &batch) : gs_node_gradient(one->node, &batch);
@@ -209,7 +225,7 @@ void gs_rules_compute(gs_rules_node_t *view, const char *where)
     if (!gs_rules_take(view, view->parameters, where)) {
         return;
     }
-    if (view->rng.stream == GS_STREAM_SCHEDULE) { /* So the policy's call leads to this function only once more. */
+    if (is_schedule(view)) { /* So the policy's call leads to this function only once more. */
         (void)write_gradient(view, view, NULL, false);
     } else {
         (void)write_policy_gradient(view, false);

@@ -23,6 +23,6 @@ def check_rule_classes(config: FleetConfig, settings: Experiment) -> Iterator[Fi
         if program.needs["needs_targets"] and config.fleet.target:
             what = f"{program.name} uses the targets of a softmax, but a fleet with fleet.target has none"
             yield key, what, f"choose another {key[0]}"
-        if program.needs["sets_samples"]:
+        if program.sets_samples:
             what = f"{program.name} sets samples, but a board trains on the samples that it has been taught so far"
             yield key, what, "remove the assignment"

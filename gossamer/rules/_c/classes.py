@@ -23,6 +23,7 @@ from gossamer.rules._layout import (
     option_places,
     sets_steps_at,
     singles,
+    uses,
 )
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules.declare import TYPE_NAMES, Declared
@@ -53,6 +54,10 @@ class ClassWriter:
         rows |= {name: f"{prefix}_{name}" for name in self._read.entries}
         rows |= {f"{name}_writes_at": text(where) for name, where in self._writes.blamed(self._read).items()}
         rows |= {name: "true" for name, needed in needs(self._read).items() if needed}
+        if "needs_targets" in rows:
+            rows["write_targets"] = "gs_rules_write_targets"
+        if "set samples" in uses(self._read):
+            rows["lower_samples"] = "gs_rules_lower_samples"
         if where := sets_steps_at(self._read):
             rows["sets_steps_at"] = text(where)
         if words := metrics(self._read).values():
