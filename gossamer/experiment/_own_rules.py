@@ -95,8 +95,10 @@ class OwnRules(Section):
         """Read a class for the section `name`, which runs its file unless `only_read` says no. Raises RulesError."""
         from gossamer.rules.program import load_with  # here, as most experiments need no compiler
 
-        may_run = self._only_read_in is None
-        return load_with(self._added(), source, self.folder, "policy" if name == "policy" else "schedule", may_run)
+        may_run, recorded = self._only_read_in is None, int(self.hash or "0", 16)
+        return load_with(
+            self._added(), source, self.folder, "policy" if name == "policy" else "schedule", may_run, recorded
+        )
 
     def _added(self) -> str:
         return str((self.__pydantic_private__ or {}).get("_addition", ""))  # The pickles of 0.24.0 have none.

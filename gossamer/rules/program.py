@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import traceback
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, Decimal
 from functools import cached_property
@@ -36,7 +37,7 @@ from gossamer.rules._layout import (
 )
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python.form import python_form
-from gossamer.rules._reading.classes import ReadClass, fits, has_own, problem_at, read_class
+from gossamer.rules._reading.classes import EARLIER_SCHEDULE, ReadClass, fits, has_own, problem_at, read_class
 from gossamer.rules._reading.file import RuleFile, read_text
 from gossamer.rules._reading.without_running import is_trusted
 from gossamer.rules._table import BY_SAMPLE
@@ -117,7 +118,7 @@ class Program:
         """Travel to another process as the name of a file, which is read anew there, with the same constants."""
         if not self.path:
             return super().__reduce__()
-        return _again, (self.source, self.path, self.name, self.role, self._run, addition_of(self))
+        return _again, (self.source, self.path, self.name, self.role, self._run, addition_of(self), self.hash)
 
     @cached_property
     def hash(self) -> int:
@@ -328,8 +329,19 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
     return load_with("", source, folder, role, run)
 
 
-def load_with(addition: str, source: str, folder: Path | str, role: Role, run: bool) -> Program:
-    """Load a class with the parents and constants of an earlier `addition_of`, unless its file was edited since."""
+def load_with(addition: str, source: str, folder: Path | str, role: Role, run: bool, recorded: int = 0) -> Program:
+    """Load a class with the parents and constants of an earlier `addition_of`, unless its file was edited since.
+
+    A schedule is read without its `see_gradient` if that gives the hash with which a run `recorded` it.
+    """
+    for read_as in (role, EARLIER_SCHEDULE) if role == "schedule" and recorded else ():
+        with suppress(RulesError):
+            if (found := _load(addition, source, folder, role, run, read_as)).hash == recorded:
+                return found
+    return _load(addition, source, folder, role, run, role)
+
+
+def _load(addition: str, source: str, folder: Path | str, role: Role, run: bool, read_as: str) -> Program:
     file, _, name = source.rpartition(":")
     if not file:
         raise RulesError([RulesProblem(source, 0, 0, 0, "", "names no class", f"write {source}:OnePeer")])
@@ -337,8 +349,8 @@ def load_with(addition: str, source: str, folder: Path | str, role: Role, run: b
     text, run = read_text(path, source), run or is_trusted(path)
     known = _FILES.get((path, text, run), [])
     opened = next((one for one in reversed(known) if one.fits(addition)), None) or RuleFile(path, text, run, addition)
-    if (key := (opened, name, role)) not in _LOADED:
-        read = lower(opened.read(name, role))
+    if (key := (opened, name, read_as)) not in _LOADED:
+        read = lower(opened.read(name, read_as))
         check(read)
         _LOADED[key] = Program(read, role, source, path, run, opened)
         _FILES[path, text, run] = known if opened in known else [*known, opened]
@@ -368,8 +380,10 @@ def _layers(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
     ]
 
 
-def _again(source: str, path: Path, name: str, role: Role, run: bool = True, addition: str = "") -> Program:
-    found = load_with(addition, f"{path}:{name}", ".", role, run)
+def _again(
+    source: str, path: Path, name: str, role: Role, run: bool = True, addition: str = "", hash_: int = 0
+) -> Program:
+    found = load_with(addition, f"{path}:{name}", ".", role, run, hash_)
     return Program(found.read, role, source, path, run, found._file)
 
 

@@ -50,6 +50,7 @@ RELEASED = (
     "782e4343",
     "52be21fd",
     "fb8cdc32",
+    "1de418d1",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.

@@ -30,6 +30,7 @@ from gossamer.rules.errors import RulesError, RulesProblem, Source
 
 SETTINGS: Final = ("everybody", "parts", "indexed")  # of the class, which are no constants for its methods
 TEXT: Final = "__rules_text__"  # the `ClassText` of a class that was built without running its file
+EARLIER_SCHEDULE: Final = "schedule of 0.24"  # a role; up to that release, no node called its `see_gradient`
 _OF_SCHEDULES: Final = ("begin_round", "see_gradient", "see_loss")
 _SIZES: Final = ("peers", "nodes", "parameters", "layers")
 
@@ -100,7 +101,8 @@ def read_class(cls: type[Rules], texts: Mapping[str, str], role: str) -> ReadCla
 
 class _ClassReader:
     def __init__(self, cls: type[Rules], texts: Mapping[str, str], role: str) -> None:
-        self._cls, self._role = cls, role
+        self._cls, self._is_earlier = cls, role == EARLIER_SCHEDULE
+        self._role = role = "schedule" if self._is_earlier else role
         self.name = cls.__name__
         self._family = [one for one in cls.__mro__ if issubclass(one, Rules) and one is not Rules]
         self._texts = {one: _find_text(one, texts) for one in self._family}
@@ -142,7 +144,7 @@ class _ClassReader:
             return False
         found = self._find(name)
         typed = found and found[1].args.args[1:] and all(one.annotation for one in found[1].args.args[1:])
-        is_foreign = self._role == "schedule" and name not in _OF_SCHEDULES
+        is_foreign = self._role == "schedule" and (self._is_earlier or name not in _OF_SCHEDULES)
         return is_foreign or bool(typed) or name in called_names(filter(None, self._texts.values()))
 
     # --- declarations -------------------------------------------------------------------------------------------------

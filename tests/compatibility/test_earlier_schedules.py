@@ -1,0 +1,37 @@
+"""A stored run keeps its meaning if its schedule has a `see_gradient`, which no node called up to 0.24.0."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import gossamer as gs
+from gossamer.cli import main
+from tests.compatibility.releases import run_released
+
+SCHEDULE = """from gossamer.rules import Rules
+class Halving(Rules):
+    def begin_round(self): self.rate *= 0.5
+    def see_gradient(self): self.gradient[0] = 1.0
+"""
+EXPERIMENT = """experiment = { name = "halving", seed = 1, nodes = 2, rounds = 2 }
+data = { set = "digits" }
+model = { layers = [64, 10] }
+train = { batch = 4, local_steps = 2, lr = 0.1 }
+policy = { name = "dpsgd" }
+topology = { kind = "ring" }
+schedule = { policy = "halving.py:Halving" }
+"""
+
+
+@pytest.mark.long
+def test_its_run_repeats_without_the_method_and_a_new_run_calls_it(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("halving.py").write_text(SCHEDULE)
+    Path("halving.toml").write_text(EXPERIMENT)
+    run_released("1de418d1", "import gossamer as gs; gs.run('halving.toml', out='old', engine='numpy', show=False)")
+    assert main(["run", "old/experiment.toml", "--engine", "numpy", "--out", "again", "--equal-to", "old"]) == 0
+    new = gs.run("halving.toml", out="new", engine="numpy", show=False)
+    assert not np.array_equal(new.weights(0), gs.load("old").weights(0))
