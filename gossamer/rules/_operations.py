@@ -19,10 +19,11 @@ An operation's name says what its operands and `detail` are:
 | `arange` | the first number and the end | |
 | `list`, `join` | the items; the arrays whose rows follow each other | |
 | `choice` | a condition and two arrays | |
-| `same`, `transpose`, `nonzero` | an array | |
+| `same` | an array | NOT_EMPTY, or None |
+| `transpose`, `nonzero` | an array | |
 | `store`, `result` | an array that needs memory of its own; one that a helper returns | |
 | `message`, `call` | a message's number; a call of a helper that returns an array | |
-| `checked float`, `int` | a number whose conversion can be a fault | |
+| `checked float`, `checked whole`, `int` | a number whose conversion can be a fault | |
 """
 
 from __future__ import annotations
@@ -48,6 +49,7 @@ ELEMENTWISE: Final = frozenset(
 EXTREMES: Final = ("min", "max", "argmin", "argmax", "least", "greatest")
 REDUCTIONS: Final = ("sum", "mean", "var", "median", *EXTREMES)
 BUILT: Final = ("list", "join", "comprehension")
+NOT_EMPTY: Final = "not empty"  # numpy cannot stack an empty list
 
 _OF_OPERAND: Final = ("index", "reshape", "transpose", "same")
 _IN_MEMORY: Final = (*BUILT, "variable", "array", "choice", "store", "message", "call", "sort", "argsort", "nonzero")

@@ -116,11 +116,11 @@ static inline float gs_rules_power(float x, float y)
         }
         return y < 0.0f ? 1.0f / result : result;
     }
-    if (x < 0.0f && !is_whole) {
+    if (x < 0.0f && !is_whole && gs_is_finite(x)) {
         return gs_float_of(GS_CANONICAL_NAN);
     }
     const float result = gs_absf(x) == 1.0f ? 1.0f : gs_expf(y * gs_logf(gs_absf(x)));
-    return x < 0.0f && size < 0x1p24f && (uint32_t)size % 2 == 1 ? -result : result;
+    return x < 0.0f && is_whole && size < 0x1p24f && (uint32_t)size % 2 == 1 ? -result : result;
 }
 
 /* --- sorting ---------------------------------------------------------------------------------------------------- */

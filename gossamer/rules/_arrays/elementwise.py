@@ -7,21 +7,24 @@ from dataclasses import replace
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import numbers
-from gossamer.rules._arrays.code import Code
+from gossamer.rules._arrays.code import Code, RefusedError
 from gossamer.rules._arrays.frame import Frame, Value, as_number
 from gossamer.rules._arrays.numbers import NEGATIVE, NOWHERE, ONE, ZERO, compare, is_constant, is_static
 from gossamer.rules._arrays.sizes import Size, smallest
 from gossamer.rules._arrays.values import Elements, Index, Lazy, View, rearranged
-from gossamer.rules._operations import ARITHMETIC, COMPARISONS, Operation, form_of
+from gossamer.rules._operations import ARITHMETIC, COMPARISONS, NOT_EMPTY, Operation, form_of, is_shared
 from gossamer.rules._tree import Expr
 
 
 def elementwise(frame: Frame, operation: Operation) -> Value:
     """Lower one of ELEMENTWISE."""
     code, form = frame.code, operation.form
+    _check_order(frame, operation)
     values = frame.operands(operation.operands)
     if not form.rank:
-        return _formula(code, operation, [as_number(value) for value in values])
+        given_numbers = [as_number(value) for value in values]
+        may_skip = operation.name in ("where", "and", "or")  # C would miss the fault of an operand that it skips.
+        return _formula(code, operation, [*map(code.let, given_numbers)] if may_skip else given_numbers)
     shape: list[Expr] = []
     bounds: list[Size | None] = []
     for axis in range(-form.rank, 0):
@@ -35,7 +38,9 @@ def elementwise(frame: Frame, operation: Operation) -> Value:
     like = Elements(element=form.element, shape=tuple(shape), bounds=tuple(bounds))
     arrays = [broadcast(frame, *pair, like, form.axes) for pair in zip(values, operation.operands, strict=True)]
     source = arrays[0]
-    is_shallow = form.is_list and form.rank == 2  # A copy of a list shares the arrays in it.
+    # A copy of a list shares the arrays in it, and a conversion that the author did not write is no copy in Python.
+    is_implicit = operation.at is operation.operands[0].at and is_shared(operation.operands[0])
+    is_shallow = is_implicit or (form.is_list and form.rank == 2)
     return Lazy(
         element=form.element,
         shape=like.shape,
@@ -46,6 +51,13 @@ def elementwise(frame: Frame, operation: Operation) -> Value:
         sources=tuple(read for array in arrays for read in array.reads),
         has_loop=any(array.is_costly for array in arrays),
     )
+
+
+def _check_order(frame: Frame, operation: Operation) -> None:
+    """Refuse a side effect within `np.clip` or `a[mask] += x`, whose two steps read in another order than numpy."""
+    has_two = operation.name in ("minimum", "where") and any(one.at is operation.at for one in operation.operands)
+    if has_two and operation.form.rank and frame.effects.changes(*operation.operands[1:]):
+        raise RefusedError(operation.at, "has a side effect that may change its array", "assign it to a name first")
 
 
 def broadcast(frame: Frame, value: Value, written: Expr, like: Elements, unit_axes: Sequence[bool]) -> Elements:
@@ -94,7 +106,7 @@ def _formula(code: Code, operation: Operation, values: Sequence[Expr]) -> Expr:
 
 
 def conversion(frame: Frame, operation: Operation) -> Value:
-    """Lower `checked float` and `int`, which are faults where Python's result would be lost."""
+    """Lower `checked float`, `checked whole` and `int`, which are faults where Python's result would be lost."""
     code = frame.code
     value = code.let(frame.number(operation.operands[0]))
     if operation.name == "int":
@@ -131,4 +143,6 @@ def same(frame: Frame, operation: Operation) -> Value:
     """Lower a change of type that keeps the elements. An array that is made of a list shares nothing with others."""
     array = frame.array(operation.operands[0])
     assert isinstance(array, View | Lazy)
+    if operation.detail == NOT_EMPTY:
+        frame.code.require(compare("!=", array.shape[0], ZERO), "EMPTY")
     return replace(array, borrows=frozenset()) if form_of(operation.operands[0]).is_list else array

@@ -124,7 +124,7 @@ _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     **dict.fromkeys(REDUCTIONS, reductions.reduction),
     **dict.fromkeys(BUILT, lists.built),
     **dict.fromkeys(("sort", "argsort"), reductions.sort),
-    **dict.fromkeys(("checked float", "int"), elementwise.conversion),
+    **dict.fromkeys(("checked float", "checked whole", "int"), elementwise.conversion),
     "full": elementwise.full,
     "arange": elementwise.arange,
     "same": elementwise.same,

@@ -13,7 +13,7 @@ from gossamer.rules._arrays.code import Code, RefusedError
 from gossamer.rules._arrays.flow import Effects, needs_statements
 from gossamer.rules._arrays.knowledge import Knowledge, Passed
 from gossamer.rules._arrays.memory import Memory, Request
-from gossamer.rules._arrays.numbers import NOWHERE, compare, count_of, is_constant
+from gossamer.rules._arrays.numbers import NOWHERE, compare, count_of
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._arrays.values import Elements, Lazy, Root, View, whole_view
 from gossamer.rules._arrays.variables import ArrayVariables
@@ -122,7 +122,7 @@ class Frame:
         """Return a new temporary with the shape of an array."""
         temporary = self.allocate(at, array.element, holders)
         self.resize(temporary, array.size)
-        if not all(map(is_constant, array.shape)):  # This cannot fail if the bounds are right.
+        if not all(map(self.code.bounds.is_safe, array.shape)):  # This fails only if a whole number has wrapped.
             self.code.require(compare("<=", count_of(array.shape), temporary.length), "INDEX")
         return replace(whole_view(temporary, array.shape, array.bounds), capacity=array.size, borrows=array.borrows)
 

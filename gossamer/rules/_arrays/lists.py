@@ -155,10 +155,10 @@ class _Items:
             self._code.assign(target.get(index), numbers.zero(target.element))
 
     def _place(self, position: Expr, rank: int) -> View:
-        """Return the memory of an item. Its check cannot fail if the bounds are right."""
+        """Return the memory of an item. Its check fails only if a whole number has wrapped."""
         assert self._array
         offset = multiply(position, self._width)
-        if not is_constant(end := add(offset, self._width)):
+        if not self._code.bounds.is_safe(end := add(offset, self._width)):
             self._code.require(compare("<=", end, self._array.length), "INDEX")
         return replace(whole_view(self._array, (self._width,) * rank, (None,) * rank), offset=offset)
 

@@ -11,22 +11,24 @@ from gossamer.rules._arrays.code import Code
 from gossamer.rules._arrays.frame import Frame, Value
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, binary, compare, convert, count_of, logic, multiply
 from gossamer.rules._arrays.values import Elements, Index, Lazy, View, elsewhere, rearranged
-from gossamer.rules._operations import BUILT, EXTREMES, Operation, form_of, is_operation
+from gossamer.rules._operations import BUILT, EXTREMES, NOT_EMPTY, Operation, form_of, is_operation
 from gossamer.rules._tree import Expr
 
 
 def reduction(frame: Frame, operation: Operation) -> Value:
     """Lower one of REDUCTIONS. Along an axis, each element of the result is a loop."""
     code, name, axis, written = frame.code, operation.name, operation.detail, operation.operands[0]
+    stack = None
     while isinstance(written, Operation) and written.name == "same":
+        stack = written if written.detail == NOT_EMPTY else stack
         (written,) = written.operands
     if (
         name in ("sum", "mean")
         and is_operation(written, *BUILT)
         and axis == (0 if form_of(written).rank == 2 else None)
     ):
-        return _of_list(frame, operation, written)
-    array = frame.array(written)
+        return _of_list(frame, operation, written, stack)
+    array = frame.array(stack or written)
     count, size = code.pin(count_of(array.shape), "count") if axis is None else array.shape[axis], count_of(array.shape)
     if name in EXTREMES:
         code.require(compare("!=", count, ZERO), "EMPTY")
@@ -54,9 +56,11 @@ def _line(axis: int, position: Expr) -> Callable[[Index], Index]:
     return lambda index: (position, *index) if axis else (*index, position)
 
 
-def _of_list(frame: Frame, operation: Operation, written: Expr) -> Value:
+def _of_list(frame: Frame, operation: Operation, written: Expr, stack: Expr | None) -> Value:
     assert isinstance(written, Operation)
     total, count = lists.total(frame, written)
+    if stack:
+        frame.code.emit(tree.Require(compare("!=", count, ZERO), "EMPTY", at=stack.at))
     frame.code.take(count if isinstance(total, Expr) else multiply(count, total.shape[0]))
     if operation.name == "sum":
         return total

@@ -10,7 +10,7 @@ from functools import reduce
 from typing import Final, NamedTuple
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays.numbers import NOWHERE, ZERO, add, binary, fact, multiply, whole
+from gossamer.rules._arrays.numbers import NOWHERE, ZERO, add, binary, fact, is_constant, multiply, whole
 from gossamer.rules._tree import Expr
 from gossamer.rules.declare import ROUNDS_MAX
 
@@ -157,8 +157,8 @@ class Bounds:
         if size := _exact(value) or self._of_call(value):
             return Bound(size)
         match value:
-            case tree.Binary(op="-", left=left):
-                return (found := self.of(left)) and Bound(found.size, may_wrap=True)
+            case tree.Binary(op="-", left=left, right=right):
+                return self._difference(left, right)
             case tree.Binary(op="+" | "*" as op, left=left, right=right):
                 a, b = self.of(left), self.of(right)
                 if a and b and (op == "+" or not (a.may_wrap and b.may_wrap)):
@@ -168,6 +168,18 @@ class Bounds:
             case tree.Call(name="max", arguments=arguments):
                 return self._greatest(arguments)
         return None
+
+    def _difference(self, left: Expr, right: Expr) -> Bound | None:
+        """Bound `left - right`, which is greater than `left` if `right` is negative."""
+        found, taken = self.of(left), self.of(right)
+        if isinstance(right, tree.Binary) and right.op == "-":
+            more = self.certain(right.right)
+            return Bound(found.size + more, may_wrap=True) if found and more else None
+        return Bound(found.size, may_wrap=True) if found and not (taken and taken.may_wrap) else None
+
+    def is_safe(self, value: Expr) -> bool:
+        """Tell whether a constant keeps to its bound whatever the options are, so that it needs no check."""
+        return is_constant(value) and self.certain(value) is not None
 
     def _greatest(self, values: tuple[Expr, ...]) -> Bound | None:
         bounds = [bound for value in values if (bound := self.of(value))]

@@ -13,7 +13,7 @@ from gossamer.rules._arrays.frame import Frame, Value, as_array, as_number
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, compare, count_of, multiply, subtract, whole
 from gossamer.rules._arrays.sizes import Bound, Size, smallest
 from gossamer.rules._arrays.values import WHOLE, Elements, Index, View, elsewhere, rearranged, strides_of, whole_view
-from gossamer.rules._operations import Operation, Part
+from gossamer.rules._operations import Operation, Part, is_operation
 from gossamer.rules._tree import Expr
 
 
@@ -41,6 +41,8 @@ def length(frame: Frame, operation: Operation) -> Value:
     array, axis = frame.array(operation.operands[0]), operation.detail
     found = frame.code.pin(count_of(array.shape), "count") if axis is None else array.shape[axis]
     if bound := array.size if axis is None else array.bounds[axis]:
+        if isinstance(found, tree.Local | tree.Length) and not is_operation(operation.operands[0], "variable"):
+            found = frame.code.variable("length", found)  # The bound holds only once this statement's checks are made.
         frame.code.bounds.note(found, Bound(bound))
     return found
 

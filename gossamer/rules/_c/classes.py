@@ -77,7 +77,8 @@ class ClassWriter:
         for method in self._read.methods:
             source = self._read.sources[method.name]
             written = self._writes.of(method.name)
-            function = Function(self._prefix, method, source, self._constants, written, self._read.temporaries)
+            own = None if self._read.methods is self._read.written else self._read.temporaries
+            function = Function(self._prefix, method, source, self._constants, written, own)
             functions.append(function.text(method.name in self._read.entries))
             used |= function.arrays
         for home in HOMES:

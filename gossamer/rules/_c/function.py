@@ -38,7 +38,7 @@ class Function:
     """One function.
 
     `constants` collects the named numbers that it uses. `written` are the homes and names of the arrays that the method
-    writes to, and `temporaries` those of its class.
+    writes to, and `temporaries` those of its class, or None if it has no operations on arrays.
     """
 
     def __init__(
@@ -50,6 +50,7 @@ class Function:
         written: Collection[tuple[str, str]] = (),
         temporaries: Mapping[str, tree.Temporary] | None = None,
     ) -> None:
+        self._has_views = temporaries is not None
         self._temporaries = temporaries or {}
         self._remarked: set[int] = set()  # the statements whose comments have been written
         self._array_loops = 0  # that are open
@@ -249,6 +250,9 @@ class Function:
                 self._put(depth, f"{C_TYPES[target.type]} {name} = {self._value(value)};")
                 self._ignore(target.name, depth)
                 return
+            if value == target:  # clang warns of `x = x`.
+                self._put(depth, f"(void){name};")
+                return
         text = self._value(value)
         if isinstance(target, tree.Field) and target.type == "bool":  # a word of memory
             text = {"true": "1u", "false": "0u"}.get(text) or f"{self._value(value, _LOGIC)} ? 1u : 0u"
@@ -319,7 +323,11 @@ class Function:
             case tree.Array():
                 return self._array(value), ATOM
             case tree.Element(array=array, index=index):
-                place = f"{self._array(array)}[{self._index(value, index)}]"
+                base, position = self._array(array), self._index(value, index)
+                if self._has_views and array.home == "argument" and position.startswith("gs_rules_at("):
+                    # After a fault the index is 0, and an empty slice has no such element.
+                    base = f"({self._value(array.length)} ? {base} : ({C_TYPES[array.type[:-2]]}[1]){{0}})"
+                place = f"{base}[{position}]"
                 widen = array.type == "u16[]" and not store
                 return (f"(uint32_t){place}", _UNARY) if widen else (place, ATOM)
             case tree.Unary(op=op, value=inner):

@@ -47,7 +47,7 @@ def _power(x: Any, y: Any) -> Any:
     exact = _by_squaring(x, to_whole(np.where(is_small, size, np.float32(0))))
     general = np.where(np.abs(x) == 1, _ONE, fmath.exp(y * fmath.log(np.abs(x))))
     is_odd = is_whole & (size < 2**24) & (to_whole(size) % 2 == 1)
-    general = np.where((x < 0) & ~is_whole, _NAN, np.where((x < 0) & is_odd, -general, general))
+    general = np.where((x < 0) & ~is_whole & np.isfinite(x), _NAN, np.where((x < 0) & is_odd, -general, general))
     return np.where(y == 0.5, np.sqrt(x), np.where(is_small, np.where(y < 0, _ONE / exact, exact), general))[()]
 
 
@@ -108,6 +108,11 @@ def checked_float(number: Any) -> np.float32:
     return np.float32(_natural(number))
 
 
+def checked_whole(number: Any) -> np.uint32:
+    """Return a whole number that must not have wrapped around."""
+    return np.uint32(_natural(number))
+
+
 def to_int(x: Any) -> np.uint32:
     """Convert as `int` does, if the result is a u32."""
     if not -1 < float(x) < 2**32:
@@ -126,6 +131,13 @@ def _natural(number: Any) -> int:
 
 def same(array: Array) -> Array:
     """Return an array as it is. `array_loops.py` leaves a loop alone that has a call into this module."""
+    return array
+
+
+def not_empty(array: Array) -> Array:
+    """Return an array that must have a row."""
+    if not len(array):
+        raise RulesFaultError("EMPTY")
     return array
 
 

@@ -16,6 +16,7 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._operations import (
     BUILT,
     ELEMENTWISE,
+    NOT_EMPTY,
     REDUCTIONS,
     Bind,
     Comprehension,
@@ -38,7 +39,14 @@ _Node = TypeVar("_Node", bound=ast.AST)
 _OPERATORS: Final[dict[str, Any]] = {sign: kind for kind, sign in SIGNS.items()}
 _UNARY: Final = {"-": ast.USub, "~": ast.Invert, "not": ast.Not}
 _WITH_STEPS: Final = {"store": "stored", "result": "stored", "nonzero": "nonzero", "gather": "gather"}
-_PLAIN: Final = {"checked float": "checked_float", "int": "to_int", "full": "full", "arange": "arange", "same": "same"}
+_PLAIN: Final = {
+    "checked float": "checked_float",
+    "checked whole": "checked_whole",
+    "int": "to_int",
+    "full": "full",
+    "arange": "arange",
+    "same": "same",
+}
 
 
 class Translator:
@@ -159,6 +167,8 @@ class Translator:
                 return _arrays("same", ast.IfExp(*operands))
             case "message":
                 return _call(self._member("message"), *operands)
+            case "same" if detail == NOT_EMPTY:
+                return _arrays("not_empty", *operands)
             case "call":
                 return operands[0]
         return _arrays(_PLAIN[name], *operands)

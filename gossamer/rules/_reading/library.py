@@ -28,15 +28,18 @@ _CONDITIONS: Final = ("finite", "isnan")
 
 def of_floats(typer: Typer, at: ast.AST, name: str, value: Expr) -> Expr:
     """Return a function of a float, or of each element."""
-    return typer.elementwise(at, name, "bool" if name in _CONDITIONS else "f32", typer.to_float(value))
+    is_signed = name in ("sign", "floor", "ceil") and form_of(value).is_signed  # numpy keeps integers
+    return typer.elementwise(
+        at, name, "bool" if name in _CONDITIONS else "f32", typer.to_float(value), is_signed=is_signed
+    )
 
 
 def magnitude(typer: Typer, at: ast.AST, value: Expr) -> Expr:
     """Return `abs`. A whole number that has wrapped around counts as negative, so `abs(a - b)` is their distance."""
-    value = typer.to_number(typer.typed(value))
+    value = typer.to_number(given := typer.typed(value))
     form = form_of(value)
     name = "abs" if form.element == "f32" else "copy" if form.rank or not typer.is_difference(value) else "magnitude"
-    return typer.elementwise(at, name, form.element, value, is_signed=form.is_signed)
+    return reductions.like(typer, typer.elementwise(at, name, form.element, value, is_signed=form.is_signed), given)
 
 
 def _by_element(call: Arguments, name: str) -> Expr:
@@ -54,7 +57,8 @@ def _together(call: Arguments, name: str, values: Sequence[Expr], *before: Expr)
     if any(isinstance(value, tree.Binary) and value.op == "-" for value in values):
         values = [typer.to_float(value) for value in values]
     kind, sides = typer.same_typed(values if name == "where" else [typer.to_number(value) for value in values])
-    return typer.elementwise(call.at, name, kind, *before, *sides, is_signed=is_signed and kind != "bool")
+    found = typer.elementwise(call.at, name, kind, *before, *sides, is_signed=is_signed and kind != "bool")
+    return reductions.like(typer, found, *values)
 
 
 def _extreme(call: Arguments, name: str) -> Expr:

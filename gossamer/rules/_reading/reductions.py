@@ -36,6 +36,7 @@ def reduction(call: Arguments, name: str) -> Expr:
         found = _count(call, name, array, axis)
     else:
         found = reduced(call, name, array, axis)
+        found = like(typer, found, array) if name in ("min", "max") else found
     return _with_axes(call, found, array, axis)
 
 
@@ -55,6 +56,11 @@ def as_mask(typer: Typer, value: Expr) -> Expr:
         return value
     kind, sides = typer.same_typed([value, tree.Literal("whole", 0, at=value.at)])
     return typer.elementwise(value.at, "!=", "bool", *sides) if kind != "?" else sides[0]
+
+
+def like(typer: Typer, picked: Expr, *given: Expr) -> Expr:
+    """Return values that were picked among others as conditions, if those are. numpy's `+` would join them."""
+    return as_mask(typer, picked) if all(form_of(one).element == "bool" for one in given) else picked
 
 
 def _with_axes(call: Arguments, found: Expr, array: Expr, axis: int | None) -> Expr:
@@ -114,11 +120,12 @@ def built_in(call: Arguments, name: str) -> Expr:
 
 def sort(call: Arguments, name: str) -> Expr:
     """Type `np.sort` and `np.argsort`. Every kind is stable."""
-    array = call.typer.to_number(call.array("a"))
+    array = call.typer.to_number(given := call.array("a"))
     call.constant("kind", None, (None, "stable", "mergesort", "quicksort"))
     form = form_of(array)
     result = Form("u32", form.axes, is_signed=True) if name == "argsort" else as_array(form)
-    return call.typer.operation(call.at, name, result, array, detail=call.axis(array, -1))
+    found = call.typer.operation(call.at, name, result, array, detail=call.axis(array, -1))
+    return like(call.typer, found, given) if name == "sort" else found
 
 
 def sorted_list(call: Arguments) -> Expr:

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Sequence
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import BUILT, Form, form_of, is_array, is_operation
+from gossamer.rules._operations import BUILT, NOT_EMPTY, Form, form_of, is_array, is_operation
 from gossamer.rules._reading import operators
 from gossamer.rules._reading.arguments import Arguments
 from gossamer.rules._reading.lookup import text_of
@@ -34,7 +34,7 @@ def list_form(typer: Typer, at: ast.AST, items: Sequence[Expr]) -> tuple[Form, t
         kind = typer.wrong(at, "is a list that rules cannot hold", "give it only numbers, or only vectors").type
     if kind == "?":
         return Form("?"), (tree.Literal("?", 0, at=at),)
-    has_list_rows = any(form_of(item).is_list for item in found)
+    has_list_rows, found = any(form_of(item).is_list for item in found), tuple(map(typer.to_element, found))
     return Form(kind, (False,) * (ranks.pop() + 1), True, has_list_rows, is_signed and kind != "bool"), found
 
 
@@ -99,8 +99,8 @@ def full(call: Arguments, number: int | None, *, is_like: bool = False) -> Expr:
     wanted = call.dtype(default)
     if None in shape or (wanted.is_signed and wanted.element == "f32" and number is None and is_like):
         call.refuse(call.at, "has a negative length, or would truncate its value", "give the length, and dtype=f32")
-    sides = [side for side in shape if side is not None]
-    return typer.operation(call.at, "full", wanted._replace(axes=axes), *sides, _converted(call, value, wanted))
+    sides, value = [side for side in shape if side is not None], typer.to_element(_converted(call, value, wanted))
+    return typer.operation(call.at, "full", wanted._replace(axes=axes), *sides, value)
 
 
 def arange(call: Arguments) -> Expr:
@@ -156,7 +156,12 @@ def _rebuilt(call: Arguments, array: Expr) -> Expr:
 def stack(call: Arguments) -> Expr:
     """Type `np.stack`."""
     call.constant("axis", 0, (0,))
-    return _rebuilt(call, call.array("arrays"))
+    return _stacked(call, call.array("arrays"))
+
+
+def _stacked(call: Arguments, rows: Expr) -> Expr:
+    found = _rebuilt(call, rows)
+    return call.typer.operation(call.at, "same", form_of(found), found, detail=NOT_EMPTY)
 
 
 def concatenate(call: Arguments, *, as_rows: bool = False) -> Expr:
@@ -170,7 +175,7 @@ def concatenate(call: Arguments, *, as_rows: bool = False) -> Expr:
     rows = call.array("arrays")
     if form_of(rows).rank != 2:
         call.refuse(rows.at, "is not a list of arrays", "write np.array(...)")
-    return _rebuilt(call, rows) if as_rows else _flat(call, _rebuilt(call, rows))
+    return _stacked(call, rows) if as_rows else _flat(call, _stacked(call, rows))
 
 
 def _row(typer: Typer, vector: Expr) -> Expr:

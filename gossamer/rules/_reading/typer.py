@@ -59,6 +59,7 @@ class Typer:
         rank = max(map(len, shapes))
         padded = [(True,) * (rank - len(axes)) + axes for axes in shapes]
         axes = tuple(map(all, zip(*padded, strict=True)))
+        operands = tuple(map(self.to_element, operands)) if rank else operands
         return self.operation(at, name, Form(element, axes, is_signed=is_signed and rank > 0), *operands)
 
     def in_memory(self, value: Expr) -> Expr:
@@ -147,6 +148,19 @@ class Typer:
         if value.type == "u32" and self._may_wrap(value):
             return self.operation(value.at, "checked float", Form("f32"), value)
         return self.elementwise(value.at, "float", "f32", value)
+
+    def to_element(self, value: Expr) -> Expr:
+        """Return a value that meets an array or a list. A negative whole number, which numpy would keep, is a fault."""
+        may_be_negative = value.type == "u32" and self._may_be_negative(value)
+        return self.operation(value.at, "checked whole", Form("u32"), value) if may_be_negative else value
+
+    def _may_be_negative(self, value: Expr) -> bool:
+        match value:
+            case tree.Binary(op="+" | "*" | "//", left=a, right=b) | tree.Choice(then=a, other=b):
+                return self._may_be_negative(a) or self._may_be_negative(b)
+            case tree.Call(name="min" | "max", arguments=arguments):
+                return any(map(self._may_be_negative, arguments))
+        return self._may_wrap(value) or (isinstance(value, tree.Binary) and value.op == "-")
 
     def is_difference(self, value: Expr) -> bool:
         """Tell whether a whole number may stem from a subtraction."""
