@@ -13,6 +13,7 @@ from gossamer.rules.errors import RulesProblem, Source
 FILE_BYTES_MAX: Final = 2**20
 NESTING_MAX: Final = 400  # levels of statements and expressions; each `elif` and each term of a sum is one
 CHAIN_MAX: Final = 1000  # methods that are under way at once
+INFERRED_CHAIN_MAX: Final = 20  # of those, helpers that are read within the reading of their callers
 PIECES_MAX: Final = 200_000  # names, numbers, operators and statements of a class
 CALLS_MAX: Final = 1_000_000  # of helpers, in one pass through a method
 LOOP_CALLS_MAX: Final = 10_000  # of helpers, in one pass through a loop's body

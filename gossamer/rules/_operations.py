@@ -8,7 +8,7 @@ An operation's name says what its operands and `detail` are:
 | name | operands | detail |
 |---|---|---|
 | a key of ELEMENTWISE | numbers or arrays, which are broadcast | |
-| a member of REDUCTIONS, `sort`, `argsort` | an array | the axis, or None for all elements |
+| a member of REDUCTIONS, `sort`, `argsort` | an array, and a `ddof` or a quantile | the axis, or None |
 | `variable` | | its name |
 | `array` | a named array, and its shape if it has two dimensions | |
 | `index` | an array, and the numbers that the parts name | a `Part` for each subscript |
@@ -18,6 +18,7 @@ An operation's name says what its operands and `detail` are:
 | `full` | the lengths, and the value | |
 | `arange` | the first number and the end | |
 | `list`, `join` | the items; the arrays whose rows follow each other | |
+| `cumsum`, `matmul`, `append` | a vector; two matrices; a variable that holds a list, and an item | |
 | `choice` | a condition and two arrays | |
 | `same` | an array | NOT_EMPTY, or None |
 | `transpose`, `nonzero` | an array | |
@@ -42,17 +43,31 @@ ELEMENTWISE: Final = frozenset(
         *COMPARISONS,
         *("negative", "~", "not", "and", "or", "copy", "float", "whole", "where", "fill"),
         *("abs", "sign", "sqrt", "exp", "log", "finite", "isnan", "floor", "ceil", "rint"),
+        *("log2", "log1p", "tanh", "sin", "cos"),
         *("square", "power", "minimum", "maximum", "magnitude"),
     }
 )
 # `least` and `greatest` are Python's `min` and `max`, which skip a NaN unless it comes first.
 EXTREMES: Final = ("min", "max", "argmin", "argmax", "least", "greatest")
-REDUCTIONS: Final = ("sum", "mean", "var", "median", *EXTREMES)
+REDUCTIONS: Final = ("sum", "mean", "var", "median", "quantile", *EXTREMES)
 BUILT: Final = ("list", "join", "comprehension")
 NOT_EMPTY: Final = "not empty"  # numpy cannot stack an empty list
 
 _OF_OPERAND: Final = ("index", "reshape", "transpose", "same")
-_IN_MEMORY: Final = (*BUILT, "variable", "array", "choice", "store", "message", "call", "sort", "argsort", "nonzero")
+_IN_MEMORY: Final = (
+    "append",
+    "cumsum",
+    *BUILT,
+    "variable",
+    "array",
+    "choice",
+    "store",
+    "message",
+    "call",
+    "sort",
+    "argsort",
+    "nonzero",
+)
 
 
 class Form(NamedTuple):

@@ -20,6 +20,7 @@ class Mine(Rules):
     old, rows = kept(f32, 0.0, "parameters"), kept(f32, 0.0, ("peers", "parameters"))
     def norm(self, a: Array[f32]) -> f32: return np.median(a)
     def move(self) -> f32: self.w += 1; return 1.0
+    def front(self, a, count=2): return a[:count]
     def merge(self):
 """
 FIRST = HEAD.count("\n") + 1
@@ -47,15 +48,23 @@ def node_of(program, **more):
         ("x = sorted(self.w)\nx += self.w", 1, "make `x` an array with np.array"),
         ("x = sorted(self.w) > 0", 0, "does not work by element"),
         ("x = sorted(self.w).sum()", 0, "a list has no `sum`"),
-        ("x = []", 0, "a list cannot grow; write a comprehension"),
-        ("x = sorted(self.w, key=abs)", 0, "write np.argsort(keys)"),
+        ("x = sorted(self.w, key=abs)", 0, "use np.argsort(keys)"),
         ("x = np.sum(v for v in self.w)", 0, "put it in [ ]"),
         ("x = any(self.normal() > 0 for v in self.w)", 0, "has calls that Python may skip"),
-        ("self.norm([1.0, 2.0])", 0, "is a list, not an array"),
-        ("self.norm(self.rows)", 0, "has two dimensions"),
-        ("self.norm(self.rows[:, 0])", 0, "has gaps, so it cannot be passed; write .copy()"),
+        ("self.pack(1, [1.0, 2.0])", 0, "is a list, not an array"),
+        ("self.read(0, self.rows)", 0, "has two dimensions"),
+        ("xs = []\nwhile self.k > 0:\n    xs.append(1)", 2, "makes a list grow without a bound"),
+        ("xs = []\nys = xs\nxs.append(1.0)\nself.w += len(ys)", 2, "a list that another variable refers to"),
+        ("ys = [1.0]\nxs = ys\nxs.append(1.0)", 1, "is not a new list"),
+        ("xs = [1.0]\nxs.append(self.w)", 1, "is an array of f32, but `xs` is a list of f32"),
+        ("xs = []\nxs.append(self.w)\nself.w += 1\nself.old = xs[0]", 2, "shares its elements"),
+        ("x = self.front(self.w)\nx += 1", 1, "a helper's result"),
+        ("x = self.front(self.w)\nself.w += 1\nself.old[:2] = x", 1, "a helper's result"),
+        ("x = np.roll(self.w, 1)", 0, "write np.concatenate([a[-k:], a[:-k]])"),
+        ("part = slice(1, 2)\nx = part", 1, "is a slice, which can only be a whole subscript"),
+        ("x = self.front(count=1, a=self.w)", 0, "names its arguments in another order"),
+        ("self.read(0, self.rows[:, 0])", 0, "has gaps, so it cannot be passed; write .copy()"),
         ("x = self.rows[:, :2].reshape(-1)", 0, "has gaps, so numpy may or may not copy it"),
-        ("x = self.rows @ self.rows.T", 0, "cannot multiply two matrices"),
         ("x = np.linalg.norm(self.rows, 2)", 0, "is not a value that rules support for `ord`"),
         ("x = np.sum(self.w, axis=1)", 0, "is not a value that rules support for `axis`"),
         ("x = np.sum(self.w, where=self.w > 0)", 0, "do not support the argument `where`"),
@@ -81,10 +90,9 @@ def node_of(program, **more):
         ("x = 0\nfor m in range(2):\n    x += self.w", 2, "begin `x` as an array, such as np.zeros_like"),
         ("if self.k > 0:\n    x = self.w\nx += 1", 2, "`x` is not assigned on every path"),
         ("x = self.w\nfor m in range(2):\n    x = np.append(x, 1.0)", 2, "an array grows here without a bound"),
-        ("a = self.w\nfor m in range(2):\n    b = self.message(m)\n    a += b\n    a = b", 2, "because `a` keeps"),
-        ("xs = [self.w, self.old]\nself.w += 1\nself.old = xs[0]", 1, "while a list or a reshaped matrix shares"),
-        ("xs = [self.w, self.old]\nxs[0] += 1", 1, "while a list or a reshaped matrix shares"),
-        ("x = np.array([self.w, self.old * self.move()])", 0, "while a list or a reshaped matrix shares"),
+        ("xs = [self.w, self.old]\nself.w += 1\nself.old = xs[0]", 1, "or a reshaped matrix shares its elements"),
+        ("xs = [self.w, self.old]\nxs[0] += 1", 1, "or a reshaped matrix shares its elements"),
+        ("x = np.array([self.w, self.old * self.move()])", 0, "or a reshaped matrix shares its elements"),
         ("xs = [self.w * 2]\nxs[0] = self.old", 1, "would replace an array in a list"),
         ("self.old[self.w.argmax()] += self.move()", 0, "has a side effect that may change its target"),
         ("x = self.w.min() < self.normal() < 1", 0, "would be called twice here"),
@@ -103,7 +111,7 @@ def test_what_could_differ_from_numpy_is_refused_at_its_line(tmp_path, body, lin
     [
         ("x = self.w\nself.w = self.old\nself.old = x", "so it also changes `x`, which is a view of it"),
         ("self.w, self.old = self.old, self.w", "so it also changes a later value of this line"),
-        ("self.counts[0] = max(0, self.round - 5)", "write max(a, b) - b"),
+        ("self.counts[0] = max(0, self.round - 5)", "write max(a, b + c) - b"),
         ("x = self.w\nself.w[:] = self.old\nself.old = x", None),
         ("x = self.w.copy()\nself.w = self.old\nself.old = x", None),
         ("self.old, self.w = self.w, self.w * 2", None),
@@ -137,6 +145,10 @@ def test_a_difference_from_python_that_may_surprise_gets_a_warning(tmp_path, bod
         ("self.w = sum(self.message(m) * self.field(m) for m in range(self.messages))", 2 * P),
         ("self.w = np.max([self.w] + [self.message(m) for m in range(self.messages)], axis=0)", (PEERS + 1) * P),
         ("self.w += self.norm(self.w)", P),
+        ("x = self.w * 2\nfor m in range(9):\n    x = x + self.old\nself.w = x", 2 * P),
+        ("x = self.w\nfor m in range(9):\n    y = x * 2\n    self.old += x\n    x = y", 2 * P),
+        ("xs = [0.5]\nfor m in range(self.messages):\n    for k in range(2):\n        xs.append(k)", 1 + 2 * PEERS),
+        ("for m in range(self.messages):\n    xs = []\n    xs.append(self.w)", P),
         ("x = self.w * 2\nself.w += self.norm(self.w)\nself.old = x", 2 * P),
     ],
 )
@@ -206,6 +218,29 @@ def test_a_debugger_sees_the_authors_lines_and_arrays(tmp_path, capsys):
         sys.settrace(before)
     assert seen[:4] == [(0, []), (1, [0, 1, 2]), (2, [0, 2, 4]), (3, [0, 2, 4])]
     assert capsys.readouterr().out == "2.0 of 6.0 (3,) [2. 4.]\n4.0 of 6.0 (3,) [2. 4.]\n"
+
+
+def test_a_breakpoint_stops_only_in_a_simulation(tmp_path, monkeypatch):
+    stops = []
+    monkeypatch.setattr(sys, "breakpointhook", lambda: stops.append((frame := sys._getframe(1), frame.f_lineno)))
+    program = loaded(tmp_path, "x = self.w[:3] * 2\nbreakpoint()")
+    for prints in (False, True):
+        node_of(program, prints=prints).call("merge", [])
+    ((frame, line),) = stops
+    assert (line, eval("np.sum(x)", frame.f_globals, frame.f_locals)) == (FIRST + 1, 6)
+
+
+def test_a_helper_without_annotations_cannot_call_itself(tmp_path):
+    (tmp_path / "mine.py").write_text(HEAD + "        self.down(self.w)\n    def down(self, a): self.down(a[1:])\n")
+    with pytest.raises(RulesError, match=f"mine.py:{FIRST + 1}: `down` calls itself"):
+        load("mine.py:Mine", tmp_path)
+
+
+def test_a_forgotten_import_of_array_is_named(tmp_path):
+    text = HEAD.replace("import *", "import Rules, f32, kept, option, u32") + "        self.w += self.norm(self.w)\n"
+    (tmp_path / "mine.py").write_text("from __future__ import annotations\n" + text)
+    with pytest.raises(RulesError, match="`Array` is not imported; add: from gossamer.rules import Array"):
+        load("mine.py:Mine", tmp_path)
 
 
 def test_the_c_has_one_loop_for_a_statement_below_the_authors_line(tmp_path):

@@ -34,11 +34,28 @@ def unit(self, a: np.ndarray, least: float) -> np.ndarray:
     return a.copy()
 def positive(self, a: Array[f32]) -> Array[f32]:
     return a[a > 0]
+def limited(self, a, radius=1.0):
+    if np.linalg.norm(a) <= radius:
+        return a
+    return a * (radius / np.linalg.norm(a))
+def step(self, k):
+    return 0 if k == 0 else k / 2
+def either(self, k):
+    if k > 2:
+        return k
+    return 0.5
+def nearest(self, rows, count):
+    return rows[np.argsort(np.linalg.norm(rows - rows[0], axis=1))[:count]]
+def centre(self, rows: Array[f32]):
+    rows -= rows.mean(axis=0)
+def listed(self, values):
+    return [2 * v for v in values + [1.0]]
 def bump(self, a: Array[f32]) -> f32:
     a += 1
     return a[0]
 """
 # Each case begins with x = V.copy(), m = M.copy(), n = 3 and two = 2. Its last line is a vector.
+# A `;` that is not followed by a space stays within its line, and so within a loop.
 CASES = """
 2 * x - x / 4 + x * x - n
 x**2 + abs(x) ** 0.5 + 2**x + x**n + x**-1 + abs(x) ** 1.7
@@ -61,7 +78,7 @@ m[0], m[1] = m[1].copy(), m[0].copy(); m.ravel()
 y = x; y += 1; x
 y = x + 0; x += 1; y
 y = x[1:4]; y[:] = 0; y = y + 1; y *= 2; x
-y = x; for i in range(n): y = y + x; y += 1; np.concatenate([x, y])
+y = x; for i in range(n): y = y + x;y += 1; np.concatenate([x, y])
 y = x; for i in range(n): y = y[::-1] * 2; y
 y = x; for i in range(n): y = np.sort(y[1:] * -1); y
 y = x[:2] if n > 5 else x[2:]; y *= 2; x
@@ -94,6 +111,24 @@ i = 0; while x[i:].sum() > 8: i += 1; [i]
 self.halve(x[1:4]); self.shift(x[1:], x[:-1]); x
 self.unit(x, 1) - self.unit(x * 0.01, 1) + self.positive(x).sum()
 x * 2 + self.bump(x) + x
+self.limited(x) + self.limited(x / 100) + self.limited(x[::-1], radius=n) + self.step(n) + self.step(0.5)
+[self.either(n), self.either(two)] + self.listed([3.0, 4.0])
+self.centre(m[1:]); np.vstack([self.nearest(m, two), m]).ravel()
+z = x; for i in range(n): new = z[::-1] / 2 + x;step = np.linalg.norm(new - z) if i else 0;z = new; z
+a, b = x, x * 2; for i in range(n): a, b = b, a + b[::-1]; np.concatenate([a, b])
+a, b, c = x, x, x; for i in range(5): c = b;b = a;a = a[::-1] + b - c / 2 + i; np.concatenate([a, b, c])
+xs = []; for i in range(n): xs.append(i);xs.append(x[i]); xs.sort(reverse=True); xs
+rows = [m[0] * 2]; for i in range(n): row = m[i] + 1;row *= 2;rows.append(row); np.mean(rows, axis=0)
+rows = []; for row in m: rows.append(row[:two]); rows.append(x[:2]); np.array(rows).ravel()
+xs = []; for v in x[99:]: xs.append(v); [len(xs), sum(xs)]
+part = slice(1, n); x[part] *= 2; m[0, 1] = m[1, 0] = x[0] = x[part].sum(); np.concatenate([x, m[0], m[1]])
+np.maximum(x, 0, out=x); m.sort(axis=0); m[0].fill(7); np.fill_diagonal(m, -1); np.concatenate([x, m.ravel()])
+[min(range(n), key=lambda i: x[i]), max(x, key=lambda v: -v)] + sorted(range(6), key=lambda i: x[i], reverse=True)
+np.concatenate([np.sort(np.argpartition(x, -two)[-two:]), np.partition(x, 2)[2:3], np.where(x < 0)[0], np.cumsum(x)])
+np.concatenate([(m @ m.T).ravel(), (np.eye(n) - m[:n]).ravel(), np.add(x, 1), np.round(x / 7, 2), x.tolist()])
+np.append(np.quantile(m, 0.3, axis=0), [np.percentile(x, 100), np.percentile(x, 35), np.quantile(ODD, 0.1)])
+np.concatenate([np.tanh(x), np.sin(x), np.cos(x * 100), np.log1p(abs(x) * 1e-6), np.log2(abs(x)), [math.cos(n)]])
+[int(math.log2(2**i)) for i in range(32)]
 [1.0 if [v for v in x if v > 9] else 2.0, 3.0 if n else 4.0, n > 5 and x[99:].max() > 0]
 """.strip().split("\n")
 FAULTS = {
@@ -110,13 +145,18 @@ FAULTS = {
     "[int(x[1])]": "RANGE",
     "d = two - n; [d / 2]": "RANGE",
     "np.zeros(two - n)": "RANGE",
+    "rows = [x]; rows.append(x[1:]); rows[0]": "SHAPE",
+    "(m @ m)[0]": "SHAPE",
+    "[np.quantile(x, n)]": "RANGE",
+    "[self.step(two - n)]": "RANGE",
     "while True: x += 1; x": "STEPS",
 }
 ALL = [*CASES, *FAULTS]
 
 
 def statements(case: str) -> str:
-    return "\n".join(["x, m = V.copy(), M.copy()", "n, two = self.peers, self.rounds // 20", *case.split("; ")[:-1]])
+    lines = case.split("; ")[:-1]
+    return "\n".join(["x, m = V.copy(), M.copy()", "n, two = self.peers, self.rounds // 20", *lines])
 
 
 @pytest.fixture(scope="module")

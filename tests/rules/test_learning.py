@@ -298,7 +298,7 @@ def test_an_option_that_would_have_no_effect_is_refused(rules: str, changes: Any
         ("def f(self, a: Array[f32]): self.rank()\ndef share(self): self.f(self.start)", "is overwritten by the rank"),
         ("def f(self, a: Array[u32]): pass\ndef share(self): self.f(self.w)", "is not an array of u32"),
         ("def f(self, a: Array[f32]): a += 1.0\ndef share(self): self.f(self.start[1:])", "read-only"),
-        ("def f(self) -> Array[f32]: return self.w\ndef share(self): self.f()", "is not a new array"),
+        ("def f(self) -> Array[u16]: return self.w\ndef share(self): self.f()", "is not a type that rules support"),
     ],
     ids=range(19),
 )

@@ -835,8 +835,8 @@ enum {
     X(WEIGHT, 12, "leaves a weight that is NaN or infinite") \
     X(GRADIENT, 13, "leaves NaN in the gradient or in the weights") \
     X(LOCAL_STEPS, 14, "sets local_steps above 65,535, or above what the draws of dropout allow; limit it with min") \
-    X(SHAPE, 15, "the shapes of the arrays do not match; slice them to the same length") \
-    X(EMPTY, 16, "takes the least or greatest element of an empty array; test its length first") \
-    X(RANGE, 17, "a whole number is negative or too large; compare before you subtract, or compute with floats")
+    X(SHAPE, 15, "the shapes of the arrays do not match; give them one length, or add an axis with [:, None]") \
+    X(EMPTY, 16, "needs an element, but the array or list is empty; test its length first") \
+    X(RANGE, 17, "a number is negative or too large; compare before you subtract, or compute with floats")
 
 #endif

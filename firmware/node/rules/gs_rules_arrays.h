@@ -5,9 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "gs_rules_math.h"
-
-#define GS_RULES_SIGN 0x80000000u /* A length is less, so a whole number with this bit has wrapped below 0. */
+#include "gs_rules_elements.h"
 
 /* --- lengths ---------------------------------------------------------------------------------------------------- */
 
@@ -43,84 +41,6 @@ static inline uint64_t gs_rules_larger(uint64_t a, uint64_t b)
 static inline uint64_t gs_rules_quotient(uint64_t a, uint64_t b)
 {
     return b ? a / b : 0;
-}
-
-/* --- single elements -------------------------------------------------------------------------------------------- */
-
-static inline uint32_t gs_rules_magnitude(uint32_t a)
-{
-    return a < GS_RULES_SIGN ? a : 0u - a;
-}
-
-static inline uint32_t gs_rules_whole_power(uint32_t base, uint32_t exponent)
-{
-    uint32_t result = 1;
-    for (; exponent != 0; exponent >>= 1, base *= base) {
-        result *= exponent & 1u ? base : 1u;
-    }
-    return result;
-}
-
-/* As numpy's: NaN wins. */
-static inline float gs_rules_minimum(float a, float b)
-{
-    return b < a || b != b ? b : a;
-}
-
-static inline float gs_rules_maximum(float a, float b)
-{
-    return b > a || b != b ? b : a;
-}
-
-static inline float gs_rules_sign(float x)
-{
-    return x > 0.0f ? 1.0f : x < 0.0f ? -1.0f : x == 0.0f ? 0.0f : x;
-}
-
-static inline float gs_rules_with_sign(float x, float of)
-{
-    return gs_float_of(gs_bits_of(gs_absf(x)) | (gs_bits_of(of) & GS_RULES_SIGN));
-}
-
-/* From 2^23 on, all floats are whole. Below that, adding it rounds the fraction away. */
-static inline float gs_rules_rint(float x)
-{
-    const float size = gs_absf(x);
-    return size < 0x1p23f ? gs_rules_with_sign((size + 0x1p23f) - 0x1p23f, x) : x;
-}
-
-static inline float gs_rules_floor(float x)
-{
-    const float nearest = gs_rules_rint(x);
-    return nearest > x ? nearest - 1.0f : nearest;
-}
-
-static inline float gs_rules_ceil(float x)
-{
-    const float nearest = gs_rules_rint(x);
-    return nearest < x ? gs_rules_with_sign(nearest + 1.0f, x) : nearest;
-}
-
-/* Squaring is exact where the power is representable, but its error grows with the exponent. */
-static inline float gs_rules_power(float x, float y)
-{
-    const float size = gs_absf(y);
-    const bool is_whole = gs_rules_rint(y) == y;
-    if (y == 0.5f) {
-        return gs_sqrtf(x);
-    }
-    if (is_whole && size <= 64.0f) {
-        float result = 1.0f;
-        for (uint32_t exponent = (uint32_t)size; exponent != 0; exponent >>= 1, x *= x) {
-            result = exponent & 1u ? result * x : result;
-        }
-        return y < 0.0f ? 1.0f / result : result;
-    }
-    if (x < 0.0f && !is_whole && gs_is_finite(x)) {
-        return gs_float_of(GS_CANONICAL_NAN);
-    }
-    const float result = gs_absf(x) == 1.0f ? 1.0f : gs_expf(y * gs_logf(gs_absf(x)));
-    return x < 0.0f && is_whole && size < 0x1p24f && (uint32_t)size % 2 == 1 ? -result : result;
 }
 
 /* --- sorting ---------------------------------------------------------------------------------------------------- */
@@ -236,6 +156,19 @@ static inline float gs_rules_median(float *values, uint32_t count)
         return gs_float_of(GS_CANONICAL_NAN);
     }
     return count % 2 ? values[count / 2] : (values[count / 2 - 1] + values[count / 2]) / 2.0f;
+}
+
+/* This sorts the values too, and interpolates between two of them. It needs count > 0 and 0 <= share <= 1. */
+static inline float gs_rules_quantile(float *values, uint32_t count, float share)
+{
+    gs_rules_sort(values, 1, count, true);
+    const float position = share * (float)(count - 1);
+    const uint32_t below = gs_rules_min((uint32_t)position, count - 1);
+    const float low = values[below], high = values[gs_rules_min(below + 1, count - 1)], rest = position - (float)below;
+    if (values[count - 1] != values[count - 1]) {
+        return gs_float_of(GS_CANONICAL_NAN);
+    }
+    return rest != 0.0f ? low + (high - low) * rest : low;
 }
 
 /* --- messages --------------------------------------------------------------------------------------------------- */

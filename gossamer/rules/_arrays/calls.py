@@ -11,11 +11,11 @@ from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.flow import is_call
 from gossamer.rules._arrays.frame import Frame, Value, changed_while_borrowed
 from gossamer.rules._arrays.knowledge import Passed
-from gossamer.rules._arrays.numbers import NOWHERE, ONE, ZERO, compare, fact, is_constant
+from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, fact, is_constant
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._arrays.subscripts import named
-from gossamer.rules._arrays.values import Elements, View, whole_view
-from gossamer.rules._operations import Operation, is_shared
+from gossamer.rules._arrays.values import Elements, Root, View, whole_view
+from gossamer.rules._operations import Operation
 from gossamer.rules._tree import Expr
 
 RESULT: Final = "result#"  # the last argument of a helper that returns an array; the helper returns its length
@@ -41,22 +41,38 @@ def _arguments(frame: Frame, written: tree.Verb | tree.Helper) -> tuple[Expr, ..
     if is_call(written) and id(written) in frame.called:
         raise RefusedError(written.at, "would be called twice here", "assign its result to a name first")
     frame.called.add(id(written))
-    values = frame.operands(written.arguments)
-    for value, argument in zip(values, written.arguments, strict=True):
-        if isinstance(value, View) and value.strides != (ONE,):
-            raise RefusedError(argument.at, "has gaps, so it cannot be passed", "write .copy() after it")
-        if isinstance(value, View) and value.borrows and frame.effects.changes(written):
-            raise changed_while_borrowed(argument.at)
+    values = [
+        _passable(frame, written, *pair)
+        for pair in zip(frame.operands(written.arguments), written.arguments, strict=True)
+    ]
     if isinstance(written, tree.Helper):
         _note_arguments(frame, written, values)
-    return tuple(value if isinstance(value, Expr) else as_argument(value) for value in values)
+    lengths = [
+        length for value in values if isinstance(value, View) and len(value.shape) == 2 for length in value.shape
+    ]
+    return (*(value if isinstance(value, Expr) else as_argument(value) for value in values), *lengths)
+
+
+def _passable(frame: Frame, written: Expr, value: Value, argument: Expr) -> Value:
+    if isinstance(value, View) and value.borrows and frame.effects.changes(written):
+        raise changed_while_borrowed(argument.at)
+    if isinstance(value, View) and not value.is_contiguous:
+        if frame.effects.changes(written):
+            raise RefusedError(argument.at, "has gaps, so it cannot be passed", "write .copy() after it")
+        return replace(frame.stored(value, argument.at), borrows=value.borrows | value.roots)
+    return value
+
+
+def lengths_of(matrix: str) -> tuple[tree.Local, ...]:
+    """Return the rows and columns of a matrix that is an argument. They follow the author's arguments."""
+    return tuple(tree.Local("u32", f"{matrix}_{name}#given", at=NOWHERE) for name in ("rows", "columns"))
 
 
 def as_argument(view: Elements) -> tree.Array:
     """Return a view without gaps as an array of the tree."""
     assert isinstance(view, View)
     is_whole = view.offset == ZERO and view.shape == (view.base.length,) and not isinstance(view.base, tree.Pointer)
-    return view.base if is_whole else view.window(view.offset, view.shape[0])
+    return view.base if is_whole else view.window(view.offset, count_of(view.shape))
 
 
 def note_plain_call(frame: Frame, helper: tree.Helper) -> None:
@@ -70,40 +86,46 @@ def note_plain_call(frame: Frame, helper: tree.Helper) -> None:
 def _note_arguments(frame: Frame, helper: tree.Helper, values: Sequence[Value]) -> None:
     for position, view in enumerate(values):
         if isinstance(view, View):
-            passed = Passed(view.bounds[0], _constant(view), frame.origins(view.roots), view.partition)
+            passed = _passed(view, frame.origins(view.roots | view.borrows))._replace(partition=view.partition)
             frame.knowledge.learn(("argument", helper.name, position), passed, Passed.joined, helper.at)
 
 
-def _constant(vector: Elements) -> Expr | None:
-    return vector.shape[0] if is_constant(vector.shape[0]) else None
+def _passed(array: Elements, roots: frozenset[Root]) -> Passed:
+    return Passed(
+        tuple(length if is_constant(length) else None for length in array.shape), array.bounds, array.size, roots
+    )
 
 
 def array_call(frame: Frame, operation: Operation) -> Value:
-    """Lower a call of a helper that returns an array, which it writes into a temporary of the caller."""
-    (helper,) = operation.operands
+    """Lower a call of a helper that returns an array, which it copies into a temporary of the caller."""
+    (helper,), rank = operation.operands, operation.form.rank
     assert isinstance(helper, tree.Helper)
-    known: Passed = frame.knowledge.get(("result", helper.name), Passed(Size()))
+    # Until the helper has been lowered, the likeliest shape keeps the caller's lengths constant.
+    guess = Passed((None, fact("parameters"))[-rank:], (Size(),) * rank, Size())
+    known: Passed = frame.knowledge.get(("result", helper.name), guess)
     out = frame.allocate(operation.at, operation.form.element)
-    frame.resize(out, known.bound)
+    frame.resize(out, known.capacity)
+    since = len(frame.held)
     with frame.scope():
         found = replace(helper, type="u32", arguments=(*_arguments(frame, helper), out))
-        length = _made(frame, found, keeps_result=known.length is None)
-    return whole_view(out, (known.length or length,), (known.bound,))
+        count = _made(frame, found, keeps_result=known.shape[0] is None)
+        borrows = known.roots - {("temporary", name) for name in frame.held[since:]}
+    shape = tuple(length or count for length in known.shape)
+    return replace(whole_view(out, shape, known.bounds), capacity=known.capacity, borrows=borrows)
 
 
 def result(frame: Frame, operation: Operation) -> Value:
-    """Lower the array that a helper returns, and return its length."""
+    """Lower the array that a helper returns, and return its number of rows or elements."""
     code, (written,) = frame.code, operation.operands
     array = frame.array(written)
-    is_own = not isinstance(array, View) or all(home == "temporary" for home, _ in array.roots)
-    if is_shared(written) and not is_own:
-        raise RefusedError(written.at, "is not a new array, which a helper must return", "write .copy() after it")
-    frame.knowledge.learn(
-        ("result", frame.method), Passed(array.bounds[0], _constant(array)), Passed.joined, written.at
-    )
-    out = tree.Array(operation.type, "argument", RESULT, tree.Length("u32", RESULT, at=NOWHERE), at=NOWHERE)
-    code.take(array.shape[0])
-    code.require(compare("<=", array.shape[0], out.length), "INDEX")  # This cannot fail if the bounds are right.
+    shared = array.borrows | (array.roots if isinstance(array, View) else frozenset())
+    passed = _passed(array, frame.origins({root for root in shared if not frame.owns(root)}))
+    known = frame.knowledge.learn(("result", frame.method), passed, Passed.joined, written.at)
+    if None in known.shape[1:]:
+        raise RefusedError(written.at, "has rows whose length varies", "fill a scratch field, or return .reshape(-1)")
+    out = tree.Array(f"{array.element}[]", "argument", RESULT, tree.Length("u32", RESULT, at=NOWHERE), at=NOWHERE)
+    code.take(size := count_of(array.shape))
+    code.require(compare("<=", size, out.length), "INDEX")  # This fails only if a whole number has wrapped.
     frame.write(whole_view(out, array.shape, array.bounds), array)
     return array.shape[0]
 

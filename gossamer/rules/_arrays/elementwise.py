@@ -39,7 +39,9 @@ def elementwise(frame: Frame, operation: Operation) -> Value:
     arrays = [broadcast(frame, *pair, like, form.axes) for pair in zip(values, operation.operands, strict=True)]
     source = arrays[0]
     # A copy of a list shares the arrays in it, and a conversion that the author did not write is no copy in Python.
-    is_implicit = operation.at is operation.operands[0].at and is_shared(operation.operands[0])
+    is_implicit = (
+        operation.name != "copy" and operation.at is operation.operands[0].at and is_shared(operation.operands[0])
+    )
     is_shallow = is_implicit or (form.is_list and form.rank == 2)
     return Lazy(
         element=form.element,

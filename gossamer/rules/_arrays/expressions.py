@@ -116,7 +116,8 @@ def _store(frame: Frame, operation: Operation) -> Value:
 def _named(frame: Frame, operation: Operation) -> Value:
     array, *shape = operation.operands
     assert isinstance(array, tree.Array)
-    return subscripts.named(frame, array, *shape)
+    is_given = array.home == "argument" and operation.form.rank == 2
+    return subscripts.named(frame, array, *(calls.lengths_of(array.name) if is_given else shape))
 
 
 _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
@@ -125,6 +126,8 @@ _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     **dict.fromkeys(BUILT, lists.built),
     **dict.fromkeys(("sort", "argsort"), reductions.sort),
     **dict.fromkeys(("checked float", "checked whole", "int"), elementwise.conversion),
+    "cumsum": reductions.cumsum,
+    "matmul": reductions.matmul,
     "full": elementwise.full,
     "arange": elementwise.arange,
     "same": elementwise.same,

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Sequence
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Bind, Iteration, Operation, Store, is_array
+from gossamer.rules._operations import Bind, Iteration, Operation, Store, is_array, is_shared, origin
 from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr, Piece
 
@@ -83,7 +83,9 @@ class Effects:
     def __init__(self, methods: Sequence[tree.Method]) -> None:
         self._changing: set[str] = set()
         for method in methods:
-            if any(_is_write(part) or self._is_changing(part) for part in tree.inside(method)):
+            parts = list(tree.inside(method))
+            views = {part.name for part in parts if isinstance(part, Bind) and is_shared(part.value)}
+            if any(_is_write(part, views) or self._is_changing(part) for part in parts):
                 self._changing.add(method.name)
 
     def changes(self, *pieces: Piece) -> bool:
@@ -96,8 +98,12 @@ class Effects:
         return isinstance(piece, tree.Helper) and piece.name in self._changing
 
 
-def _is_write(piece: Piece) -> bool:
-    return isinstance(piece, Store) or (isinstance(piece, tree.Assign) and not isinstance(piece.target, tree.Local))
+def _is_write(piece: Piece, views: set[str]) -> bool:
+    """Tell whether a statement writes to anything but its method's own arrays. `views` are the other variables."""
+    if isinstance(piece, Store):
+        target = origin(piece.target)
+        return not (isinstance(target, Operation) and target.name == "variable") or target.detail in views
+    return isinstance(piece, tree.Assign) and not isinstance(piece.target, tree.Local)
 
 
 def is_call(value: Piece) -> bool:

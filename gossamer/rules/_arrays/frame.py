@@ -11,9 +11,9 @@ from dataclasses import replace
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.code import Code, RefusedError
 from gossamer.rules._arrays.flow import Effects, needs_statements
-from gossamer.rules._arrays.knowledge import Knowledge, Passed
+from gossamer.rules._arrays.knowledge import NOTHING_PASSED, Knowledge, Passed
 from gossamer.rules._arrays.memory import Memory, Request
-from gossamer.rules._arrays.numbers import NOWHERE, compare, count_of
+from gossamer.rules._arrays.numbers import NOWHERE, compare, count_of, logic
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._arrays.values import Elements, Lazy, Root, View, whole_view
 from gossamer.rules._arrays.variables import ArrayVariables
@@ -35,7 +35,6 @@ class Frame:
         self.live: Collection[str] = ()  # the variables that this statement or a later one reads
         self.held: list[str] = []  # the temporaries that the statement still needs
         self.called: set[int] = set()  # the calls that the statement has made, by `id`
-        self.loops = 0  # around the statement
         self._arguments = [name for name, _ in method.arguments]
         self._file, self._memory = file, memory
         self._requests: Counter[tuple[int, str, str]] = Counter()
@@ -90,16 +89,32 @@ class Frame:
     def allocate(self, at: ast.AST, element: str, holders: Collection[str] | None = None) -> tree.Array:
         """Return a temporary for the value of some text. `resize` gives it a size.
 
-        A line in a loop gets the same temporary in each pass. None of the variables `holders`, by default all that are
-        live, may still refer to that of an earlier pass.
+        A line in a loop gets the same temporary in each pass, unless some of the variables `holders` may still refer to
+        it. Then the line has one more for each of those, and picks one that is free. The default is all live variables.
         """
-        name = self.name_for(at, element, "temporary")
-        for holder in self.live if holders is None else holders:
-            if ("temporary", name) in self.variables.roots([holder]):
-                who = "another value of this line" if "#" in holder else f"`{tree.stem(holder)}`"
-                what = f"needs new memory in each pass of the loop, because {who} keeps the array of the last pass"
-                raise RefusedError(at, what, "keep a .copy() instead, or assign into an array with [:]")
-        element = "u32" if element == "u16" else element
+        element, first = "u32" if element == "u16" else element, self.name_for(at, element, "temporary")
+        holding = [
+            holder
+            for holder in sorted(self.live if holders is None else holders)
+            if any(
+                name.partition("_")[0] == first for home, name in self.variables.roots([holder]) if home == "temporary"
+            )
+        ]
+        arrays = [
+            self._temporary(first + f"_{number}" * (number > 0), at, element) for number in range(len(holding) + 1)
+        ]
+        if not holding:
+            self.variables.renew(("temporary", first))
+            return arrays[0]
+        pointer = tree.Pointer(f"{element}[]", "variable", f"free#{first}", arrays[0].length, tuple(arrays), at=at)
+        self.code.emit(tree.Point(pointer.name, arrays[0], at=self.code.statement))
+        for other in arrays[1:]:
+            taken = [compare("==", pointer, self.variables.read(holder, at).base) for holder in holding]
+            with self.code.when(logic("or", *taken)):
+                self.code.emit(tree.Point(pointer.name, other, at=self.code.statement))
+        return pointer
+
+    def _temporary(self, name: str, at: ast.AST, element: str) -> tree.Array:
         request = Request(self.method, element, ast.unparse(at), self._file, getattr(at, "lineno", 0))
         self._memory.add(name, request, self.in_use() - {name})
         self.held.append(name)
@@ -111,12 +126,13 @@ class Frame:
         if size is None:
             fix = "limit it with min(..., self.parameters), or take a slice of a longer array"
             raise RefusedError(temporary.at, "has a length without a bound that is known before the run", fix)
-        self._memory.requests[temporary.name].size = size
+        for array in tree.roots(temporary):
+            self._memory.requests[array.name].size = size
 
     def describe(self, view: View, text: str) -> None:
-        """Name a temporary of this statement after the variable that holds it."""
-        if view.base.name in self.held:
-            self._memory.requests[view.base.name].text = text
+        """Name the temporaries of this statement after the variable that holds them."""
+        for name in {name for home, name in view.roots if home == "temporary"}.intersection(self.held):
+            self._memory.requests[name].text = text
 
     def space_for(self, array: Elements, at: ast.AST, holders: Collection[str] | None = None) -> View:
         """Return a new temporary with the shape of an array."""
@@ -134,6 +150,11 @@ class Frame:
     def view(self, array: Elements, at: ast.AST) -> View:
         """Return an array in memory."""
         return array if isinstance(array, View) else self.stored(array, at)
+
+    def owns(self, root: Root) -> bool:
+        """Tell whether an array is a temporary of this method."""
+        request = self._memory.requests.get(root[1]) if root[0] == "temporary" else None
+        return request is not None and request.method == self.method
 
     def is_private(self, array: Elements, since: int) -> bool:
         """Tell whether an array lies in a temporary that was allocated after `held` had so many."""
@@ -165,7 +186,7 @@ class Frame:
 
     def passed(self, argument: str) -> Passed:
         """Return what is known of an argument that is an array."""
-        found: Passed = self.knowledge.get(("argument", self.method, self._arguments.index(argument)), Passed(Size()))
+        found: Passed = self.knowledge.get(("argument", self.method, self._arguments.index(argument)), NOTHING_PASSED)
         return found
 
 
@@ -182,6 +203,6 @@ def as_array(value: Value) -> Elements:
 
 
 def changed_while_borrowed(at: ast.AST) -> RefusedError:
-    """Refuse a write that Python would also show through a list or a reshaped matrix."""
-    what = "an array changes here while a list or a reshaped matrix shares its elements"
+    """Refuse a write that Python would also show through what is a copy here."""
+    what = "an array changes here while a list, a helper's result or a reshaped matrix shares its elements"
     return RefusedError(at, what, "make that an array of its own first, with np.array(...)")

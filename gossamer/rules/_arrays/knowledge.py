@@ -22,15 +22,20 @@ _Fact = TypeVar("_Fact")
 class Passed(NamedTuple):
     """What is known of an array that a helper takes or returns."""
 
-    bound: Size | None
-    length: Expr | None = None  # if it is always this constant
-    roots: frozenset[Root] = frozenset()
+    shape: tuple[Expr | None, ...]  # each length that is always the same constant
+    bounds: tuple[Size | None, ...]
+    capacity: Size | None
+    roots: frozenset[Root] = frozenset()  # the arrays that an argument may lie in, or that a result borrows
     partition: str | None = None
 
     def joined(self, other: Passed) -> Passed:
         """Return what holds for both."""
-        length, partition = common(self.length, other.length), common(self.partition, other.partition)
-        return Passed(either(self.bound, other.bound), length, self.roots | other.roots, partition)
+        shape, bounds = tuple(map(common, self.shape, other.shape)), tuple(map(either, self.bounds, other.bounds))
+        capacity, partition = either(self.capacity, other.capacity), common(self.partition, other.partition)
+        return Passed(shape, bounds, capacity, self.roots | other.roots, partition)
+
+
+NOTHING_PASSED = Passed((None, None), (Size(), Size()), Size())  # if the call was refused
 
 
 class Knowledge:

@@ -43,6 +43,8 @@ class _Items:
         self._array = None if self.sum else frame.allocate(operation.at, element)
         self._width_bound: Size | None = Size() if self._has_rows else Size.of(1)
         self._width: Expr = ONE
+        if self._has_rows and not operation.operands:  # The rows that are appended to `[]` are mostly models.
+            frame.knowledge.learn(("width", id(operation)), numbers.fact("parameters"), lambda a, _: a, operation.at)
         if self._has_rows:
             known = frame.knowledge.get(("width", id(operation)), ZERO)
             self._width = known or self._code.variable("width", ZERO)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import lists, numbers
 from gossamer.rules._arrays.code import Code
-from gossamer.rules._arrays.frame import Frame, Value
+from gossamer.rules._arrays.frame import Frame, Value, as_array, as_number
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, binary, compare, convert, count_of, logic, multiply
 from gossamer.rules._arrays.values import Elements, Index, Lazy, View, elsewhere, rearranged
 from gossamer.rules._operations import BUILT, EXTREMES, NOT_EMPTY, Operation, form_of, is_operation
@@ -28,17 +28,22 @@ def reduction(frame: Frame, operation: Operation) -> Value:
         and axis == (0 if form_of(written).rank == 2 else None)
     ):
         return _of_list(frame, operation, written, stack)
-    array = frame.array(stack or written)
+    first, *more = frame.operands([stack or written, *operation.operands[1:]])
+    array, is_sorted = as_array(first), name in ("median", "quantile")
+    share = [code.let(as_number(number), "share") for number in more] if name == "quantile" else []
+    for number in share:
+        low, high = (tree.Literal("f32", end, at=numbers.NOWHERE) for end in (0.0, 1.0))
+        code.require(logic("and", compare(">=", number, low), compare("<=", number, high)), "RANGE")
     count, size = code.pin(count_of(array.shape), "count") if axis is None else array.shape[axis], count_of(array.shape)
-    if name in EXTREMES:
+    if name in (*EXTREMES, "quantile"):
         code.require(compare("!=", count, ZERO), "EMPTY")
-    code.take(_sort_steps(size, count) if name == "median" else count_of((size, numbers.whole(1 + (name == "var")))))
-    if name == "median":
+    code.take(_sort_steps(size, count) if is_sorted else count_of((size, numbers.whole(1 + (name == "var")))))
+    if is_sorted:
         bound = array.size if axis is None else array.bounds[axis]
         buffer = frame.space_for(Elements(element="f32", shape=(count,), bounds=(bound,)), operation.at)
 
     def reduce(line: Elements) -> Expr:
-        return _median(code, line, buffer) if name == "median" else _fold(code, operation, line, count)
+        return _of_sorted(code, name, line, buffer, *share) if is_sorted else _fold(code, operation, line, count)
 
     if axis is None:
         return reduce(array)
@@ -121,10 +126,44 @@ def _position(array: Elements, index: Index) -> Expr:
     return add(multiply(index[0], array.shape[1]), index[1]) if len(index) == 2 else index[0]
 
 
-def _median(code: Code, line: Elements, buffer: View) -> Expr:
+def _of_sorted(code: Code, name: str, line: Elements, buffer: View, *share: Expr) -> Expr:
     with code.each(line.shape) as index:
         code.assign(buffer.get((_position(line, index),)), line.get(index))
-    return code.variable("median", numbers.call("f32", "median", buffer.window(ZERO, buffer.shape[0])))
+    return code.variable(name, numbers.call("f32", name, buffer.window(ZERO, buffer.shape[0]), *share))
+
+
+def cumsum(frame: Frame, operation: Operation) -> Value:
+    """Lower `np.cumsum`."""
+    code, array = frame.code, frame.array(operation.operands[0])
+    code.take(array.shape[0])
+    found, total = frame.space_for(array, operation.at), code.variable("sum", numbers.zero(array.element))
+    with code.each(array.shape) as index:
+        code.assign(total, binary("+", total, array.get(index)))
+        code.assign(found.get(index), total)
+    return replace(found, borrows=frozenset())
+
+
+def matmul(frame: Frame, operation: Operation) -> Value:
+    """Lower the product of two matrices."""
+    code = frame.code
+    left, right = map(as_array, frame.operands(operation.operands))
+    code.require_equal(left.shape[1], right.shape[0])
+    code.take(count_of((count_of(left.shape), right.shape[1])))
+
+    def element(index: Index) -> Expr:
+        row, column = (code.let(position, "index") for position in index)
+        terms = Lazy(
+            element="f32",
+            shape=left.shape[1:],
+            bounds=(None,),
+            compute=lambda k: binary("*", left.get((row, *k)), right.get((*k, column))),
+        )
+        return _sum(code, terms, lambda x: x)
+
+    shape, bounds = (left.shape[0], right.shape[1]), (left.bounds[0], right.bounds[1])
+    return Lazy(
+        element="f32", shape=shape, bounds=bounds, compute=element, sources=elsewhere(left, right), has_loop=True
+    )
 
 
 def _sort_steps(size: Expr, count: Expr) -> Expr:

@@ -14,11 +14,12 @@ from gossamer.rules._arrays import calls, expressions, stores
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.flow import Effects, Liveness
 from gossamer.rules._arrays.frame import Frame, as_number, changed_while_borrowed
+from gossamer.rules._arrays.growing import GrowingLists
 from gossamer.rules._arrays.knowledge import Knowledge
 from gossamer.rules._arrays.memory import Memory
 from gossamer.rules._arrays.numbers import NOWHERE, ONE, negate
-from gossamer.rules._arrays.sizes import Bound
-from gossamer.rules._arrays.values import Root
+from gossamer.rules._arrays.sizes import Bound, Size
+from gossamer.rules._arrays.values import Root, View
 from gossamer.rules._arrays.variables import Targets, joined
 from gossamer.rules._operations import BUILT, Bind, Operation, Store, is_array, is_operation, needs_lowering
 from gossamer.rules._reading.classes import ReadClass
@@ -87,18 +88,23 @@ class _Method:
         self._jumps: list[Targets] = []  # for each open loop: where its `break` and `continue` came from
 
     def method(self, method: tree.Method) -> tree.Method:
+        self._lists = GrowingLists(self._frame, method)
         self._assignments.update(name for name, _ in method.arguments)
         for name, kind in method.arguments:
-            if kind.endswith("[]") and (bound := self._frame.passed(name).bound):
+            if kind.endswith("[]") and (bound := self._frame.passed(name).capacity):
                 self._code.bounds.note(tree.Length("u32", name, at=NOWHERE), Bound(bound))
         for part in tree.inside(method):
             match part:
                 case tree.Assign(target=tree.Local(name=name)) | tree.For(name=name):
                     self._assignments[name] += 1
-        found = replace(method, body=self._block(method.body))
-        if not method.result.endswith("[]"):
-            return found
-        return replace(found, result="u32", arguments=(*method.arguments, (calls.RESULT, method.result)))
+        # In C, an array is a pointer and a length, whatever its shape.
+        arguments = [(name, kind.replace("[][]", "[]")) for name, kind in method.arguments]
+        matrices = [name for name, kind in method.arguments if kind.endswith("[][]")]
+        arguments += [(length.name, "u32") for name in matrices for length in calls.lengths_of(name)]
+        if has_array := method.result.endswith("[]"):
+            arguments.append((calls.RESULT, method.result.replace("[][]", "[]")))
+        result = "u32" if has_array else method.result
+        return replace(method, result=result, arguments=tuple(arguments), body=self._block(method.body))
 
     def _block(self, pieces: Sequence[Piece]) -> tuple[Piece, ...]:
         frame, code = self._frame, self._code
@@ -124,7 +130,7 @@ class _Method:
                 start, stop = self._head(piece, first, end)
                 if self._assignments[name] == 1 and (bound := code.bounds.certain(stop)):
                     code.bounds.note(tree.Local("u32", name, at=NOWHERE), Bound(bound))
-                self._enter(piece)
+                self._enter(piece, code.bounds.size(stop))
                 code.emit(tree.For(name, start, stop, self._block(body), at=piece.at))
                 self._leave(piece)
             case tree.While():
@@ -143,21 +149,21 @@ class _Method:
         self._note_calls(*values)
         return [*values]
 
-    def _enter(self, loop: Piece) -> None:
+    def _enter(self, loop: Piece, passes: Size | None) -> None:
         frame = self._frame
         frame.variables.targets = joined(frame.variables.targets, frame.knowledge.get(("loop", id(loop)), {}))
-        frame.loops += 1
+        self._lists.loops.append((id(loop), passes))
         self._jumps.append(frame.variables.targets)
 
     def _leave(self, loop: Piece) -> None:
         frame = self._frame
-        frame.loops -= 1
+        self._lists.loops.pop()
         around = joined(self._jumps.pop(), frame.variables.targets)
         frame.variables.targets = frame.knowledge.learn(("loop", id(loop)), around, joined, loop.at)
 
     def _while(self, loop: tree.While) -> None:
         code = self._code
-        self._enter(loop)
+        self._enter(loop, None)
         with code.block() as head:
             (test,) = self._head(loop, loop.test)
         body = self._block(loop.body)
@@ -182,15 +188,23 @@ class _Method:
             written = stores.store(frame, piece).roots
             self._warn_of_views(piece, later, written)
         elif isinstance(piece, Bind):
-            stores.bind(frame, piece, later)
+            frame.variables.bind(piece.name, self._bound(piece, later))
         else:
             self._of_numbers(piece)
         self._check_writes(piece, [piece], set(later) - {piece.name} if isinstance(piece, Bind) else later, written)
 
+    def _bound(self, piece: Bind, later: Collection[str]) -> View:
+        if isinstance(piece.value, Operation) and piece.value.name == "append":
+            return self._lists.append(piece, piece.value)
+        view = stores.bound(self._frame, piece, later)
+        if piece.name in self._lists.names:
+            return self._lists.begin(piece, view, is_private=self._frame.is_private(view, 0))
+        return view
+
     def _within_expression(self, piece: Piece) -> None:
         """Lower a statement that gives the variable of a comprehension its value."""
         if isinstance(piece, Bind):
-            stores.bind(self._frame, piece, None)
+            self._frame.variables.bind(piece.name, stores.bound(self._frame, piece, None))
         else:
             self._of_numbers(piece)
 

@@ -84,29 +84,20 @@ def _scatter(frame: Frame, piece: Store, target: Operation, source: Value) -> Vi
     return view
 
 
-def bind(frame: Frame, piece: Bind, later: Collection[str] | None) -> None:
-    """Lower `name = array`. `later` are the variables that are live afterwards, or None within a comprehension.
+def bound(frame: Frame, piece: Bind, later: Collection[str] | None) -> View:
+    """Lower the array of `name = array`. `later` are the variables live afterwards, or None in a comprehension.
 
-    In a loop, `x = f(x)` reads the array that the same line stored before. Only a final copy may overwrite that.
+    In a loop, `x = x + y` reads the array that the same line stored before, and can overwrite that in place.
     """
-    value, since = piece.value, len(frame.held)
-    holders = None if later is None else set(later) - {piece.name}
+    value = piece.value
     if isinstance(value, Operation) and value.name == "store":
         array = frame.array(value.operands[0])
         frame.code.at = value.at
         frame.code.take(count_of(array.shape))
+        view = frame.space_for(array, value.at, None if later is None else set(later) - {piece.name})
+        frame.copy(view, array, value.at)
     else:
-        array = frame.array(value)
-        is_recycled = frame.loops > 0 and piece.name in frame.live and frame.is_private(array, since)
-        if isinstance(array, View) and not is_recycled:
-            _name(frame, piece, array)
-            return
-    view = frame.space_for(array, value.at, holders)
-    frame.copy(view, array, value.at)
-    _name(frame, piece, view)
-
-
-def _name(frame: Frame, piece: Bind, view: View) -> None:
+        view = frame.view(frame.array(value), value.at)
     if "#" not in piece.name:
         frame.describe(view, tree.stem(piece.name))
-    frame.variables.bind(piece.name, view)
+    return view

@@ -29,11 +29,13 @@ class _Axis(NamedTuple):
 def named(frame: Frame, array: tree.Array, *shape: Expr) -> View:
     """Return an array of the node, the class or the caller."""
     frame.knowledge.arrays.setdefault((array.home, array.name), array)
-    if array.home == "argument":
-        passed = frame.passed(array.name)
-        return replace(whole_view(array, (passed.length or array.length,), (passed.bound,)), partition=passed.partition)
-    shape = shape or (array.length,)
-    return whole_view(array, shape, tuple(map(frame.code.bounds.size, shape)))
+    if array.home != "argument":
+        shape = shape or (array.length,)
+        return whole_view(array, shape, tuple(map(frame.code.bounds.size, shape)))
+    passed, shape = frame.passed(array.name), shape or (array.length,)
+    shape = tuple(known or given for known, given in zip(passed.shape, shape, strict=False))
+    view = whole_view(array, shape, passed.bounds[: len(shape)])
+    return replace(view, capacity=passed.capacity, partition=passed.partition)
 
 
 def length(frame: Frame, operation: Operation) -> Value:

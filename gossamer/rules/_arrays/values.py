@@ -127,7 +127,7 @@ def strides_of(shape: tuple[Expr, ...]) -> tuple[Expr, ...]:
 
 def whole_view(base: tree.Array, shape: tuple[Expr, ...], bounds: tuple[Size | None, ...]) -> View:
     """Return the view that begins where a named array does."""
-    roots = frozenset({(base.home, base.name)})
+    roots = frozenset((root.home, root.name) for root in tree.roots(base))
     return View(
         element=base.type[:-2],
         shape=shape,

@@ -104,6 +104,13 @@ class ArrayVariables:
         layout = self._knowledge.get(("layout", self._method, name))
         return self._view(name, layout, self.targets.get(name, Target()), at)
 
+    def renew(self, root: Root) -> None:
+        """Note that a temporary holds a new array. Variables that borrowed the old one stay read-only."""
+        self.targets = {
+            name: target._replace(borrows=target.borrows - {root} | {("", "")}) if root in target.borrows else target
+            for name, target in self.targets.items()
+        }
+
     def roots(self, names: Iterable[str]) -> set[Root]:
         """Return all arrays that some variables may lie in."""
         return {root for name in names for root in self.targets.get(name, Target()).roots}

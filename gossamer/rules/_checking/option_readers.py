@@ -39,8 +39,8 @@ def _in_plans(read: ReadClass) -> set[str]:
     names = {option for size in read.sizes.values() for option in _options_in(size)}
     names.add(str(read.cls.parts))
     methods = [node for text in read.texts for node in text.node.body if isinstance(node, ast.FunctionDef)]
-    compiled = {method.name for method in read.methods}
+    compiled = {author.function.lineno for author in read.authors.values()}  # A helper's versions have other names.
     for method in methods:
-        if method.name in PLANS or method.name not in compiled:
+        if method.name in PLANS or method.lineno not in compiled:
             names |= {node.attr for node in ast.walk(method) if isinstance(node, ast.Attribute)}
     return names

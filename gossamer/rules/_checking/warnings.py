@@ -69,7 +69,7 @@ def _wrapped(read: ReadClass) -> Iterator[RulesProblem]:
                 has_limit = any(isinstance(one, tree.Literal) for one in piece.arguments)
                 if has_limit and any(map(_is_open_difference, piece.arguments)):
                     what = "a difference of whole numbers wraps around below 0, so `max` does not limit it"
-                    yield read.sources[method.name].problem(piece.at, what, "write max(a, b) - b for max(0, a - b)")
+                    yield read.sources[method.name].problem(piece.at, what, "write max(a, b + c) - b for max(c, a - b)")
 
 
 def _is_open_difference(value: tree.Expr) -> bool:

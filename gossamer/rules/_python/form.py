@@ -37,7 +37,7 @@ def _show(rules: Rules, call_print: Callable[[], None]) -> None:
         rules._state.steps = steps
 
 
-# No author can write these names.
+# No author can write the names with #.
 _SCOPE: Final[dict[str, Any]] = {
     **{f"#{name}": function.python for name, function in FUNCTIONS.items()},
     "#u32": functions.to_u32,
@@ -49,6 +49,8 @@ _SCOPE: Final[dict[str, Any]] = {
     "#range": steps_of_range,
     "#step": take_steps,
     "#locals": locals,
+    "#breakpoint": breakpoint,
+    "np": np,  # for the prompt of a debugger
     "#show": _show,
 }
 _UNCOUNTED: Final[dict[str, Any]] = {
@@ -98,7 +100,10 @@ class _Typed(ast.NodeTransformer):
         return super().visit(node)
 
     def visit_Expr(self, node: ast.Expr) -> ast.AST:
-        """Print only in a simulation, and not where a class is rehearsed to plan its memory or its time."""
+        """Print and stop only in a simulation, and not where a class is rehearsed to plan its memory or its time."""
+        if id(node) in self._rewrites.breakpoints:
+            is_run = ast.Attribute(ast.Attribute(_name(self._self), "_state", ast.Load()), "prints", ast.Load())
+            return ast.copy_location(ast.If(is_run, [ast.Expr(_call("#breakpoint", node))], []), node)
         self.generic_visit(node)
         if id(node) not in self._rewrites.prints:
             return node

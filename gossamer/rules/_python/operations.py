@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import math
-import operator
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.rules._python.elements import ELEMENTWISE, signed, where
 from gossamer.rules.author import Rules, take_steps
 from gossamer.rules.errors import RulesFaultError
-from gossamer.spec import fmath
 
 Axes = tuple[bool, ...]
 Array = NDArray[Any]
@@ -20,58 +19,7 @@ Array = NDArray[Any]
 DTYPES: Final = {"f32": np.float32, "u32": np.uint32, "u16": np.uint16, "bool": np.bool_}
 _NEGATIVE: Final = 2**31
 _SIZE_MAX: Final = 2**28  # Numpy stores what C computes on the fly, but a greater array takes too many steps anyway.
-_BY_SQUARING_MAX: Final = 64
-_ONE, _TWO, _NAN = np.float32(1), np.float32(2), np.float32(np.nan)
-
-
-def to_whole(x: Any) -> Any:
-    """Convert as `u32` does."""
-    x = np.asarray(x)
-    if x.dtype == np.float32:
-        x = np.where(x > 0, np.minimum(x.astype(np.float64), 2**32 - 1), 0)
-    return x.astype(np.uint32)[()]
-
-
-def _by_squaring(base: Any, exponent: Any) -> Any:
-    result = np.ones(np.broadcast(base, exponent).shape, np.asarray(base).dtype)
-    for bit in range(int(np.max(exponent, initial=0)).bit_length()):
-        result, base = np.where((exponent >> np.uint32(bit)) & np.uint32(1), result * base, result), base * base
-    return result[()]
-
-
-def _power(x: Any, y: Any) -> Any:
-    if x.dtype == np.uint32:
-        return _by_squaring(x, y)
-    size, is_whole = np.abs(y), np.floor(y) == y
-    is_small = is_whole & (size <= _BY_SQUARING_MAX)
-    exact = _by_squaring(x, to_whole(np.where(is_small, size, np.float32(0))))
-    general = np.where(np.abs(x) == 1, _ONE, fmath.exp(y * fmath.log(np.abs(x))))
-    is_odd = is_whole & (size < 2**24) & (to_whole(size) % 2 == 1)
-    general = np.where((x < 0) & ~is_whole & np.isfinite(x), _NAN, np.where((x < 0) & is_odd, -general, general))
-    return np.where(y == 0.5, np.sqrt(x), np.where(is_small, np.where(y < 0, _ONE / exact, exact), general))[()]
-
-
-def _where(test: Any, then: Any, other: Any) -> Any:
-    return np.where(test, then, other)[()]
-
-
-ELEMENTWISE: Final[dict[str, Callable[..., Any]]] = {
-    "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "//": operator.floordiv,
-    "%": operator.mod, "&": operator.and_, "|": operator.or_, "^": operator.xor, "<<": operator.lshift,
-    ">>": operator.rshift, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
-    "==": operator.eq, "!=": operator.ne, "negative": operator.neg, "~": operator.invert,
-    "not": np.logical_not, "and": np.logical_and, "or": np.logical_or,
-    "abs": np.abs, "sqrt": fmath.sqrt, "exp": fmath.exp, "log": fmath.log, "finite": np.isfinite, "isnan": np.isnan,
-    "floor": np.floor, "ceil": np.ceil, "rint": np.rint, "power": _power, "whole": to_whole, "where": _where,
-    "fill": lambda value, array, mask: _where(mask, value, array),
-    "copy": lambda x: np.array(x, np.uint32 if x.dtype == np.uint16 else None)[()],
-    "float": lambda x: np.asarray(x).astype(np.float32)[()],
-    "square": lambda x: x * x,
-    "sign": lambda x: _where(x == 0, np.float32(0), np.sign(x)),
-    "minimum": lambda a, b: _where((b < a) | (b != b), b, a),
-    "maximum": lambda a, b: _where((b > a) | (b != b), b, a),
-    "magnitude": lambda x: np.uint32(abs(signed(x))),
-}  # fmt: skip
+_TWO, _NAN = np.float32(2), np.float32(np.nan)
 
 
 def each(name: str, axes: Sequence[Axes], *operands: Any) -> Any:
@@ -93,9 +41,9 @@ def _limit(*lengths: int) -> None:
 # --- numbers ----------------------------------------------------------------------------------------------------------
 
 
-def signed(number: Any) -> int:
-    """Return a whole number that may have wrapped around as Python's."""
-    return int(number) - 2**32 * bool(number >= _NEGATIVE)
+def slice_end(number: Any) -> int:
+    """Return one end of a slice, which may be negative."""
+    return signed(number)
 
 
 def back(number: Any) -> int:
@@ -190,6 +138,14 @@ def listed(rules: Rules, element: str, width: Any, items: Sequence[Any]) -> Arra
     return joined(rules, element, width, parts)
 
 
+def appended(rules: Rules, items: Array, item: Any) -> Array:
+    """Return a list with one more item."""
+    if len(items) and item.shape != items.shape[1:]:
+        raise RulesFaultError("SHAPE")
+    take_steps(rules, item.size)
+    return np.array([*items, item], items.dtype)
+
+
 def nonzero(rules: Rules, mask: Array) -> Array:
     """Return the indices at which a mask is true."""
     take_steps(rules, len(mask))
@@ -238,22 +194,25 @@ def scatter(rules: Rules, axes: Axes, value: Any, array: Array, key: Array) -> N
 # --- reductions -------------------------------------------------------------------------------------------------------
 
 
-def reduce(rules: Rules, name: str, axis: int | None, array: Array, ddof: Any = 0) -> Any:
-    """Apply one of REDUCTIONS."""
+def reduce(rules: Rules, name: str, axis: int | None, array: Array, number: Any = 0) -> Any:
+    """Apply one of REDUCTIONS. `number` is the `ddof` of a variance, or a quantile."""
     lines = array.reshape(-1) if axis is None else np.moveaxis(array, axis, 0)
     count = len(lines)
-    if name == "median":
-        _take_sort_steps(rules, array.size, count)
-        return _median(np.sort(lines, axis=0, kind="stable"))
-    if name not in ("sum", "mean", "var") and not count:
+    if name == "quantile" and not 0 <= number <= 1:
+        raise RulesFaultError("RANGE")
+    if name not in ("sum", "mean", "var", "median") and not count:
         raise RulesFaultError("EMPTY")
+    if name in ("median", "quantile"):
+        _take_sort_steps(rules, array.size, count)
+        lines = np.sort(lines, axis=0, kind="stable")
+        return _median(lines) if name == "median" else _quantile(lines, number)
     take_steps(rules, array.size * (2 if name == "var" else 1))
     if name == "sum":
         return _sum(lines)
     if name not in ("mean", "var"):
         return _extreme(name, lines)
     mean = _sum(lines) / np.float32(count)
-    return mean if name == "mean" else _sum(np.square(lines - mean)) / np.float32(max(count - int(ddof), 0))
+    return mean if name == "mean" else _sum(np.square(lines - mean)) / np.float32(max(count - int(number), 0))
 
 
 def _sum(lines: Array) -> Any:
@@ -277,7 +236,31 @@ def _median(lines: Array) -> Any:
     half, is_odd = divmod(len(lines), 2)
     if not len(lines):
         return np.full(lines.shape[1:], _NAN)[()]
-    return _where(np.isnan(lines[-1]), _NAN, lines[half] if is_odd else (lines[half - 1] + lines[half]) / _TWO)
+    return where(np.isnan(lines[-1]), _NAN, lines[half] if is_odd else (lines[half - 1] + lines[half]) / _TWO)
+
+
+def _quantile(lines: Array, share: Any) -> Any:
+    position = share * np.float32(len(lines) - 1)
+    below = min(int(position), len(lines) - 1)
+    low, high, rest = lines[below], lines[min(below + 1, len(lines) - 1)], position - np.float32(below)
+    return where(np.isnan(lines[-1]), _NAN, low + (high - low) * rest if rest else low)
+
+
+def cumsum(rules: Rules, array: Array) -> Any:
+    """Return the sums up to each element."""
+    take_steps(rules, len(array))
+    return np.add.accumulate(array, dtype=array.dtype) + array.dtype.type(0)
+
+
+def matmul(rules: Rules, left: Array, right: Array) -> Array:
+    """Return the product of two matrices."""
+    if left.shape[1] != len(right):
+        raise RulesFaultError("SHAPE")
+    take_steps(rules, left.size * right.shape[1])
+    found = np.empty((len(left), right.shape[1]), np.float32)
+    for row, factors in zip(found, left, strict=True):
+        row[:] = _sum(factors[:, None] * right)
+    return found
 
 
 def sort(rules: Rules, name: str, axis: int | None, array: Array) -> Array:

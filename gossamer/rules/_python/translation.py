@@ -28,7 +28,7 @@ from gossamer.rules._operations import (
     is_array,
     needs_lowering,
 )
-from gossamer.rules._python import operations
+from gossamer.rules._python import elements, operations
 from gossamer.rules._reading.operators import SIGNS
 from gossamer.rules._reading.typer import python_name
 from gossamer.rules._table import FUNCTIONS
@@ -38,7 +38,15 @@ _Node = TypeVar("_Node", bound=ast.AST)
 
 _OPERATORS: Final[dict[str, Any]] = {sign: kind for kind, sign in SIGNS.items()}
 _UNARY: Final = {"-": ast.USub, "~": ast.Invert, "not": ast.Not}
-_WITH_STEPS: Final = {"store": "stored", "result": "stored", "nonzero": "nonzero", "gather": "gather"}
+_WITH_STEPS: Final = {
+    "store": "stored",
+    "result": "stored",
+    "nonzero": "nonzero",
+    "gather": "gather",
+    "cumsum": "cumsum",
+    "matmul": "matmul",
+    "append": "appended",
+}
 _PLAIN: Final = {
     "checked float": "checked_float",
     "checked whole": "checked_whole",
@@ -180,7 +188,7 @@ class Translator:
             return _arrays("each", ast.Constant(name), axes, *operands)
         # `array_loops.py` knows these names, and computes them for all passes of a loop at once.
         known = {"float": "#f32", **{function: f"#{function}" for function in FUNCTIONS}}
-        return _call(_name(known[name]) if name in known else self._constant(operations.ELEMENTWISE[name]), *operands)
+        return _call(_name(known[name]) if name in known else self._constant(elements.ELEMENTWISE[name]), *operands)
 
     def _built(self, operation: Operation) -> ast.expr:
         width: ast.expr = ast.Constant(None)
@@ -220,7 +228,9 @@ class Translator:
 def _key(part: Part, operands: list[ast.expr]) -> ast.expr:
     """Return one subscript, and take its numbers from those that follow the array in `operands`."""
     if part.kind == "slice":
-        ends = [_arrays("signed", operands.pop(1)) if has_end else None for has_end in (part.has_first, part.has_end)]
+        ends = [
+            _arrays("slice_end", operands.pop(1)) if has_end else None for has_end in (part.has_first, part.has_end)
+        ]
         return ast.Slice(ends[0], ends[1], ast.Constant(part.step))
     if part.kind == "new":
         return ast.Constant(None)

@@ -5,13 +5,15 @@ from __future__ import annotations
 import ast
 from collections.abc import Sequence
 
+import numpy as np
+
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Form, Operation, Store, form_of, is_array, is_operation, is_shared, origin
-from gossamer.rules._reading import operators, shapes
+from gossamer.rules._reading import library, operators, shapes
 from gossamer.rules._reading.expressions import ExpressionReader
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._reading.typer import are_signed
-from gossamer.rules._reading.variables import Variables
+from gossamer.rules._reading.variables import SLICE, Variables, slice_ends
 from gossamer.rules._table import SETTABLE
 from gossamer.rules._tree import Expr, Piece
 
@@ -26,9 +28,75 @@ class Assignments:
         """Read `target = value`."""
         if isinstance(target, ast.Tuple | ast.List):
             return self._several(statement, target.elts, value)
+        if isinstance(target, ast.Name) and isinstance(value, ast.Call) and self._reader.meaning(value.func) is slice:
+            return self._slice(statement, target, value)
         if isinstance(value, ast.IfExp):
             return (self._either(statement, target, value),)
         return (self.assign(statement, target, self._reader.read(value)),)
+
+    def chained(self, statement: ast.stmt, targets: Sequence[ast.expr], n: ast.expr) -> Sequence[Piece]:
+        """Read `a = b = value`."""
+        if any(isinstance(target, ast.Tuple | ast.List) for target in targets):
+            self.refuse(statement, "assigns several names at once", "write one assignment per line")
+            return ()
+        self._typer.translations += 1
+        pieces, value = [], self._reader.read(n)
+        if not isinstance(value, tree.Literal):
+            piece, value = self._variables.keep("value", value, statement)
+            pieces.append(piece)
+        return [*pieces, *(self.assign(statement, target, value) for target in targets)]
+
+    def _slice(self, statement: ast.stmt, target: ast.Name, n: ast.Call) -> Sequence[Piece]:
+        """Read `name = slice(first, end)`."""
+        variables, name = self._variables, target.id
+        if len(n.args) != 2 or n.keywords or not (variables.is_slice(name) or variables.may_change_type(name)):
+            self.refuse(statement, "is a slice that rules do not support", "write slice(first, end), under a new name")
+            return ()
+        self._typer.translations += 1
+        ends = [self._typer.settle(self._reader.read(end), "u32") for end in n.args]
+        variables.declare(name, SLICE, target)
+        return [variables.assign(own, end.at, end, statement) for own, end in zip(slice_ends(name), ends, strict=True)]
+
+    def in_place(self, statement: ast.stmt, n: ast.Call) -> Piece | None:
+        """Read a call that changes an array or a list, such as `a.sort()`. It is None for any other call."""
+        reader, outs = self._reader, [keyword.value for keyword in n.keywords if keyword.arg == "out"]
+        match n:
+            case ast.Call(func=function) if outs and library.is_known(reader.meaning(function)):
+                others = [keyword for keyword in n.keywords if keyword.arg != "out"]
+                value = reader.read(ast.copy_location(ast.Call(function, n.args, others), n))
+                return self._into(statement, outs[0], value)
+            case ast.Call(func=function, args=[matrix, number], keywords=[]) if (
+                reader.meaning(function) is np.fill_diagonal
+            ):
+                place, value = reader.read(matrix), reader.read(number)
+                if form_of(place).rank != 2 or is_array(value):
+                    return tree.Do(self._typer.wrong(n, "needs a matrix and a number", "write a loop"), at=statement)
+                return self._store(statement, place, value, shapes.diagonal(self._typer, n, place))
+            case ast.Call(func=ast.Attribute(value=ast.Name(id=name), attr="append"), args=[item], keywords=[]) if (
+                name in self._variables and form_of(self._variables.read(name, n)).is_list
+            ):
+                form, (value,) = shapes.list_form(self._typer, n, [reader.read(item)])
+                return (
+                    tree.Do(value, at=statement)
+                    if value.type == "?"
+                    else self._variables.append(name, value, form, n, statement)
+                )
+            case ast.Call(func=ast.Attribute(value=owner, attr="sort" | "fill" as name)) if reader.is_value(owner):
+                if name == "fill" and len(n.args) == 1:
+                    return self._into(statement, owner, reader.read(n.args[0]))
+                sorting = sorted if form_of(reader.read(owner)).is_list else np.sort
+                call = ast.copy_location(ast.Call(n.func, [owner, *n.args], n.keywords), n)
+                if name == "sort" and not any(isinstance(part, ast.Call) for part in ast.walk(owner)):
+                    return self._into(statement, owner, library.call_function(reader, call, sorting))
+        return None
+
+    def _into(self, statement: ast.stmt, target: ast.expr, value: Expr) -> Piece:
+        if is_array(place := self._reader.read(target)) and not is_operation(place, "gather"):
+            return self._store(statement, place, value)
+        refused = (
+            place if place.type == "?" else self._typer.wrong(target, "is not a view of an array", "assign the result")
+        )
+        return tree.Do(refused, at=statement)
 
     def _either(self, statement: ast.stmt, target: ast.expr, n: ast.IfExp) -> Piece:
         """Read `target = a if c else b`. With arrays it becomes an `if`, which needs no array for the result."""
@@ -63,7 +131,7 @@ class Assignments:
         self._typer.wrong(statement, what, fix)
         for name in ast.walk(statement):
             if isinstance(name, ast.Name) and isinstance(name.ctx, ast.Store) and name.id not in self._variables:
-                self._variables.declare(name.id, "?", name)
+                self._variables.declare(name.id, Form("?"), name)
 
     def augmented(self, statement: ast.AugAssign) -> Piece:
         """Read `target += value` and its relatives, which change an array in place."""
@@ -97,6 +165,8 @@ class Assignments:
         elif isinstance(place, tree.Literal) and place.type != "?":
             wrong(target, "cannot be assigned", "write to a kept or scratch field")
         elif isinstance(place, Operation | tree.Array):
+            if form_of(place).is_list and not is_operation(place, "copy"):
+                wrong(target, "would replace a list", "assign its items one by one, or use np.array")
             is_row = is_operation(place, "index") and form_of(_operand(place)).is_list and is_array(place)
             if not is_row or isinstance(statement, ast.AugAssign):
                 return self._store(statement, place, value)

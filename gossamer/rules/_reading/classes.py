@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import ast
+import copy
 import inspect
 import linecache
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from pathlib import Path
@@ -16,11 +18,10 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._library import is_in_library
-from gossamer.rules._limits import CHAIN_MAX, make_room, too_deep, too_large
+from gossamer.rules._limits import CHAIN_MAX, INFERRED_CHAIN_MAX, make_room, too_deep, too_large
 from gossamer.rules._operations import Form, Operation
-from gossamer.rules._reading.expressions import Signature
-from gossamer.rules._reading.lookup import type_named
-from gossamer.rules._reading.method import read_method
+from gossamer.rules._reading.helpers import Signature, is_number, signature_of
+from gossamer.rules._reading.method import ReadMethod, read_method
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
 from gossamer.rules._reading.typer import Rewrites
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
@@ -117,6 +118,8 @@ class _ClassReader:
         self._methods: dict[str, tree.Method] = {}
         self._authors: dict[str, Author] = {}
         self._sources: dict[str, Source] = {}
+        self._versions: dict[tuple[str, tuple[Form, ...]], str] = {}  # of helpers, by the arguments that they get
+        self._specialized: dict[str, tuple[ClassText, ast.FunctionDef, ReadMethod | None]] = {}
         self._under_way: list[str] = []
         self._overridden: dict[
             str, tuple[str, int]
@@ -204,11 +207,12 @@ class _ClassReader:
                 self._wrong_line(name, f"a schedule has no `{name}`", "name the class in [policy]")
         if "see_gradient" in written and self.has("gradient"):
             self._wrong_line("gradient", "hides the node's `gradient` from see_gradient", "choose another name")
+        reached = {author.function.name for author in self._authors.values()} | {name for name, _ in self._versions}
         for one in self._family:
             for name, value in vars(one).items():
                 if name not in (*PLANS, *SETTINGS, *_PYTHONS) and is_the_nodes(name):
                     self._wrong_line(name, f"`{name}` is already a built-in name of the node", "choose another name")
-                elif isinstance(value, FunctionType) and name not in self._methods and name not in (*ENTRIES, *PLANS):
+                elif isinstance(value, FunctionType) and name not in (*reached, *ENTRIES, *PLANS):
                     near = get_close_matches(name, [*(ENTRIES.keys() - YIELDING), *PLANS], 1, 0.8)
                     if near and not hasattr(self._cls, near[0]):
                         self._wrong_line(name, f"nobody calls `{name}`", f"did you mean `{near[0]}`?")
@@ -220,6 +224,8 @@ class _ClassReader:
     # --- methods ------------------------------------------------------------------------------------------------------
 
     def _find(self, name: str) -> tuple[ClassText, ast.FunctionDef] | None:
+        if name in self._specialized:
+            return self._specialized[name][:2]
         name, first = self._overridden.get(name, (name, 0))
         for one in self._family[first:]:
             text = self._texts[one]
@@ -243,21 +249,60 @@ class _ClassReader:
         self._overridden[helper] = name, later[0]
         return helper if self._find(helper) else None
 
+    def specialized(self, name: str, arguments: tuple[Form, ...]) -> tuple[str, Form]:
+        found = self._find(name)
+        assert found
+        text, function = found
+        if any(
+            (other := self._find(caller)) and other[1].lineno == function.lineno and other[0] is text
+            for caller in self._under_way
+        ):
+            raise RulesError([text.source.problem(function.lineno, f"`{function.name}` calls itself", "write a loop")])
+        if (name, arguments) not in self._versions:
+            version = f"{name}_{1 + sum(other == name for other, _ in self._versions)}"
+            while hasattr(self._cls, version) or version in self._specialized:
+                version += "_"
+            self._versions[name, arguments] = version
+            too_deep(text.source, function)  # This raises the recursion limit for the copy.
+            self._specialized[version] = text, (function := copy.deepcopy(function)), None
+            with self._reading(version):
+                self._specialized[version] = text, function, self._read(text, function, arguments)
+        read = self._specialized[version := self._versions[name, arguments]][2]
+        return version, read.result if read and not read.problems else Form("?")
+
+    @contextmanager
+    def _reading(self, name: str) -> Iterator[None]:
+        self._under_way.append(name)
+        make_room(20 * len(self._under_way) if name in self._specialized else len(self._under_way))
+        yield
+        self._under_way.pop()
+
+    def _read(
+        self, text: ClassText, function: ast.FunctionDef, arguments: tuple[Form, ...] | None
+    ) -> ReadMethod | None:
+        signature = self._signature(text, function)
+        if problem := too_deep(text.source, function):
+            self._add(problem)
+        elif sum(name in self._specialized for name in self._under_way) > INFERRED_CHAIN_MAX:
+            what = f"is more than {INFERRED_CHAIN_MAX} calls deep in helpers whose types are inferred"
+            self._add(text.source.problem(function.lineno, what, "annotate them"))
+        elif signature and self._plain(text, function):
+            return read_method(self, text.scope, function, signature.result, arguments or signature.forms)
+        return None
+
     def _method(self, name: str) -> None:
+        """Add a method that the node can reach, after those that it calls."""
         if name in self._methods:
             return
         found = self._find(name)
         assert found
         text, function = found
-        self._under_way.append(name)
-        make_room(len(self._under_way))
-        signature = self._signature(text, function)
-        if problem := too_deep(text.source, function):
-            self._add(problem)
-        elif signature and self._plain(text, function):
-            reader = read_method(self, text.scope, signature, function)
-            self._problems += [text.source.problem(*problem) for problem in reader.problems]
-            for called, at in reader.calls:
+        with self._reading(name):
+            read = self._specialized[name][2] if name in self._specialized else self._read(text, function, None)
+            if read is None:
+                return
+            self._problems += [text.source.problem(*problem) for problem in read.problems]
+            for called, at in read.calls:
                 if called in self._under_way:
                     way = " -> ".join([*self._under_way[self._under_way.index(called) :], called])
                     self._problems.append(text.source.problem(at, f"calls itself: {way}", "write a loop"))
@@ -266,19 +311,19 @@ class _ClassReader:
                     raise RulesError([text.source.problem(at, what, "write a loop")])
                 else:
                     self._method(called)
-            self._methods[name] = replace(reader.method, name=name)
-            self._authors[name] = Author(function, reader.rewrites, text.file)
+            self._methods[name] = replace(read.method, name=name)
+            self._authors[name] = Author(function, read.rewrites, text.file)
             self._sources[name] = text.source
-        self._under_way.pop()
 
     def _plain(self, text: ClassText, function: ast.FunctionDef) -> bool:
         arguments = function.args
-        others = [*arguments.posonlyargs, *arguments.kwonlyargs, arguments.vararg, arguments.kwarg, *arguments.defaults]
+        others: list[object] = [*arguments.posonlyargs, *arguments.kwonlyargs, arguments.vararg, arguments.kwarg]
+        others += [default for default in arguments.defaults if function.name in self.entries or not is_number(default)]
         if function.decorator_list or any(others):
             what = (
                 "has a decorator"
                 if function.decorator_list
-                else "has default, variadic, positional-only or keyword-only arguments"
+                else "has variadic, positional-only or keyword-only arguments, or a default that is not a number"
             )
             self._problems.append(
                 text.source.problem(function.lineno, what, "write plain methods: def name(self, x: u32)")
@@ -292,7 +337,7 @@ class _ClassReader:
         if function.name in self.entries:
             entry = ENTRIES[function.name]
             if len(given) == len(entry.arguments) and function.args.args:
-                return entry.result, entry.arguments
+                return Signature(entry.result, entry.arguments)
             wanted = ", ".join(["self", *_ARGUMENTS.get(function.name, ())])
             problem = text.source.problem(
                 function.lineno,
@@ -301,25 +346,7 @@ class _ClassReader:
             )
             self._add(problem)
             return None
-        types = [type_named(argument.annotation, text.scope) for argument in given]
-        result = type_named(function.returns, text.scope)
-        for argument, kind in zip(given, types, strict=True):
-            if kind in (None, "none"):
-                mend = f"write {argument.arg}: u32, f32, bool or Array[f32]"
-                self._add(text.source.problem(argument, "needs a type", mend))
-        if result == "u16[]":
-            result = None
-        if result is None:
-            self._add(
-                text.source.problem(
-                    function.returns or function,
-                    "is not a type that rules support",
-                    "write u32, f32, bool or Array[f32]",
-                )
-            )
-        if result is None or None in types or "none" in types:
-            return None
-        return result, tuple(kind for kind in types if kind)
+        return signature_of(function, text.scope, lambda *problem: self._add(text.source.problem(*problem)))
 
     def _add(self, problem: RulesProblem) -> None:
         if problem not in self._problems:
@@ -337,7 +364,7 @@ class _ClassReader:
         found = self._find(name)
         if not found:
             return None
-        return self._signature(*found) or ("?", ("?",) * (len(found[1].args.args) - 1))
+        return self._signature(*found) or Signature("?", ())
 
     def member(self, name: str, at: ast.AST) -> tree.Expr | None:
         declared = self._fields.get(name)

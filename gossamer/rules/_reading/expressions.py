@@ -4,54 +4,31 @@ from __future__ import annotations
 
 import ast
 import builtins
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from types import ModuleType
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Comprehension, Form, form_of, is_array, is_shared
+from gossamer.rules._operations import Comprehension, Form, form_of, is_array
 from gossamer.rules._reading import library, operators, shapes
-from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of, way_of
+from gossamer.rules._reading.calls import Owner, matched, method_call
+from gossamer.rules._reading.keys import by_key
+from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of
 from gossamer.rules._reading.loops import iteration
 from gossamer.rules._reading.subscripts import subscript
-from gossamer.rules._reading.tables import TABLE_TYPES, Tables, table
+from gossamer.rules._reading.tables import TABLE_TYPES, table
 from gossamer.rules._reading.typer import Typer
-from gossamer.rules._reading.variables import Variables
-from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, PLANS, QUIET, VERBS
+from gossamer.rules._reading.variables import Variables, slice_ends
+from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, QUIET, VERBS
 from gossamer.rules._tree import Expr
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
-
-Signature = tuple[str, tuple[str, ...]]  # the result's type, the arguments'
 
 _NAMES: Final = {id(function.python): name for name, function in FUNCTIONS.items()}
 _GRADIENTS: Final = ("grad", "grads", "gradients")
 _WHAT_RULES_CALL: Final = "docs/experiments/rules.md lists the functions that they can call"
-
-
-class Owner(Protocol):
-    """What a method knows of its class."""
-
-    name: str
-    entries: tuple[str, ...]  # the methods that the node would call
-    tables: Tables
-
-    def member(self, name: str, at: ast.AST) -> Expr | None:
-        """Return a declared name of the class, or a constant."""
-
-    def members(self) -> list[str]:
-        """List the declared names."""
-
-    def has(self, name: str) -> bool:
-        """Tell whether the class has something of its own under one of the names that give way (YIELDING)."""
-
-    def signature(self, name: str) -> Signature | None:
-        """Return a helper's types; None if there is no such method."""
-
-    def inherited(self, name: str) -> str | None:
-        """Return the name of the helper that `super().name` is in the method being read; None if there is none."""
 
 
 class ExpressionReader:
@@ -62,7 +39,6 @@ class ExpressionReader:
     ) -> None:
         self.typer = typer
         self.read: Callable[[ast.expr], Expr] = self._expr
-        self.calls: list[tuple[str, ast.AST]] = []  # of helpers
         self._owner, self._scope, self._variables, self._names, self._self = owner, scope, variables, names, this
 
     def meaning(self, n: ast.expr) -> Any:
@@ -114,6 +90,14 @@ class ExpressionReader:
                 if isinstance(number, int) and -len(lengths) <= number < len(lengths):
                     return lengths[number]
                 return typer.wrong(axis, "is not an axis of the array", "write 0, or 1 for a matrix")
+            case ast.Subscript(value=ast.Call(func=function, args=[_], keywords=[]) as call, slice=first) if (
+                self.meaning(function) in (np.where, np.nonzero) and self.meaning(first) == 0
+            ):
+                return library.call_function(self, call, np.flatnonzero)
+            case ast.Subscript(value=value, slice=ast.Name(id=name) as key) if self._variables.is_slice(name):
+                ends = (ast.copy_location(ast.Name(end, ast.Load()), key) for end in slice_ends(name))
+                sliced = ast.Subscript(value, ast.copy_location(ast.Slice(*ends), key), n.ctx)
+                return self._expr(ast.copy_location(sliced, n))
             case ast.Subscript(value=value):
                 return subscript(self, n, self._expr(value))
             case ast.BinOp(left=left, op=op, right=right):
@@ -122,6 +106,8 @@ class ExpressionReader:
                 return tree.Unary("bool", "not", self.test(operand), at=n)
             case ast.UnaryOp(op=ast.USub(), operand=operand):
                 return operators.negative(typer, n, self._expr(operand))
+            case ast.UnaryOp(op=ast.UAdd(), operand=ast.Constant(value=int() | float()) as number):
+                return self._expr(number)
             case ast.UnaryOp(op=ast.Invert(), operand=operand):
                 return operators.inverse(typer, n, self._expr(operand))
             case ast.BoolOp(values=values):
@@ -130,10 +116,9 @@ class ExpressionReader:
                 return operators.comparison(typer, n, [self._expr(side) for side in (left, *others)])
             case ast.IfExp(test=test, body=body, orelse=orelse):
                 return operators.choice(typer, n, self.test(test), self._expr(body), self._expr(orelse))
-            case ast.List(elts=[]) | ast.Tuple(elts=[]):
-                fix = "write a comprehension, such as [... for m in range(self.messages)]"
-                return typer.wrong(n, "a list cannot grow", fix)
-            case ast.List(elts=items) | ast.Tuple(elts=items):
+            case ast.List(elts=[]):
+                return typer.operation(n, "list", Form("f32", (False,), is_list=True))
+            case ast.List(elts=items) | ast.Tuple(elts=items) if items:
                 form, found = shapes.list_form(typer, n, [self._expr(item) for item in items])
                 return typer.operation(n, "list", form, *found)
             case ast.ListComp():
@@ -145,6 +130,8 @@ class ExpressionReader:
         return typer.wrong(n, f"rules have no {kind_of(n)}", "they support numbers, conditions, arrays and lists")
 
     def _name(self, n: ast.Name, name: str) -> Expr:
+        if self._variables.is_slice(name):
+            return self.typer.wrong(n, "is a slice, which can only be a whole subscript", "write its two ends here")
         if name in self._variables:
             return self._variables.read(name, n)
         if name in self._names:
@@ -223,26 +210,31 @@ class ExpressionReader:
             return typer.wrong(n, "unpacks its arguments", "pass them one by one")
         match n.func:
             case ast.Attribute(value=ast.Name(id=base), attr=name) if base == self._self:
-                return self._method(n, name)
+                return method_call(self, self._owner, n, name)
             case ast.Attribute(value=ast.Call(func=base, args=[]), attr=name) if self.meaning(base) is super:
                 typer.translations += 1
                 if inherited := self._owner.inherited(name):
-                    return self._method(n, inherited)
+                    return method_call(self, self._owner, n, inherited)
                 return typer.wrong(
                     n, f"no base class defines `{name}`", "remove the call, or inherit from a class that does"
                 )
-            case ast.Attribute(value=base, attr=name) if self._is_value(base):
+            case ast.Attribute(value=base, attr=name) if self.is_value(base):
                 owner = self._expr(base)
                 if is_array(owner):
                     return library.call_method(self, n, owner, name)
-                return owner if owner.type == "?" else typer.wrong(base, "is not an array", "use the number as it is")
+                if owner.type == "?" or (name == "item" and not n.args):
+                    typer.translations += 1
+                    return owner
+                return typer.wrong(base, "is not an array", "use the number as it is")
+        if any(called is one for one in (sorted, min, max)) and any(keyword.arg == "key" for keyword in n.keywords):
+            return by_key(self, n, called)
         if not n.keywords and (found := self._of_numbers(n, called)):
             return found
         if library.is_known(called):
             return library.call_function(self, n, called, self._generator(n, called))
         return self._unknown(n, called)
 
-    def _is_value(self, n: ast.expr) -> bool:
+    def is_value(self, n: ast.expr) -> bool:
         """Tell whether an expression is something other than a module or a part of one."""
         while isinstance(n, ast.Attribute):
             n = n.value
@@ -280,7 +272,9 @@ class ExpressionReader:
             if called is len or is_array(first) or (called is abs and first.type != "f32"):
                 return library.call_function(self, n, called, first)
         function = FUNCTIONS[name]
-        return tree.Call(function.result, name, self._match(n, text_of(n.func), (function.arguments,), arguments), at=n)
+        return tree.Call(
+            function.result, name, matched(typer, n, text_of(n.func), (function.arguments,), arguments), at=n
+        )
 
     def _unknown(self, n: ast.Call, called: Any) -> Expr:
         wrong, text = self.typer.wrong, text_of(n.func)
@@ -299,7 +293,7 @@ class ExpressionReader:
             return wrong(n, f"rules cannot call the function `{text}`", f"make it a method: def {text}(self, ...)")
         if "random" in text.split("."):
             return wrong(n, f"rules cannot call `{text}`", "draw with self.normal(), unit(self.next()) or self.choose")
-        return wrong(n, f"rules cannot call `{text}`", _WHAT_RULES_CALL)
+        return wrong(n, f"rules cannot call `{text}`", library.INSTEAD.get(text.rpartition(".")[2], _WHAT_RULES_CALL))
 
     def _convert(self, n: ast.Call, kind: str, value: Expr) -> Expr:
         typer = self.typer
@@ -311,60 +305,6 @@ class ExpressionReader:
         if value.type == "none" or (value.type == "bool" and kind == "f32"):
             return typer.settle(value, kind)
         return value if value.type in (kind, "?") else tree.Convert(kind, value, at=n)
-
-    def _method(self, n: ast.Call, name: str) -> Expr:
-        """Read a call of a verb or a helper."""
-        typer = self.typer
-        if n.keywords:
-            return typer.wrong(n, "names its arguments", "pass them by position")
-        arguments = [self._expr(argument) for argument in n.args]
-        if name in VERBS and not self._owner.has(name):
-            given = self._match(n, name, VERBS[name].ways, arguments)
-            if name == "message":
-                return typer.operation(n, name, Form("f32", (False,)), *given)
-            return tree.Verb(VERBS[name].result, name, given, at=n)
-        if name in self._owner.entries or name in PLANS:
-            return typer.wrong(n, f"`{name}` is called by the node", "move the shared code into a helper method")
-        signature = self._owner.signature(name)
-        if signature is None and name in VERBS:
-            return typer.wrong(n, f"the class's own `{name}` hides the node's", "give it another name")
-        if signature is None:
-            fix = suggest(name, [*VERBS], f"write the method: def {name}(self)")
-            return typer.wrong(n, f"a node cannot `{name}`", fix)
-        self.calls.append((name, n))
-        call = tree.Helper(signature[0], name, self._match(n, name, (signature[1],), arguments), at=n)
-        return typer.operation(n, "call", form_of(call), call) if is_array(call) else call
-
-    def _match(
-        self, n: ast.Call, name: str, ways: tuple[tuple[str, ...], ...], arguments: Sequence[Expr]
-    ) -> tuple[Expr, ...]:
-        """Give the arguments of a call the types that it wants."""
-        way = way_of(ways, arguments)
-        if way is None:
-            wanted = " or ".join(str(len(way)) for way in ways)
-            written = " or ".join(f"{name}({', '.join(way)})" for way in ways)
-            what = f"`{name}` takes {wanted} {'value' if wanted == '1' else 'values'}, not {len(arguments)}"
-            self.typer.wrong(n, what, f"write {written}")
-            return ()
-        return tuple(
-            self.typer.in_memory(self.vector(value, kind)) if kind.endswith("[]") else self.typer.settle(value, kind)
-            for kind, value in zip(way, arguments, strict=True)
-        )
-
-    def vector(self, value: Expr, kind: str) -> Expr:
-        """Return an array that is passed or returned as one of this type, such as "f32[]"."""
-        form, wrong = form_of(value), self.typer.wrong
-        if value.type == "?":
-            return value
-        if form.is_list:
-            return wrong(value.at, "is a list, not an array", f"write np.array({text_of(value.at)})")
-        if form.rank == 2:
-            return wrong(value.at, "has two dimensions", "pass its rows one by one, or keep it in a scratch field")
-        if form.rank and kind == "f32[]" and form.element != "f32" and not is_shared(value):
-            return self.typer.to_float(value)
-        if value.type != kind:
-            return wrong(value.at, f"is not an array of {kind[:-2]}", f"declare one: scratch({kind[:-2]}, 8)")
-        return value
 
 
 def _logic(n: ast.BoolOp) -> str:

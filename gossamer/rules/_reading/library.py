@@ -23,6 +23,8 @@ from gossamer.rules._tree import Expr
 
 _Entry = tuple[str, Callable[[Arguments], Expr]]  # the parameters, and what types a call
 
+_OF_FLOATS: Final = ("sqrt", "exp", "log", "log2", "log1p", "tanh", "sin", "cos", "isnan")
+_ARITHMETIC: Final = {"add": "+", "subtract": "-", "multiply": "*", "divide": "/"}
 _CONDITIONS: Final = ("finite", "isnan")
 
 
@@ -96,6 +98,19 @@ def _float_power(call: Arguments) -> Expr:
     return operators.power(call.typer, call.at, *sides)
 
 
+def _arithmetic(call: Arguments, sign: str) -> Expr:
+    return operators.arithmetic(call.typer, call.at, sign, call.value("x1"), call.value("x2"))
+
+
+def _round(call: Arguments) -> Expr:
+    typer, value = call.typer, call.value("x")
+    if not (decimals := call.constant("decimals", 0, tuple(range(8)))):
+        return of_floats(typer, call.at, "rint", value)
+    scale = tree.Literal("f32", 10.0**decimals, at=call.at)
+    rounded = of_floats(typer, call.at, "rint", operators.arithmetic(typer, call.at, "*", value, scale))
+    return operators.arithmetic(typer, call.at, "/", rounded, scale)
+
+
 def _square(call: Arguments) -> Expr:
     return operators.power(call.typer, call.at, call.value("x"), tree.Literal("whole", 2, at=call.at))
 
@@ -132,21 +147,34 @@ _OF_ARRAYS: Final[dict[str, _Entry]] = {  # numpy has these as functions and as 
     "argsort": ("a axis? kind?", partial(reductions.sort, name="argsort")),
     "clip": ("a a_min? a_max? * min? max?", _clip),
     "copy": ("a", shapes.copy),
+    "cumsum": ("a", reductions.cumsum),
     "dot": ("a b", reductions.dot),
 }
 _METHODS: Final[dict[str, _Entry]] = _OF_ARRAYS | {
     "astype": ("a dtype", shapes.copy),
     "copy": ("a", partial(shapes.copy, keeps_lists=True)),
     "flatten": ("a", shapes.flatten),
+    "tolist": ("iterable", shapes.as_list),
     "ravel": ("a", shapes.ravel),
     "reshape": ("a rows columns?", shapes.reshape),
 }
 NUMPY: Final[dict[str, _Entry]] = _OF_ARRAYS | {
-    **{name: ("x", partial(_by_element, name=name)) for name in "sign sqrt exp log floor ceil rint isnan".split()},
+    **{name: ("x", partial(_by_element, name=name)) for name in (*_OF_FLOATS, "sign", "floor", "ceil", "rint")},
     **{name: ("x1 x2", partial(_extreme, name=name)) for name in ("minimum", "maximum")},
     **{name: _reducing(name) for name in ("median", "count_nonzero")},
     "abs": ("x", lambda call: magnitude(call.typer, call.at, call.value("x"))),
-    "round": ("x", partial(_by_element, name="rint")),
+    "round": ("x decimals?", _round),
+    **{name: ("x1 x2", partial(_arithmetic, sign=sign)) for name, sign in _ARITHMETIC.items()},
+    **{
+        name: ("a q axis?", partial(reductions.quantile, whole=whole))
+        for name, whole in (("quantile", 1), ("percentile", 100))
+    },
+    "partition": ("a kth axis?", partial(reductions.sort, name="sort")),
+    "argpartition": ("a kth axis?", partial(reductions.sort, name="argsort")),
+    "matmul": ("a b", reductions.dot),
+    "empty": ("shape dtype?", partial(shapes.full, number=0)),
+    "empty_like": ("a dtype?", partial(shapes.full, number=0, is_like=True)),
+    "eye": ("N * dtype?", shapes.eye),
     "isfinite": ("x", partial(_by_element, name="finite")),
     "square": ("x", _square),
     "power": ("x1 x2", _power),
@@ -175,7 +203,7 @@ NUMPY: Final[dict[str, _Entry]] = _OF_ARRAYS | {
 _ENTRIES: Final[list[tuple[Any, _Entry]]] = [
     *((getattr(np, name), entry) for name, entry in NUMPY.items()),
     (np.linalg.norm, ("x ord? axis? keepdims?", reductions.norm)),
-    *((getattr(math, name), ("x", partial(_of_number, name=name))) for name in ("sqrt", "exp", "log", "isnan")),
+    *((getattr(math, name), ("x", partial(_of_number, name=name))) for name in _OF_FLOATS),
     *((getattr(math, name), ("x", partial(_int, rounding=name))) for name in ("floor", "ceil")),
     *((getattr(functions, name), ("x", partial(_by_element, name=name))) for name in ("sqrt", "exp", "log", "finite")),
     *((one, ("iterable", partial(reductions.built_in, name=one.__name__))) for one in (sum, min, max, any, all)),
@@ -183,21 +211,32 @@ _ENTRIES: Final[list[tuple[Any, _Entry]]] = [
     (math.fabs, ("x", partial(_of_number, name="abs"))),
     (math.pow, ("x1 x2", _float_power)),
     (abs, NUMPY["abs"]),
-    (round, ("x", partial(_int, rounding="rint"))),
+    (round, ("x decimals?", lambda call: _round(call) if call.has("decimals") else _int(call, "rint"))),
     (int, ("x", _int)),
     (float, ("x", _float)),
     (len, ("obj", _len)),
     (list, ("iterable?", shapes.as_list)),
-    (sorted, ("iterable * key? reverse?", reductions.sorted_list)),
+    (sorted, ("iterable * reverse?", reductions.sorted_list)),
 ]
 _FUNCTIONS: Final = {id(function): entry for function, entry in _ENTRIES}
 TAKE_GENERATORS: Final = (sum, min, max, any, all, list, sorted)
-_INSTEAD: Final = {
-    "append": "write a comprehension, such as [... for m in range(self.messages)]",
-    "fill": "write a[:] = value",
+INSTEAD: Final = {  # what to write for some functions and methods that rules cannot call
+    **dict.fromkeys(("append", "fill", "sort"), "call it as a statement, on a variable"),
+    **dict.fromkeys(("extend", "insert"), "append the items one by one"),
+    **dict.fromkeys(("delete", "pop", "remove"), "select the others, as in a[np.arange(len(a)) != i]"),
+    **dict.fromkeys(("repeat", "tile"), "broadcast, as in a[:, None] * np.ones(n)"),
+    "diff": "write a[1:] - a[:-1]",
+    "einsum": "write it with *, @ and np.sum",
+    "hstack": "write np.concatenate",
     "index": "write np.argmin or np.argmax",
-    "item": "write float(...)",
-    "sort": "write a = sorted(a), or a[:] = np.sort(a)",
+    "log10": "write np.log(x) / np.log(10)",
+    "nan_to_num": "write np.where(np.isfinite(a), a, 0)",
+    "nonzero": "write np.flatnonzero",
+    "reversed": "write a[::-1]",
+    "roll": "write np.concatenate([a[-k:], a[:-k]])",
+    "set_trace": "write breakpoint()",
+    "slice": "assign it to a name, or write a[first:end]",
+    "take_along_axis": "write a loop over the rows",
 }
 
 
@@ -215,7 +254,7 @@ def call_function(reader: Reader, n: ast.Call, function: Any, first: Expr | None
 def call_method(reader: Reader, n: ast.Call, array: Expr, name: str) -> Expr:
     """Type a call of an array's method."""
     if name not in _METHODS:
-        fix = _INSTEAD.get(name) or suggest(name, [*_METHODS], f"arrays have {', '.join(_METHODS)}")
+        fix = INSTEAD.get(name) or suggest(name, [*_METHODS], f"arrays have {', '.join(_METHODS)}")
         return reader.typer.wrong(n, f"rules cannot call `.{name}`", fix)
     if form_of(array).is_list and name != "copy":
         return reader.typer.wrong(n, f"a list has no `{name}`", f"write np.array({text_of(array.at)})")

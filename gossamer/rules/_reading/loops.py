@@ -32,7 +32,7 @@ def iteration(reader: Reader, variables: Variables, target: ast.expr, items: ast
             typer.wrong(target, "does not match the items of the loop", "name one variable for each")
         for part in ast.walk(target):
             if isinstance(part, ast.Name):
-                variables.declare(part.id, "?", part)
+                variables.declare(part.id, Form("?"), part)
         return None
     end = head.lengths[0] if len(head.lengths) == 1 else tree.Call("u32", "min", tuple(head.lengths), at=items)
     bindings = tuple(_bindings(variables, target, item))

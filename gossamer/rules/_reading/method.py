@@ -8,12 +8,14 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, is_array, is_operation
+from gossamer.rules._operations import Form, form_of, is_array, is_operation
 from gossamer.rules._reading.assignments import Assignments
-from gossamer.rules._reading.expressions import ExpressionReader, Owner, Signature
+from gossamer.rules._reading.calls import Owner, as_annotated
+from gossamer.rules._reading.expressions import ExpressionReader
+from gossamer.rules._reading.helpers import INFERRED
 from gossamer.rules._reading.lookup import keyword, type_named
 from gossamer.rules._reading.loops import iteration
-from gossamer.rules._reading.typer import Rewrites, Typer
+from gossamer.rules._reading.typer import Rewrites, Typer, is_negative
 from gossamer.rules._reading.variables import Variables, differences
 from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr, Piece
@@ -26,32 +28,41 @@ class ReadMethod:
     """A method as a tree, which is worth something only if there are no problems."""
 
     method: tree.Method
+    result: Form
     rewrites: Rewrites
     calls: list[tuple[str, ast.AST]]  # of helpers
     problems: list[tuple[ast.AST, str, str]]  # where, what, and the fix
 
 
-def read_method(owner: Owner, scope: dict[str, Any], signature: Signature, function: ast.FunctionDef) -> ReadMethod:
-    """Read a method. That is repeated while it reveals whole numbers that must be floats from the start."""
-    floats: set[int] = set()
+def read_method(
+    owner: Owner, scope: dict[str, Any], function: ast.FunctionDef, result: str, arguments: Sequence[Form]
+) -> ReadMethod:
+    """Read a method whose result has this annotation, again and again while later lines change earlier types."""
+    wanted: dict[int, Form] = {}
     while True:
-        known = len(floats)
-        found = _MethodReader(owner, scope, signature, function, floats).read()
-        if len(floats) == known:
+        known = dict(wanted)
+        found = _MethodReader(owner, scope, function, result, arguments, wanted).read()
+        if wanted == known:
             return found
 
 
 class _MethodReader:
     def __init__(
-        self, owner: Owner, scope: dict[str, Any], signature: Signature, function: ast.FunctionDef, floats: set[int]
+        self,
+        owner: Owner,
+        scope: dict[str, Any],
+        function: ast.FunctionDef,
+        result: str,
+        arguments: Sequence[Form],
+        wanted: dict[int, Form],
     ) -> None:
-        self._scope, self._function = scope, function
-        self._result, kinds = signature
+        self._scope, self._function, self._result, self._wanted = scope, function, result, wanted
+        self._returned = wanted.get(id(function)) if result == INFERRED or result.endswith("[]") else Form(result)
         this, *names = [argument.arg for argument in function.args.args] or ["self"]
-        self._arguments = tuple(zip(names, kinds, strict=False))
+        self._arguments = tuple(zip(names, arguments, strict=False))
         self._stored = [n for n in ast.walk(function) if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Store)]
         self._typer = Typer(differences(function))
-        self._variables = Variables(self._typer, floats)
+        self._variables = Variables(self._typer, wanted)
         assigned = {name.id for name in self._stored}
         self._reader = ExpressionReader(owner, scope, self._typer, self._variables, assigned, this)
         self._assignments = Assignments(self._reader, self._variables)
@@ -59,16 +70,20 @@ class _MethodReader:
     def read(self) -> ReadMethod:
         function = self._function
         body = (*self._declare_arguments(), *self._block(function.body))
-        method = tree.Method(function.name, self._result, self._arguments, body, at=function)
-        return ReadMethod(method, self._typer.rewrites, self._reader.calls, list(self._typer.problems.values()))
+        result, typer = self._returned or Form("?"), self._typer
+        if self._returned is None and not typer.problems:
+            typer.wrong(function, f"`{function.name}` returns no value", "return one, or remove the annotation")
+        arguments = tuple((name, form.type) for name, form in self._arguments)
+        method = tree.Method(function.name, result.type, arguments, body, at=function)
+        return ReadMethod(method, result, typer.rewrites, typer.calls, list(typer.problems.values()))
 
     def _declare_arguments(self) -> list[Piece]:
         """Return the statements that turn array arguments into variables, if they are assigned again."""
         function, variables = self._function, self._variables
         in_place = {id(n.target) for n in ast.walk(function) if isinstance(n, ast.AugAssign)}
         rebound = {name.id for name in self._stored if id(name) not in in_place}
-        for (name, kind), at in zip(self._arguments, function.args.args[1:], strict=False):
-            variables.declare(name, kind, at)
+        for (name, form), at in zip(self._arguments, function.args.args[1:], strict=False):
+            variables.declare(name, form, at)
         arrays = [at for at in function.args.args[1:] if at.arg in rebound and is_array(variables.read(at.arg, at))]
         return [variables.assign(at.arg, at, variables.read(at.arg, at), at) for at in arrays]
 
@@ -88,6 +103,11 @@ class _MethodReader:
                 typer.rewrites.prints.add(id(n))
                 for shown in (*call.args, *(one.value for one in call.keywords)):
                     self._shown(shown)
+                return ()
+            case ast.Expr(value=ast.Call(args=[], keywords=[]) as call) if (
+                self._reader.meaning(call.func) is breakpoint
+            ):
+                typer.rewrites.breakpoints.add(id(n))
                 return ()
             case ast.If(test=test, body=body, orelse=orelse):
                 return (tree.If(self._alone(test, self._reader.test), self._inner(body), self._inner(orelse), at=n),)
@@ -118,16 +138,18 @@ class _MethodReader:
         wrong = self._typer.wrong
         match n:
             case ast.Expr(value=ast.Call() as call):
-                return (self._do(n, self._reader.read(call)),)
+                return (self._assignments.in_place(n, call) or self._do(n, self._reader.read(call)),)
             case ast.Expr():
                 wrong(n, "does nothing", "assign it to a name, or delete it")
             case ast.Assign(targets=[target], value=value):
                 return self._assignments.plain(n, target, value)
-            case ast.Assign():
-                self._assignments.refuse(n, "assigns several names at once", "write one assignment per line")
+            case ast.Assign(targets=targets, value=value):
+                return self._assignments.chained(n, targets, value)
             case ast.AnnAssign(target=target, annotation=annotation, value=ast.expr() as value):
                 if (kind := type_named(annotation, self._scope)) is not None:
-                    return (self._assignments.assign(n, target, self._as(self._reader.read(value), kind)),)
+                    return (
+                        self._assignments.assign(n, target, as_annotated(self._typer, self._reader.read(value), kind)),
+                    )
                 wrong(annotation, "is not a type that rules support", "write u32, f32 or bool, or leave it out")
             case ast.AugAssign():
                 return (self._assignments.augmented(n),)
@@ -140,9 +162,6 @@ class _MethodReader:
             case _:
                 wrong(n, f"rules have no `{keyword(n)}`", f"they have {_STATEMENTS}")
         return ()
-
-    def _as(self, value: Expr, kind: str) -> Expr:
-        return self._reader.vector(value, kind) if kind.endswith("[]") else self._typer.settle(value, kind)
 
     def _do(self, n: ast.stmt, call: Expr) -> Piece:
         if isinstance(call, tree.Verb) and call.name == "send_all":
@@ -195,13 +214,30 @@ class _MethodReader:
         typer = self._typer
         if value is None or (isinstance(value, ast.Constant) and value.value is None):
             if self._result != "none":
-                typer.wrong(n, "returns nothing", f"return a value of type {self._result}")
+                typer.wrong(
+                    n, "returns nothing", f"return a value of type {self._result}" if self._result else "return a value"
+                )
             return tree.Return(None, at=n)
         if self._result == "none":
-            fix = "write `return` alone, or declare the return type: -> u32"
-            typer.wrong(value, "returns a value, but the method has no return type", fix)
+            fix = "write `return` alone"
+            typer.wrong(value, "returns a value, but the method returns nothing", fix)
             return tree.Return(None, at=n)
-        found = self._as(self._reader.read(value), self._result)
-        if is_array(found):
-            found = typer.operation(value, "result", Form(self._result[:-2], (False,)), found)
-        return tree.Return(found, at=n)
+        found = self._reader.read(value)
+        found = self._as_result(as_annotated(typer, found, self._result) if self._result != INFERRED else found)
+        return tree.Return(typer.operation(value, "result", form_of(found), found) if is_array(found) else found, at=n)
+
+    def _as_result(self, value: Expr) -> Expr:
+        """Give a value the type of the method's result. Without an annotation, the first `return` sets that."""
+        typer = self._typer
+        if value.type == "?":
+            return value
+        if self._returned is None:
+            self._returned = form_of(value := typer.typed(value))
+        elif self._result == INFERRED and self._returned.type == "u32" and (value.type == "f32" or is_negative(value)):
+            self._wanted[id(self._function)] = Form("f32")
+        if not self._returned.rank:
+            value = typer.settle(value, self._returned.type)
+            return typer.to_element(value) if self._result == INFERRED else value
+        if form_of(value) != self._returned:
+            return typer.wrong(value.at, "has another type than the first `return`", "return arrays of one type")
+        return value

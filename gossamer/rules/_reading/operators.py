@@ -76,12 +76,13 @@ def product(typer: Typer, at: ast.AST, left: Expr, right: Expr) -> Expr:
     ranks = form_of(left).rank, form_of(right).rank
     if 0 in ranks:
         return typer.wrong(at, "needs two arrays", "write * to multiply by a single number")
-    if ranks == (2, 2):
-        return typer.wrong(at, "rules cannot multiply two matrices", "write a loop over the rows of the first")
     if any((*form_of(left).axes, *form_of(right).axes)):
         return typer.wrong(at, "has an axis of length 1", "remove the axis with .reshape(-1)")
     if form_of(left).element == form_of(right).element == "bool":
         return typer.wrong(at, "calculates with conditions", "write np.sum(a & b)")
+    if ranks == (2, 2):
+        sides = (typer.in_memory(typer.to_float(side)) for side in (left, right))
+        return typer.operation(at, "matmul", Form("f32", (False, False)), *sides)
     terms = arithmetic(typer, at, "*", column(typer, left) if ranks == (1, 2) else left, right)
     form = form_of(terms)
     if ranks == (1, 1):

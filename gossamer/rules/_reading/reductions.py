@@ -12,15 +12,17 @@ from gossamer.rules._reading.subscripts import indexed
 from gossamer.rules._reading.typer import Typer
 from gossamer.rules._tree import Expr
 
+_OF_FLOATS = ("mean", "var", "median", "quantile")
+
 
 def reduced(call: Arguments, name: str, array: Expr, axis: int | None, *more: Expr) -> Expr:
     """Return one of REDUCTIONS, over an axis of a matrix or over all elements."""
     typer = call.typer
-    array = typer.to_float(array) if name in ("mean", "var", "median") else typer.to_number(array)
+    array = typer.to_float(array) if name in _OF_FLOATS else typer.to_number(array)
     form = form_of(array)
     element, is_signed = ("u32", True) if name.startswith("arg") else (form.element, form.is_signed)
     axes = () if axis is None else (form.axes[1 - axis],)
-    result = Form(element, axes, is_signed=is_signed and bool(axes) and name not in ("mean", "var", "median"))
+    result = Form(element, axes, is_signed=is_signed and bool(axes) and name not in _OF_FLOATS)
     return typer.operation(call.at, name, result, array, *more, detail=axis)
 
 
@@ -102,6 +104,23 @@ def average(call: Arguments) -> Expr:
     return operators.arithmetic(typer, call.at, "/", reduced(call, "sum", terms, axis), total)
 
 
+def quantile(call: Arguments, whole: int) -> Expr:
+    """Type `np.quantile`, and with a `whole` of 100 `np.percentile`."""
+    typer, array = call.typer, call.array("a")
+    share = typer.to_float(call.single("q", "call it once for each"))
+    if whole != 1:
+        share = tree.Binary("f32", "/", share, tree.Literal("f32", float(whole), at=call.at), at=call.at)
+    return reduced(call, "quantile", array, call.axis(array), share)
+
+
+def cumsum(call: Arguments) -> Expr:
+    """Type `np.cumsum` of a vector."""
+    array = call.typer.to_number(call.array("a"))
+    if form_of(array).rank != 1:
+        call.refuse(array.at, "is a matrix", "write .reshape(-1) after it, or a loop over its rows")
+    return call.typer.operation(call.at, "cumsum", as_array(form_of(array)), array)
+
+
 def dot(call: Arguments) -> Expr:
     """Type `np.dot`."""
     return operators.product(call.typer, call.at, call.value("a"), call.value("b"))
@@ -119,7 +138,9 @@ def built_in(call: Arguments, name: str) -> Expr:
 
 
 def sort(call: Arguments, name: str) -> Expr:
-    """Type `np.sort` and `np.argsort`. Every kind is stable."""
+    """Type `np.sort` and `np.argsort`. Every kind is stable, and a sorted array is also partitioned at every index."""
+    if call.has("kth") and any(isinstance(part, tree.Helper | tree.Verb) for part in tree.inside(call.value("kth"))):
+        call.refuse(call.text("kth"), "has a call that would be left out", "assign it to a name first")
     array = call.typer.to_number(given := call.array("a"))
     call.constant("kind", None, (None, "stable", "mergesort", "quicksort"))
     form = form_of(array)
@@ -131,8 +152,8 @@ def sort(call: Arguments, name: str) -> Expr:
 def sorted_list(call: Arguments) -> Expr:
     """Type `sorted`."""
     typer, array = call.typer, call.typer.to_number(call.array("iterable"))
-    if call.has("key") or form_of(array).rank == 2:
-        call.refuse(call.at, "sorts by a key or by rows", "write np.argsort(keys), or np.sort(..., axis=0)")
+    if form_of(array).rank == 2:
+        call.refuse(call.at, "sorts rows", "write np.argsort(keys), or np.sort(..., axis=0)")
     form, parts = as_array(form_of(array)), (Part("slice", step=-1),)
     is_reversed = call.constant("reverse", False, (False, True))
     # Reversing before and after keeps the order of ties, as Python does.

@@ -231,6 +231,25 @@ def outer(call: Arguments) -> Expr:
     return operators.arithmetic(call.typer, call.at, "*", operators.column(call.typer, a), b)
 
 
+def eye(call: Arguments) -> Expr:
+    """Type `np.eye`."""
+    size = call.checked(call.typer.settle(call.value("N"), "u32"))
+    mask = _equal_indices(call.typer, call.at, size, size)
+    return _typed(call, mask if call.has("dtype") else call.typer.to_float(mask))
+
+
+def diagonal(typer: Typer, at: ast.AST, matrix: Expr) -> Expr:
+    """Return the mask of a matrix's diagonal."""
+    rows, columns = (typer.operation(at, "length", Form("u32"), matrix, detail=axis) for axis in (0, 1))
+    return _equal_indices(typer, at, rows, columns)
+
+
+def _equal_indices(typer: Typer, at: ast.AST, *lengths: Expr) -> Expr:
+    zero = tree.Literal("u32", 0, at=at)
+    rows, columns = (typer.operation(at, "arange", Form("u32", (False,)), zero, length) for length in lengths)
+    return typer.elementwise(at, "==", "bool", operators.column(typer, rows), columns)
+
+
 def flatnonzero(call: Arguments) -> Expr:
     """Type `np.flatnonzero` of a vector."""
     array = call.array("a")

@@ -42,6 +42,8 @@ def subscript(reader: Reader, n: ast.Subscript, array: Expr) -> Expr:
             parts.append(Part("new"))
         else:
             is_back, number = _index(reader, key)
+            if number.type == "?":
+                return number
             if is_array(number):
                 return _gather(typer, n, array, number, is_alone=len(keys) == 1 and not is_back)
             if number.type == "bool":

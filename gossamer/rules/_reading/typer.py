@@ -24,6 +24,7 @@ class Rewrites:
     widened: set[int] = field(default_factory=set)  # elements of u16
     functions: dict[int, str] = field(default_factory=dict)  # what a call calls
     prints: set[int] = field(default_factory=set)  # statements that call `print`
+    breakpoints: set[int] = field(default_factory=set)
     # Text that uses arrays or implicit conversions runs as it was typed.
     expressions: dict[int, Expr] = field(default_factory=dict)
     statements: dict[int, Sequence[Piece]] = field(default_factory=dict)
@@ -39,6 +40,7 @@ class Typer:
     def __init__(self, differences: Collection[str]) -> None:
         self.rewrites = Rewrites()
         self.problems: dict[tuple[int, int], tuple[ast.AST, str, str]] = {}
+        self.calls: list[tuple[str, ast.AST]] = []  # of helpers
         self.translations = 0  # counts what the Python form cannot run as it is written
         self._differences = differences
 

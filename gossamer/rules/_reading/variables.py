@@ -13,9 +13,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Bind, Form, form_of, is_array
+from gossamer.rules._operations import Bind, Form, Operation, form_of, is_array
 from gossamer.rules._reading.typer import Typer, is_negative
 from gossamer.rules._tree import Expr, Piece
+
+SLICE = Form("slice")
 
 
 @dataclass(frozen=True)
@@ -26,18 +28,19 @@ class _Version:
     block: int
     loops: tuple[int, ...]  # the bodies of the loops around that place
     is_given: bool = False  # by a caller or a `for`, so it cannot become a float
+    is_empty: bool = False  # it begins as `[]`
     is_argument: bool = False  # it is an array that the caller passed, and no line assigns to it
 
 
 class Variables:
     """Hold the present version of each name.
 
-    `floats` has the `id` of each first assignment of a whole number to a variable that later gets a float. If it grows,
-    the method must be read again.
+    `wanted` has the type that a variable needs from its first assignment on, by the `id` of that: a whole number may
+    later get a float, and an empty list its items. If that changes, the method must be read again.
     """
 
-    def __init__(self, typer: Typer, floats: set[int]) -> None:
-        self._typer, self._floats = typer, floats
+    def __init__(self, typer: Typer, wanted: dict[int, Form]) -> None:
+        self._typer, self._wanted = typer, wanted
         self._versions: dict[str, _Version] = {}
         self._counts: Counter[str] = Counter()
         self._block, self._blocks = 0, 0
@@ -69,17 +72,25 @@ class Variables:
         self._counts["#"] += 1
         return f"{hint}#{self._counts['#']}"
 
-    def declare(self, name: str, kind: str, at: ast.AST) -> None:
-        """Add an argument of the method, or with the type "?" a name whose assignment was refused."""
-        form = form_of(Expr(kind, at=at))
+    def is_slice(self, name: str) -> bool:
+        """Tell whether a name holds a `slice`, whose ends are the variables `slice_ends`."""
+        return name in self._versions and self._versions[name].form == SLICE
+
+    def may_change_type(self, name: str) -> bool:
+        """Tell whether every later use of a name is certain to follow an assignment to it here."""
+        return name not in self._versions or self._versions[name].block == self._block
+
+    def declare(self, name: str, form: Form, at: ast.AST) -> None:
+        """Add an argument of the method, a slice, or with the type "?" a name whose assignment was refused."""
         self._counts[name] += 1
-        self._versions[name] = _Version(name, form, at, self._block, self._loops, True, form.rank > 0)
+        self._versions[name] = _Version(name, form, at, self._block, self._loops, True, is_argument=form.rank > 0)
 
     def read(self, name: str, at: ast.AST) -> Expr:
         """Return the value of a variable."""
         version = self._versions[name]
         if version.is_argument:
-            return tree.Array(version.form.type, "argument", name, tree.Length("u32", name, at=at), at=at)
+            array = tree.Array(f"{version.form.element}[]", "argument", name, tree.Length("u32", name, at=at), at=at)
+            return array if form_of(array) == version.form else self._typer.operation(at, "array", version.form, array)
         if version.form.rank:
             return self._typer.operation(at, "variable", version.form, detail=version.name)
         return tree.Local(version.form.type, version.name, at=at)
@@ -104,19 +115,40 @@ class Variables:
         old = None if self._is_private else self._versions.get(name)
         if old and "?" in (old.form.type, value.type):
             return tree.Do(value, at=statement)
+        if is_empty := isinstance(value, Operation) and value.name == "list" and not value.operands:
+            is_reset = old and old.form.is_list and old.block != self._block
+            value = typer.operation(
+                value.at, "list", old.form if old and is_reset else self._wanted.get(id(target), form_of(value))
+            )
         if old and self._fits(old, value):
             version = old
         else:
             if old and old.loops[: len(self._loops)] != self._loops:
                 return tree.Do(typer.wrong(value.at, *_misfit(name, old, typer.typed(value))), at=statement)
-            is_promoted = id(target) in self._floats
+            is_promoted = id(target) in self._wanted and not is_array(value)
             value = typer.settle(value, "f32") if is_promoted else typer.typed(value)
-            version = self._create(name, form_of(value), target)
+            version = self._create(name, form_of(value), target, is_empty=is_empty)
         if version.form.rank:
             typer.translations += 1
             return Bind(version.name, typer.in_memory(value), at=statement)
         place = tree.Local(version.form.type, version.name, at=target)
         return tree.Assign(place, typer.settle(value, place.type), at=statement)
+
+    def append(self, name: str, item: Expr, form: Form, n: ast.Call, statement: ast.AST) -> Piece:
+        """Return the statement `name.append(item)`. `form` is that of a list of the item alone."""
+        typer, version = self._typer, self._versions[name]
+        is_first = id(version.at) not in self._wanted
+        if version.is_empty and (is_first or (form.element, version.form.element) == ("f32", "u32")):
+            self._wanted[id(version.at)] = form
+        elif version.form.element == "f32" and not is_array(item):
+            item = typer.to_float(item)
+        if version.is_argument:
+            return tree.Do(typer.wrong(n, "changes the list of the caller", "return a new list"), at=statement)
+        if Form(form_of(item).element, (False,) * (form_of(item).rank + 1)).type != version.form.type:
+            item = typer.wrong(
+                item.at, f"is {_type_name(form_of(item))}, but `{name}` is {_described(version)}", "convert it"
+            )
+        return Bind(version.name, typer.operation(n, "append", version.form, self.read(name, n), item), at=statement)
 
     def _fits(self, old: _Version, value: Expr) -> bool:
         """Tell whether a value is assigned to the present version of a variable."""
@@ -128,17 +160,24 @@ class Variables:
         if old.block == self._block or old.form.type == "bool":
             return False
         if kind == "f32" and not old.is_given:
-            self._floats.add(id(old.at))
+            self._wanted[id(old.at)] = Form("f32")
         return kind != "f32" or not old.is_given
 
-    def _create(self, name: str, form: Form, at: ast.AST, *, is_given: bool = False) -> _Version:
+    def _create(
+        self, name: str, form: Form, at: ast.AST, *, is_given: bool = False, is_empty: bool = False
+    ) -> _Version:
         if self._is_private:
             unique = name if "#" in name else self.hidden(name)
         else:
             self._counts[name] += 1
             unique = name if self._counts[name] == 1 else f"{name}'{self._counts[name]}"
-        self._versions[name] = _Version(unique, form, at, self._block, self._loops, is_given)
+        self._versions[name] = _Version(unique, form, at, self._block, self._loops, is_given, is_empty)
         return self._versions[name]
+
+
+def slice_ends(name: str) -> tuple[str, str]:
+    """Return the variables that hold the ends of a slice."""
+    return f"{name}_first#", f"{name}_end#"
 
 
 def differences(function: ast.FunctionDef) -> set[str]:

@@ -1,0 +1,83 @@
+"""Lower lists that `append` adds to. Such a list has room for all that the loops around its `append`s can add."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.code import RefusedError
+from gossamer.rules._arrays.frame import Frame
+from gossamer.rules._arrays.numbers import ONE, ZERO, add, choose, compare, count_of, multiply
+from gossamer.rules._arrays.sizes import Size, either, product
+from gossamer.rules._arrays.values import WHOLE, Elements, Lazy, View, strides_of
+from gossamer.rules._operations import Bind, Operation, is_operation, is_shared
+
+
+class _Room(NamedTuple):
+    items: Size
+    width: Size
+
+    def joined(self, other: _Room) -> _Room:
+        return _Room(self.items | other.items, self.width | other.width)
+
+
+class GrowingLists:
+    """Hold the lists of one method that grow. `loops` has the `id` and the bound of each loop that is open."""
+
+    def __init__(self, frame: Frame, method: tree.Method) -> None:
+        self.loops: list[tuple[int, Size | None]] = []
+        self._frame = frame
+        binds = (part for part in tree.inside(method) if isinstance(part, Bind))
+        self.names = {bind.name for bind in binds if is_operation(bind.value, "append")}
+        self._around: dict[str, set[int]] = {}  # the loops around all lines that begin a list
+        self._added: dict[str, Size] = {}
+
+    def begin(self, piece: Bind, view: View, *, is_private: bool) -> View:
+        """Return a new list with room to grow."""
+        if not is_private or view.partition != WHOLE:
+            raise RefusedError(piece.value.at, "is not a new list, so nothing can be appended", "write list(...)")
+        loops = {loop for loop, _ in self.loops}
+        self._around[piece.name] = self._around.get(piece.name, loops) & loops
+        room: _Room = self._frame.knowledge.get(("room", self._frame.method, piece.name), _Room(Size(), Size()))
+        count, *width = view.bounds
+        bounds = (count and count + room.items, *(either(bound, room.width) for bound in width))
+        self._frame.resize(view.base, product(bounds))
+        return replace(view, bounds=bounds, capacity=None)
+
+    def append(self, piece: Bind, operation: Operation) -> View:
+        """Lower `name.append(item)`, and return the longer list."""
+        frame, code, written = self._frame, self._frame.code, operation.operands[1]
+        value = frame.lower(written)
+        item = value if isinstance(value, Elements) else _single(code.let(value))
+        view = frame.variables.read(piece.name, operation.at)
+        if any(not view.roots.isdisjoint(frame.variables.roots([name])) for name in frame.live if name != piece.name):
+            raise RefusedError(operation.at, "changes a list that another variable refers to", "give that a .copy()")
+        self._make_room(piece.name, operation, item)
+        count, shape = view.shape[0], item.shape
+        if shape and shape != view.shape[1:]:  # The first item sets the length of all.
+            shape = (code.let(choose(compare("==", count, ZERO), shape[0], view.shape[1]), "width"),)
+            code.require_equal(*shape, *item.shape)
+        code.take(width := count_of(shape))
+        longer = replace(view, shape=(code.let(add(count, ONE), "count"), *shape), strides=strides_of((count, *shape)))
+        for home, name in sorted(view.roots):  # These fail only if a whole number has wrapped.
+            code.require(
+                compare("<=", multiply(longer.shape[0], width), frame.knowledge.arrays[home, name].length), "INDEX"
+            )
+        with code.each(shape) as index:
+            code.assign(longer.get((count, *index)), item.get(index))
+        shared = item.roots if isinstance(item, View) and is_shared(written) else frozenset()
+        return replace(longer, borrows=view.borrows | item.borrows | shared)
+
+    def _make_room(self, name: str, operation: Operation, item: Elements) -> None:
+        times = product(bound for loop, bound in self.loops if loop not in self._around.get(name, ()))
+        width = product(item.bounds)
+        if times is None or width is None:
+            fix = "append in a `for` whose range has a bound, such as range(self.messages)"
+            raise RefusedError(operation.at, "makes a list grow without a bound that is known before the run", fix)
+        total = self._added[name] = self._added.get(name, Size()) + times
+        self._frame.knowledge.learn(("room", self._frame.method, name), _Room(total, width), _Room.joined, operation.at)
+
+
+def _single(value: tree.Expr) -> Lazy:
+    return Lazy(element=value.type, shape=(), bounds=(), compute=lambda _: value)
