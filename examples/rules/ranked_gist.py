@@ -1,5 +1,7 @@
 """Send segments of the model, what moved most most often: of K segments the first has K tickets, the last has one."""
 
+import numpy as np
+
 from gossamer.rules import Rules, below, mul_div, option, scratch, u16, u32
 
 
@@ -9,8 +11,7 @@ class RankedGist(Rules):
     drawn = scratch(u16, "sends")  # sized by an option
 
     def share(self):
-        for i in range(self.parameters):
-            self.importance[i] = abs(self.w[i] - self.start[i])
+        self.importance = np.abs(self.w - self.start)
         self.rank()
         for j in range(self.sends):
             ticket = below(self.next(), self.segments * (self.segments + 1) // 2)

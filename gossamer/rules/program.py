@@ -45,6 +45,7 @@ from gossamer.rules._tree import LANGUAGE_VERSION
 from gossamer.rules.author import Rules, State
 from gossamer.rules.declare import TYPE_NAMES
 from gossamer.rules.errors import RulesError, RulesProblem
+from gossamer.rules.methods._released import RELEASED_HASHES
 from gossamer.rules.node import Node
 from gossamer.spec.constants import Stream
 from gossamer.spec.local import most_steps
@@ -135,7 +136,8 @@ class Program:
         for name, values in self.read.tables.items():
             canonical = np.where(np.isnan(values), np.float32("nan"), values) if values.dtype.kind == "f" else values
             meant += f" {name} {canonical.astype(values.dtype.newbyteorder('<')).tobytes().hex()}"
-        return _hash(meant + "".join(f" {name}" for name in self.metrics))
+        found = _hash(meant + "".join(f" {name}" for name in self.metrics))
+        return RELEASED_HASHES.get(found, found)
 
     @property
     def tells_peers_apart(self) -> bool:

@@ -3,6 +3,9 @@
 The package also offers each class under its name, such as `FedProx`, for a rule file to inherit from. Copies of these
 files are read without running them, so a file imports only `gossamer.rules`, numpy, math and other files of this
 folder, by their absolute names.
+
+Some methods keep a loop that updates several arrays in one pass. Each statement on arrays would be a pass of its own,
+which takes modelled time, and that decides the results of nodes that run free or on batteries.
 """
 
 from typing import Any

@@ -8,12 +8,13 @@ h and u are what the neighbours know of the model x and the gradient tracker v. 
 selects, and W has Metropolis weights. A node keeps its row of (W - I) h and (W - I) u, not a copy for each neighbour.
 """
 
-from gossamer.rules import Array, Rules, f32, kept, option, scratch, u32
+from gossamer.rules import Array, f32, kept, option, scratch, u32
+from gossamer.rules.methods.metropolis import Metropolis
 
 MODEL, TRACKER = 0, 1
 
 
-class Beer(Rules):
+class Beer(Metropolis):
     """BEER: gradient tracking that sends quantized differences."""
 
     assumes = ("lockstep", "no loss", "fixed graph", "symmetric graph", "plain SGD", "one step")
@@ -41,23 +42,19 @@ class Beer(Rules):
         self.broadcast(TRACKER, self.tracker, self.known_tracker, self.sent_tracker)
 
     def broadcast(self, kind: u32, vector: Array[f32], known: Array[f32], sent: Array[f32]):
-        for i in range(self.parameters):
-            sent[i] = vector[i] - known[i]
-        self.pack(f32(2 * self.peers + kind), sent)  # quantizes `sent`; the field holds the degree and the kind
-        for place in range(self.peers):
-            self.send(place)
-        for i in range(self.parameters):
-            known[i] += sent[i]
+        sent[:] = vector - known
+        self.pack(2 * self.peers + kind, sent)  # quantizes `sent`; the field holds the degree and the kind
+        self.send_all()
+        known += sent
 
     def merge(self):
         for m in range(self.messages):
             field = u32(self.read(m, self.received))
-            weight = 1.0 / f32(1 + max(self.peers, field // 2))
+            weight = self.metropolis_weight(field // 2)
             if field % 2 == MODEL:
                 self.mix(self.model_gap, self.sent_model, weight)
             else:
                 self.mix(self.tracker_gap, self.sent_tracker, weight)
 
     def mix(self, gap: Array[f32], sent: Array[f32], weight: f32):
-        for i in range(self.parameters):
-            gap[i] += weight * (self.received[i] - sent[i])
+        gap += weight * (self.received - sent)

@@ -13,12 +13,15 @@ All four work on models, as in the ClippedGossip paper. The attackers in the pap
 round; these know only what their honest neighbours sent one round earlier.
 """
 
-from gossamer.rules import Array, Rules, f32, kept, option, scratch, sqrt, u32
+import numpy as np
+
+from gossamer.rules import Array, f32, kept, option, scratch, sqrt, u32
+from gossamer.rules.methods.metropolis import Metropolis
 
 ACCOMPLICE = 0.0  # the degree that attackers claim: it gets the greatest weight, and tells them from honest nodes
 
 
-class _Attacked(Rules):
+class _Attacked(Metropolis):
     alie = option(f32, 0.0, low=0.0)  # z: attackers send the honest mean less z standard deviations
     ipm = option(f32, 0.0, low=0.0)  # epsilon: attackers send that times -epsilon
     forged = kept(f32, 0.0, "parameters")
@@ -27,13 +30,11 @@ class _Attacked(Rules):
 
     def share(self):
         if not self.attacks():
-            self.pack(f32(self.peers))
+            self.pack(self.peers)
         else:
-            for i in range(self.parameters):
-                self.received[i] = self.forged[i] if self.informed else self.w[i]
+            self.received = self.forged if self.informed else self.w
             self.pack(ACCOMPLICE, self.received)
-        for place in range(self.peers):
-            self.send(place)
+        self.send_all()
 
     def merge(self):
         if self.attacks():
@@ -57,9 +58,8 @@ class _Attacked(Rules):
         if count > 0.0:
             self.informed = True
             factor = -self.ipm if self.ipm > 0.0 else 1.0
-            for i in range(self.parameters):
-                spread = sqrt(max(0.0, self.work[i]) / max(1.0, count - 1.0))
-                self.forged[i] = factor * (self.w[i] - self.alie * spread)
+            freedom = max(1, count - 1)
+            self.forged = factor * (self.w - self.alie * np.sqrt(np.where(self.work > 0, self.work, 0) / freedom))
 
     def defend(self):
         self.gossip(3e38)
@@ -70,18 +70,13 @@ class _Attacked(Rules):
         for m in range(self.messages):
             degree = self.read(m, self.received)
             clipping = min(1.0, radius / sqrt(self.squared_distance(self.received, self.w)))
-            weight = clipping / (1.0 + max(f32(self.peers), degree))
-            total += 1.0 / (1.0 + max(f32(self.peers), degree))
-            for i in range(self.parameters):
-                self.work[i] += weight * (self.received[i] - self.w[i])
-        for i in range(self.parameters):
-            self.w[i] += self.work[i] / max(1.0, total)
+            weight = clipping / (1 + max(self.peers, degree))  # clipping times the Metropolis weight, rounded once
+            total += self.metropolis_weight(degree)
+            self.work += weight * (self.received - self.w)
+        self.w += self.work / max(1.0, total)
 
     def squared_distance(self, a: Array[f32], b: Array[f32]) -> f32:
-        squares = 0.0
-        for i in range(self.parameters):
-            squares += (a[i] - b[i]) * (a[i] - b[i])
-        return squares
+        return np.sum((a - b) ** 2)
 
 
 class Alie(_Attacked):
@@ -118,10 +113,7 @@ class _Defended(_Attacked):
 
     def position(self, values: Array[f32], count: u32, k: u32) -> u32:
         """Return where values[k] would stand if the first `count` values were sorted."""
-        ahead = 0
-        for j in range(count):
-            ahead += u32(values[j] < values[k] or (values[j] == values[k] and j < k))
-        return ahead
+        return np.sum(values[:k] <= values[k]) + np.sum(values[k:count] < values[k])
 
 
 class ClippedGossip(_Defended):
@@ -180,13 +172,11 @@ class Krum(_Defended):
             if self.position(self.scores, count, m) < min(self.keep, count - self.suspects):
                 self.load(m, self.received)
                 taken += 1.0
-                for i in range(self.parameters):
-                    self.w[i] = (self.w[i] * (taken - 1.0) + self.received[i]) / taken
+                self.w = (self.w * (taken - 1.0) + self.received) / taken
 
     def load(self, m: u32, out: Array[f32]):
         """Copy a model: 0 is the node's own, the others are the messages."""
         if m > 0:
             self.read(self.newest[m - 1], out)
         else:
-            for i in range(self.parameters):
-                out[i] = self.w[i]
+            out[:] = self.w

@@ -4,10 +4,11 @@ x' = M (2 x - x_old - rate * (g - g_old)), with M = I + gamma * (W - I) and Metr
 must be above -1/3, which gamma <= 2/3 ensures on every graph. With gamma = 0.5 it is also known as exact diffusion.
 """
 
-from gossamer.rules import Rules, f32, kept, option
+from gossamer.rules import f32, kept, option
+from gossamer.rules.methods.metropolis import Metropolis
 
 
-class D2(Rules):
+class D2(Metropolis):
     """D2: gossip with a correction that removes the bias of differing data, at no extra traffic."""
 
     assumes = ("lockstep", "no loss", "fixed graph", "symmetric graph", "plain SGD", "one step", "32 bits")
@@ -22,12 +23,7 @@ class D2(Rules):
                 self.w[i] += self.start[i] - self.stepped[i]
             self.stepped[i] = stepped
         self.started = True
-        self.pack(f32(self.peers))
-        for place in range(self.peers):
-            self.send(place)
+        super().share()
 
     def message_weight(self, field):
-        return self.gamma / (1.0 + max(f32(self.peers), field))  # the field is the sender's degree
-
-    def own_weight(self, others):
-        return 1.0 - others
+        return self.gamma / (1 + max(self.peers, field))  # gamma times the Metropolis weight, rounded once

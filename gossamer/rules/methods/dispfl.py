@@ -6,6 +6,8 @@ round each layer drops its smallest weights and regrows as many where the gradie
 density (the paper's default is the Erdos-Renyi kernel), and regrowth uses the gradient of the last local step.
 """
 
+import numpy as np
+
 from gossamer.rules import Rules, below, f32, kept, option, scratch, u16, u32
 
 ABSENT = 3e38  # a message with such a value is rejected, so it can mark what a message does not hold
@@ -54,8 +56,7 @@ class DisPfl(Rules):
         self.rank()
         self.prune(held)
         self.pack_units(0, 0, held, 1.0)  # the weights as they were trained, with the old mask
-        for place in range(self.peers):
-            self.send(place)
+        self.send_all()
         self.regrow()
 
     def prune(self, held: u32):
@@ -69,8 +70,7 @@ class DisPfl(Rules):
                 self.mask[i] = 0
 
     def regrow(self):
-        for i in range(self.parameters):
-            self.importance[i] = abs(self.work[i])
+        self.importance = np.abs(self.work)
         self.rank()
         for k in range(self.parameters):
             i = self.order[k]
@@ -81,15 +81,13 @@ class DisPfl(Rules):
 
     def merge(self):
         for m in range(self.messages):
-            for i in range(self.parameters):
-                self.work[i] = ABSENT
+            self.work[:] = ABSENT
             self.read(m, self.work)
             for i in range(self.parameters):
                 if self.work[i] != ABSENT:
                     self.holders[i] += 1
                     self.w[i] += (self.work[i] - self.w[i]) / f32(self.holders[i])
-        for i in range(self.parameters):
-            self.w[i] *= f32(self.mask[i])
+        self.w *= self.mask
 
     def held(self, layer: u32) -> u32:
         return u32(self.density * f32(self.layer_end(layer) - self.layer_start(layer)))

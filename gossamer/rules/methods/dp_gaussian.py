@@ -8,10 +8,11 @@ The running statistics of batch normalization stay on their node, as in FedBN. T
 in the units of a layer's input, so they would use up the whole bound if they were clipped together with the weights.
 """
 
-from gossamer.rules import Rules, f32, option, scratch, sqrt, u32
+from gossamer.rules import f32, option, scratch, sqrt, u32
+from gossamer.rules.methods.metropolis import Metropolis
 
 
-class DpGaussian(Rules):
+class DpGaussian(Metropolis):
     """Clipped Gaussian noise on each round's update, to simulate local differential privacy."""
 
     assumes = ("symmetric graph", "secret noise")
@@ -22,10 +23,9 @@ class DpGaussian(Rules):
     def share(self):
         self.exchange_statistics()
         self.privatize()
-        self.pack(f32(self.peers))
+        self.pack(self.peers)
         self.exchange_statistics()
-        for place in range(self.peers):
-            self.send(place)
+        self.send_all()
 
     def exchange_statistics(self):
         """Exchange the running statistics with the zeros in `move`, so that they are not seen until the next call."""
@@ -59,10 +59,9 @@ class DpGaussian(Rules):
         total = 0.0  # of the weights; above 1 if a peer sent several messages
         for m in range(self.messages):
             degree = self.read(m, self.received)
-            weight = 1.0 / (1.0 + max(f32(self.peers), degree))  # Metropolis weights
+            weight = self.metropolis_weight(degree)
             total += weight
-            for i in range(self.parameters):
-                self.move[i] += weight * (self.received[i] - self.w[i])
+            self.move += weight * (self.received - self.w)
         for layer in range(self.layers):
             for i in range(self.layer_start(layer), self.layer_end(layer)):
                 if not self.is_statistic(layer, i):

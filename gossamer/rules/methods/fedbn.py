@@ -5,7 +5,7 @@ The paper has a server. Here neighbours average the other layers with equal weig
 them on each node's own test samples.
 """
 
-from gossamer.rules import Rules, f32
+from gossamer.rules import Rules
 
 
 class FedBN(Rules):
@@ -16,14 +16,13 @@ class FedBN(Rules):
     def share(self):
         count = 0
         for layer in range(self.layers):
+            first, end = self.layer_start(layer), self.layer_end(layer)
             is_shared = 1 - self.is_batch_norm(layer)
-            for i in range(self.layer_start(layer), self.layer_end(layer)):
-                self.importance[i] = f32(is_shared)
-                count += is_shared
+            self.importance[first:end] = is_shared
+            count += is_shared * (end - first)
         self.rank()
         self.pack_units(0, 0, count, 1.0)
-        for place in range(self.peers):
-            self.send(place)
+        self.send_all()
 
     def message_weight(self, field):
         return 1.0

@@ -5,7 +5,7 @@ The paper has a server. Here neighbours average the base layers, weighted by the
 personal, so judge them on each node's own test samples.
 """
 
-from gossamer.rules import Rules, f32, option, u32
+from gossamer.rules import Rules, option, u32
 
 
 class FedPer(Rules):
@@ -19,12 +19,11 @@ class FedPer(Rules):
 
     def share(self):
         self.rank()  # with equal importance, `order` is 0, 1, 2, ...
-        self.pack_units(0, 0, self.layer_start(self.layers - self.personal), f32(self.samples))
-        for place in range(self.peers):
-            self.send(place)
+        self.pack_units(0, 0, self.layer_start(self.layers - self.personal), self.samples)
+        self.send_all()
 
     def message_weight(self, field):
         return field
 
     def own_weight(self, others):
-        return f32(self.samples)
+        return self.samples

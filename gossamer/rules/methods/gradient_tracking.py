@@ -4,12 +4,13 @@ x' = W x - rate * s and s' = W s + g(x') - g(x), with Metropolis weights W. The 
 mean of the latest gradients. Each link carries two vectors per round.
 """
 
-from gossamer.rules import Array, Rules, f32, kept, scratch, u32
+from gossamer.rules import Array, f32, kept, scratch, u32
+from gossamer.rules.methods.metropolis import Metropolis
 
 MODEL, TRACKER = 0, 1
 
 
-class GradientTracking(Rules):
+class GradientTracking(Metropolis):
     """Gradient tracking: nodes step along a gossiped estimate of the global gradient."""
 
     assumes = ("lockstep", "no loss", "symmetric graph", "plain SGD", "one step")
@@ -35,11 +36,9 @@ class GradientTracking(Rules):
         self.broadcast(TRACKER, self.tracker, self.sent_tracker)
 
     def broadcast(self, kind: u32, vector: Array[f32], sent: Array[f32]):
-        for i in range(self.parameters):
-            sent[i] = vector[i]
-        self.pack(f32(2 * self.peers + kind), sent)  # the field holds the degree and the kind
-        for place in range(self.peers):
-            self.send(place)
+        sent[:] = vector
+        self.pack(2 * self.peers + kind, sent)  # the field holds the degree and the kind
+        self.send_all()
 
     def merge(self):
         for m in range(self.messages):
@@ -54,8 +53,7 @@ class GradientTracking(Rules):
                 self.mix(self.tracker, self.sent_tracker, weight)
 
     def metropolis(self, field: u32) -> f32:
-        return 1.0 / f32(1 + max(self.peers, field // 2))
+        return self.metropolis_weight(field // 2)
 
     def mix(self, vector: Array[f32], sent: Array[f32], weight: f32):
-        for i in range(self.parameters):
-            vector[i] += weight * (self.received[i] - sent[i])
+        vector += weight * (self.received - sent)

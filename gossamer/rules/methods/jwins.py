@@ -5,16 +5,18 @@ average in the wavelet domain. The wavelet is Symlet 2 on four levels. It is per
 that there are as many coefficients as parameters.
 """
 
-from gossamer.rules import Array, Rules, below, f32, kept, mul_div, scratch, u32
+import numpy as np
+
+from gossamer.rules import Array, below, f32, kept, mul_div, scratch, u32
+from gossamer.rules.methods.metropolis import Metropolis
 
 LEVELS = 4
 H0, H1, H2, H3 = 0.48296291, 0.83651630, 0.22414387, -0.12940952  # the low-pass filter
 
 
-class Jwins(Rules):
+class Jwins(Metropolis):
     """JWINS: nodes send the wavelet coefficients that have changed most."""
 
-    assumes = ("symmetric graph",)
     reference = kept(f32, 0.0, "parameters")  # each coefficient at the start of the round in which it was last sent
     started = kept(bool)
     before, coefficients = scratch(f32, "parameters"), scratch(f32, "parameters")
@@ -23,20 +25,18 @@ class Jwins(Rules):
     def begin_round(self):
         self.transform(self.w, self.before)
         if not self.started:
-            self.copy(self.before, self.reference, self.parameters)
+            self.reference = self.before
             self.started = True
 
     def share(self):
         self.transform(self.w, self.coefficients)
-        for i in range(self.parameters):
-            self.importance[i] = abs(self.coefficients[i] - self.reference[i])
+        self.importance = np.abs(self.coefficients - self.reference)
         self.rank()
         count = mul_div(self.draw_percent(), self.parameters, 100)
         for k in range(count):
             self.reference[self.order[k]] = self.before[self.order[k]]
-        self.pack_units(0, 0, count, f32(self.peers), self.coefficients)
-        for place in range(self.peers):
-            self.send(place)
+        self.pack_units(0, 0, count, self.peers, self.coefficients)
+        self.send_all()
 
     def draw_percent(self) -> u32:
         """Draw one of 10, 15, 20, 25, 30, 40 and 100."""
@@ -47,23 +47,21 @@ class Jwins(Rules):
 
     def merge(self):
         self.transform(self.w, self.coefficients)
-        self.copy(self.coefficients, self.w, self.parameters)
+        self.w = self.coefficients
         total = 0.0  # of the weights; above 1 if a peer sent several messages
         for m in range(self.messages):
-            self.copy(self.coefficients, self.work, self.parameters)  # stands in for what the message lacks
+            self.work = self.coefficients  # stands in for what the message lacks
             degree = self.read(m, self.work)
-            weight = 1.0 / (1.0 + max(f32(self.peers), degree))
+            weight = self.metropolis_weight(degree)
             total += weight
-            for i in range(self.parameters):
-                self.w[i] += weight * (self.work[i] - self.coefficients[i])
+            self.w += weight * (self.work - self.coefficients)
         if total > 1.0:
-            for i in range(self.parameters):
-                self.w[i] = self.coefficients[i] + (self.w[i] - self.coefficients[i]) / total
+            self.w = self.coefficients + (self.w - self.coefficients) / total
         self.invert(self.w)
 
     def transform(self, values: Array[f32], x: Array[f32]):
         """Write the coefficients of `values` to x, coarsest first. The last value of an odd level is left as it is."""
-        self.copy(values, x, self.parameters)
+        x[:] = values
         for level in range(LEVELS):
             half = self.parameters >> (level + 1)
             for k in range(half):
@@ -84,5 +82,4 @@ class Jwins(Rules):
             self.copy(self.work, x, 2 * half)
 
     def copy(self, source: Array[f32], target: Array[f32], count: u32):
-        for i in range(count):
-            target[i] = source[i]
+        target[:count] = source[:count]

@@ -6,6 +6,8 @@ Afterwards it gossips only with the nodes that it picked more often than chance 
 than pushed, and judged by their loss on the validation samples rather than on the training samples.
 """
 
+import numpy as np
+
 from gossamer.rules import Rules, below, f32, kept, option, scratch, u16, u32
 
 
@@ -48,8 +50,7 @@ class Pens(Rules):
                 self.send(place)
 
     def merge(self):
-        for i in range(self.parameters):
-            self.mean[i] = self.w[i]
+        self.mean = self.w
         if self.round < self.search_rounds:
             self.judge()
         count = 1.0
@@ -57,21 +58,18 @@ class Pens(Rules):
             if self.is_picked(m):
                 self.read(m, self.w)
                 count += 1.0
-                for i in range(self.parameters):
-                    self.mean[i] += (self.w[i] - self.mean[i]) / count
-        for i in range(self.parameters):
-            self.w[i] = self.mean[i]
+                self.mean += (self.w - self.mean) / count
+        self.w = self.mean
 
     def judge(self):
         for m in range(self.messages):
             self.read(m, self.w)
             self.losses[m] = min(3e38, self.validate())  # NaN counts as the worst loss
         for m in range(self.messages):
-            chance = min(1.0, f32(self.top) / f32(self.messages))
+            chance = min(1.0, self.top / self.messages)
             self.surplus[self.sender(m)] += (1.0 if self.is_picked(m) else 0.0) - chance
 
     def is_picked(self, m: u32) -> bool:
-        better = 0
-        for k in range(self.messages):
-            better += u32(self.losses[k] < self.losses[m] or (self.losses[k] == self.losses[m] and k < m))
+        loss = self.losses[m]
+        better = np.sum(self.losses[:m] <= loss) + np.sum(self.losses[m : self.messages] < loss)
         return better < self.top

@@ -18,13 +18,12 @@ class PushSum(Rules):
     received = scratch(f32, "parameters")
 
     def see_gradient(self):
-        for i in range(self.parameters):
-            decay = self.weight_decay * self.w[i]  # part of the gradient; the optimizer adds it once more
-            self.gradient[i] = (self.gradient[i] + decay) / self.mass - decay
+        # Weight decay is part of the gradient, and the optimizer adds it once more.
+        self.gradient = (self.gradient + self.weight_decay * self.w) / self.mass - self.weight_decay * self.w
 
     def share(self):
         count = self.choose(self.pushes if self.pushes > 0 else self.peers, self.chosen)
-        self.mass /= f32(count + 1)
+        self.mass /= count + 1
         self.pack(self.mass)
         for k in range(count):
             self.send(self.chosen[k])
@@ -33,6 +32,4 @@ class PushSum(Rules):
         for m in range(self.messages):
             arrived = self.read(m, self.received)
             self.mass += arrived
-            fraction = arrived / self.mass
-            for i in range(self.parameters):
-                self.w[i] += fraction * (self.received[i] - self.w[i])
+            self.w += arrived / self.mass * (self.received - self.w)

@@ -5,10 +5,11 @@ The momentum follows the movement of the averaged model, not the node's own grad
 updated once per round, from the mean movement per step.
 """
 
-from gossamer.rules import Rules, f32, kept, option
+from gossamer.rules import f32, kept, option
+from gossamer.rules.methods.metropolis import Metropolis
 
 
-class QuasiGlobal(Rules):
+class QuasiGlobal(Metropolis):
     """Quasi-global momentum: momentum from the differences of successive averaged models."""
 
     assumes = ("symmetric graph", "plain SGD")
@@ -28,16 +29,4 @@ class QuasiGlobal(Rules):
 
     def see_gradient(self):
         self.stride += self.rate
-        for i in range(self.parameters):
-            self.gradient[i] += self.beta * self.momentum[i]
-
-    def share(self):
-        self.pack(f32(self.peers))
-        for place in range(self.peers):
-            self.send(place)
-
-    def message_weight(self, field):
-        return 1.0 / (1.0 + max(f32(self.peers), field))  # Metropolis weights; the field is the sender's degree
-
-    def own_weight(self, others):
-        return 1.0 - others
+        self.gradient += self.beta * self.momentum

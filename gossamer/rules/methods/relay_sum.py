@@ -17,35 +17,31 @@ class RelaySum(Rules):
     total, message = scratch(f32, "parameters"), scratch(f32, "parameters")
 
     def share(self):
+        sums = self.sums.reshape(-1, self.parameters)
         count = self.add_up()
         for place in range(self.peers):
             others = count - self.counts[place]
-            for i in range(self.parameters):
-                self.message[i] = (self.total[i] - self.sums[place * self.parameters + i]) / others
+            self.message = (self.total - sums[place]) / others
             self.pack(others, self.message)
             self.send(place)
 
     def merge(self):
-        for place in range(self.peers):
-            self.counts[place] = 0.0
-        for i in range(len(self.sums)):
-            self.sums[i] = 0.0
+        sums = self.sums.reshape(-1, self.parameters)
+        sums[:] = 0
+        self.counts[: self.peers] = 0
         for m in range(self.messages):
             place = self.sender(m)
             self.counts[place] = self.read(m, self.message)
-            for i in range(self.parameters):
-                self.sums[place * self.parameters + i] = self.counts[place] * self.message[i]
+            sums[place] = self.counts[place] * self.message
         count = self.add_up()
-        for i in range(self.parameters):
-            self.w[i] = self.total[i] / count
+        self.w = self.total / count
 
     def add_up(self) -> f32:
         """Put the sum of the own and all relayed models into `total`, and return their number."""
+        sums = self.sums.reshape(-1, self.parameters)
         count = 1.0
-        for i in range(self.parameters):
-            self.total[i] = self.w[i]
+        self.total = self.w
         for place in range(self.peers):
             count += self.counts[place]
-            for i in range(self.parameters):
-                self.total[i] += self.sums[place * self.parameters + i]
+            self.total += sums[place]
         return count

@@ -42,9 +42,7 @@ class Steady(Rules):
             squares += self.gradient[i] * self.gradient[i]
         norm = sqrt(squares)
         if norm > self.bound:
-            factor = self.bound / norm
-            for i in range(self.parameters):
-                self.gradient[i] *= factor
+            self.gradient *= self.bound / norm
 
     def share(self):
         last = self.pieces - 1
@@ -64,8 +62,7 @@ class Steady(Rules):
         self.send((successor + distance) % self.peers)
 
     def merge(self):
-        for i in range(self.parameters):
-            self.drift[i] *= 1.0 - self.fade
+        self.drift *= 1.0 - self.fade
         stride = self.rate * f32(self.local_steps)  # A constant gradient of 1 moves a weight this far in a round.
         to_drift = 0.0
         if stride > 0.0:

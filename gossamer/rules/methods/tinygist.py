@@ -5,6 +5,8 @@ validation accuracy. A node merges once `threshold` messages have arrived, which
 keeps their sums, so a run counts a message as merged in the round in which it arrives.
 """
 
+import numpy as np
+
 from gossamer.rules import Rules, below, f32, kept, mul_div, option, scratch, u32, unit
 
 ABSENT = 1e30  # No message holds this value, because its norm would overflow and be rejected.
@@ -36,8 +38,7 @@ class TinyGistDfa(Rules):
 
     def merge(self):
         for m in range(self.messages):
-            for i in range(self.parameters):
-                self.values[i] = ABSENT
+            self.values[:] = ABSENT
             weight = self.read(m, self.values)
             for i in range(self.parameters):
                 if self.values[i] != ABSENT:
@@ -67,8 +68,7 @@ class TinyGistSdfa(TinyGistDfa):
             for i in range(self.parameters):
                 self.importance[i] = unit(self.next())
         else:
-            for i in range(self.parameters):
-                self.importance[i] = f32(self.parameters - i)
+            self.importance = self.parameters - np.arange(self.parameters)
         self.rank()
         for _ in range(self.sends):
             drawn = below(self.next(), self.segments)
