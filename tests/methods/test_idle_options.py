@@ -287,7 +287,7 @@ def test_an_option_that_a_users_class_never_reads(tmp_path: Path) -> None:
 def test_a_copy_of_a_method_is_checked_until_its_behaviour_changes(tmp_path: Path) -> None:
     text = load(source_of("fedprox")).text
     (tmp_path / "copy.py").write_text(text)
-    (tmp_path / "changed.py").write_text(text.replace("self.w[i] - self.start[i]", "self.w[i]"))
+    (tmp_path / "changed.py").write_text(text.replace("self.w - self.start", "self.w"))
     copy, changed = (
         experiment_of(tmp_path, {"policy.name": f"{file}.py:FedProx", "train.local_steps": 1}).warnings()
         for file in ("copy", "changed")
