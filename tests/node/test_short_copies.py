@@ -36,6 +36,8 @@ OUTSIDE_INNER_LOOPS = {
 @pytest.mark.long
 def test_inner_loops_have_no_short_calls_of_the_library(tmp_path: Path) -> None:
     sources = [path for folder in FOLDERS for path in sorted((FIRMWARE / folder).rglob("*.c"))]
+    sources.append(tmp_path / "rules.c")
+    sources[-1].write_text('#include "gs_rules_arrays.h"\n')
     folders = (*NODE_FOLDERS, *(FIRMWARE / name for name in ("toolchain/include", "fleet/include", "f32", "q8")))
     flags = ["-std=c11", "-fsyntax-only", "-ffreestanding", *AS_ON_THE_CHIP, *(f"-I{folder}" for folder in folders)]
     command = [*find_compiler().command, *flags, "-include", Path(__file__).with_name("short_copies.h")]

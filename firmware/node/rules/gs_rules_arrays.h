@@ -54,22 +54,23 @@ typedef struct {
     bool has_floats;
 } gs_rules_sorting_t;
 
-static inline ptrdiff_t gs_rules_byte_of(uint32_t index, uint32_t stride)
+static inline ptrdiff_t gs_rules_offset_of(uint32_t index, uint32_t stride)
 {
     const uint32_t word = index * stride;
-    return 4 * (word < GS_RULES_SIGN ? (ptrdiff_t)word : -(ptrdiff_t)(0u - word));
+    return word < GS_RULES_SIGN ? (ptrdiff_t)word : -(ptrdiff_t)(0u - word);
 }
+
+/* The bits of a float or a whole number. Under ESP-IDF and Arduino, memcpy would be a call for each comparison. */
+typedef uint32_t __attribute__((may_alias)) gs_rules_word_t;
 
 static inline uint32_t gs_rules_word(const void *words, uint32_t index, uint32_t stride)
 {
-    uint32_t word;
-    memcpy(&word, (const char *)words + gs_rules_byte_of(index, stride), sizeof word);
-    return word;
+    return ((const gs_rules_word_t *)words)[gs_rules_offset_of(index, stride)];
 }
 
 static inline void gs_rules_set_item(const gs_rules_sorting_t *sorting, uint32_t index, uint32_t word)
 {
-    memcpy((char *)sorting->items + gs_rules_byte_of(index, sorting->stride), &word, sizeof word);
+    ((gs_rules_word_t *)sorting->items)[gs_rules_offset_of(index, sorting->stride)] = word;
 }
 
 static inline void gs_rules_swap(const gs_rules_sorting_t *sorting, uint32_t a, uint32_t b)
