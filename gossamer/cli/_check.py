@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import asdict
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from gossamer.cli._printing import print_table, warn
 from gossamer.experiment import MAPPED_FLASH_BYTES, READING, Experiment, Placement, Profile, ranges
+from gossamer.experiment._rules_memory import RulesMemory, rules_memory, temporaries_hint
 from gossamer.job import Job
 from gossamer.runs import check_profiles, jobs, room_notes
 from gossamer.runs.progress import building
@@ -46,9 +48,14 @@ def _describe_rules(experiment: Experiment, name: str) -> Iterator[str]:
     program = getattr(experiment, name).program
     if program is None:
         return
-    plan, count = experiment.own_plan(name), experiment.network.parameters
+    plan, count = experiment.resolved().own_plan(name), experiment.network.parameters
     yield f"[{name}] {program.path}, class {program.name}, rules {program.hash:08x}"
-    yield f"  keeps {plan.kept:,} bytes between rounds, and needs {plan.scratch:,} during a round"
+    memory = f"  keeps {plan.kept:,} bytes between rounds, and needs {plan.scratch:,} during a round"
+    if plan.temporary_bytes:
+        memory += f", {plan.temporary_bytes:,} of them for temporary arrays"
+    if table_bytes := sum(values.nbytes for values in program.read.tables.values()):
+        memory += f"; its tables take {table_bytes:,} of flash"
+    yield memory
     if name == "policy":
         index_bytes = -(-count // 8) if program.indexed else 0
         size_bytes = SEGMENT_HEADER_BYTES + index_bytes + -(-plan.largest_part * experiment.policy.bits // 8)
@@ -59,19 +66,47 @@ def _describe_rules(experiment: Experiment, name: str) -> Iterator[str]:
         yield " ".join([f"  {option.name}: {option.type}", *ends]) + f"; {option.value} by default"
 
 
-def print_size(path: Path, overrides: Sequence[str]) -> None:
+def print_size(path: Path, overrides: Sequence[str]) -> dict[str, Any]:
     """Print the bytes of each part of a node's memory, as a processor without vectors has them.
 
     Where layers are frozen, a second column tells what each part would take if none were.
-    """
-    from gossamer.twin_sim.native_nodes import node_parts
 
+    Returns: the same for programs (docs/reference/checks.md).
+    """
     job = prepare(path, overrides, must_fit=False)
+    memory = rules_memory(job.experiment)
+    found: dict[str, Any]
     if job.placements:
         print_groups(job)
+        _print_rules_memory(memory)
         check_profiles(job)
         _print_room(job, job.placements.values())
-        return
+        found = {"groups": [{"bytes": its.parts, "memories": its.memories} for its in job.placements.values()]}
+    else:
+        parts = _print_node(job, path, overrides)
+        _print_rules_memory(memory)
+        if hint := temporaries_hint(job.experiment, sum(parts.values()) - _SMALL_BOARD):
+            print(f"note: for 64 KiB, choose a smaller model, shard or FIFO{hint}", file=sys.stderr)
+        found = {"bytes": parts}
+    return found | asdict(memory) | {"tables": [{"name": name, "bytes": size} for name, size in memory.tables]}
+
+
+def _print_rules_memory(memory: RulesMemory) -> None:
+    if memory.temporaries:
+        print('\ntemporary arrays of the rules, which are part of "policy":')
+        for one in memory.temporaries:
+            print(f"{one.bytes:>9,}  {one.file}:{one.line}: {one.text}")
+        print(f"{memory.temporary_bytes:>9,}  in all; those that are never needed together share memory")
+    if memory.tables:
+        print("\nconstant tables of the rules, in flash (the bare-metal firmware loads them into RAM):")
+        for name, size_bytes in memory.tables:
+            print(f"{size_bytes:>9,}  {name}")
+
+
+def _print_node(job: Job, path: Path, overrides: Sequence[str]) -> dict[str, int]:
+    """Print and return the parts of a node that is in no group."""
+    from gossamer.twin_sim.native_nodes import node_parts
+
     with building("building the firmware core to compute the sizes"):
         parts = node_parts(job.image, "GS_LANES=1")
     total = sum(parts.values())
@@ -79,7 +114,7 @@ def print_size(path: Path, overrides: Sequence[str]) -> None:
     if not job.experiment.network.frozen:
         _print_parts([parts])
         print(f"{total:>9,}  {_verdict(total)}")
-        return
+        return parts
     thawed = [*overrides, "train.trainable=all"]
     if job.experiment.model.node_weights is not None:  # That file lacks the frozen layers, and no size depends on it.
         thawed = [text for text in thawed if text.partition("=")[0].strip() != "model.node_weights"]
@@ -89,6 +124,7 @@ def print_size(path: Path, overrides: Sequence[str]) -> None:
     saved = sum(whole.values()) - total
     print(f"{total:>9,} {sum(whole.values()):>9,}  {_verdict(total)}")
     print(f"{saved:>9,}  saved by freezing layers; their {4 * _frozen(job):,} bytes are read from the image")
+    return parts
 
 
 def _print_room(job: Job, placements: Iterable[Placement]) -> None:

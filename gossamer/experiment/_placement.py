@@ -120,7 +120,12 @@ class Placement:
     @property
     def fits_memory(self) -> bool:
         """Tell whether the RAM or the PSRAM is large enough."""
-        return self.ram_bytes <= self.profile.ram_bytes and self.psram_bytes <= self.profile.free_psram_bytes
+        return not self.missing_bytes
+
+    @property
+    def missing_bytes(self) -> int:
+        """Return by how much the RAM or the PSRAM is too small, or 0."""
+        return max(0, self.ram_bytes - self.profile.ram_bytes, self.psram_bytes - self.profile.free_psram_bytes)
 
     @property
     def fits(self) -> bool:

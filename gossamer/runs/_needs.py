@@ -19,6 +19,7 @@ from gossamer.experiment import (
     Profile,
     node_room_bytes,
 )
+from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.job import Job
 from gossamer.timing import ungrouped_nodes
 
@@ -82,6 +83,7 @@ def _of_placement(experiment: Experiment, whole: Placement, who: str, option: st
     )
     if experiment.link.mtu_bytes > _USUAL_MTU_BYTES:
         fix = f"lower link.mtu_bytes, since the buffers for frames grow with it; otherwise {fix}"
+    fix += temporaries_hint(experiment, placement.missing_bytes)
     yield Obstacle("ram", f"{what}; {fix}", whole.least_ram_bytes, profile.memory_bytes)
 
 

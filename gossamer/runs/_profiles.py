@@ -17,6 +17,7 @@ from gossamer.experiment import (
     node_room_bytes,
     why_not_frugal,
 )
+from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.job import Job
 from gossamer.native import rules_sources
 from gossamer.timing import parts_if_large
@@ -33,6 +34,7 @@ def misfits(job: Job, where: str = "hil") -> list[Problem]:
         if misfit := placement.misfit():
             what, mend = misfit
             hint = None if placement.fits_memory else why_not_frugal(job.experiment, job.experiment.boards.groups[at])
+            mend += temporaries_hint(job.experiment, placement.missing_bytes)
             found.append(Problem("", f"boards[{at}]", what, f"{mend}; {hint}" if hint else mend))
     return found
 
@@ -92,7 +94,7 @@ def _emulator_misfits(job: Job) -> list[Problem]:
         mend = f'add [[boards]] with module = "{module}" for the remaining nodes, or {mend}'
     else:
         mend = f'set boards.module = "{module}", the smallest that fits, or {mend}'
-    return [Problem("", "boards.module", what, mend)]
+    return [Problem("", "boards.module", what, mend + temporaries_hint(job.experiment, arena_bytes - free_bytes))]
 
 
 def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:

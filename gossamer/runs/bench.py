@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
 from gossamer.experiment import VIRTUAL_CHECKED, Experiment
+from gossamer.experiment._rules_memory import rules_memory, temporaries_hint
 from gossamer.hil import Bench, HilPlace, Port
 from gossamer.job import Job
 from gossamer.place import Place, Tell
@@ -148,11 +149,16 @@ def prepare_wired(
 
 def _fits_bare_metal(job: Job) -> bool:
     from gossamer.native import rules_sources
-    from gossamer.toolchain import esp32s3
+    from gossamer.toolchain import ToolchainError, esp32s3
 
     if any(placement.psram_bytes for placement in job.placements.values()):
         return False
-    image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
+    try:
+        image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
+    except ToolchainError as error:
+        if "the largest symbols" in error.what:  # This firmware loads the rules' tables into RAM.
+            return False
+        raise
     return sum(ram_parts(job, image).values()) <= image.symbols["gs_data_bytes"][0]
 
 
@@ -251,4 +257,6 @@ def check_ram(job: Job, image: Image, parts: Mapping[str, int]) -> None:
         mend = "choose a smaller model, batch, shard or FIFO: `gossamer experiment size` shows the breakdown"
         if job.placements:
             mend = "the bare firmware has no PSRAM or samples in flash; use real boards, --target esp_idf or --on emu"
-        raise ToolchainError(what, job.experiment.experiment.name, mend)
+        if (table_bytes := rules_memory(job.experiment).table_bytes) >= missing:
+            mend += f"; or use --target esp_idf, which keeps the {table_bytes:,} bytes of the rules' tables in flash"
+        raise ToolchainError(what, job.experiment.experiment.name, mend + temporaries_hint(job.experiment, missing))

@@ -23,6 +23,7 @@ from gossamer.experiment import (
     Profile,
     node_room_bytes,
 )
+from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.hil import check_module
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.idf import Idf
@@ -128,7 +129,7 @@ def variant_for(
         fix = (
             f"use a module with {'more ' if whole.profile.psram_bytes else ''}PSRAM, or a smaller model, batch or FIFO"
         )
-        fix += f" (its largest parts are {sizes})"
+        fix += f" (its largest parts are {sizes})" + temporaries_hint(job.experiment, placement.missing_bytes)
         # The room beside a serial line is only an estimate, so a node that may still fit is tried.
         if connection == "Wi-Fi" or not whole.fits_memory or whole.least_ram_bytes > FREE_RAM_BYTES:
             raise RunError(what, str(board), fix)

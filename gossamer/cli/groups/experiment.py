@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import Commands, ExperimentFile, Overrides
+from gossamer.cli._options import Commands, ExperimentFile, Json, Overrides
 from gossamer.cli.groups import data, results, running
 
 app = typer.Typer(
@@ -27,11 +27,15 @@ def check(experiment: ExperimentFile, set_: Overrides = None) -> None:
 
 
 @app.command()
-def size(experiment: ExperimentFile, set_: Overrides = None) -> None:
+def size(experiment: ExperimentFile, set_: Overrides = None, json_: Json = False) -> None:
     """Print a breakdown of the memory that one node needs."""
     from gossamer.cli._check import print_size
+    from gossamer.cli._judge import aside, print_object
 
-    print_size(experiment, set_ or [])
+    with aside(json_):
+        found = print_size(experiment, set_ or [])
+    if json_:
+        print_object(found)
 
 
 @app.command()

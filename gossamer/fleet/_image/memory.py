@@ -25,6 +25,7 @@ from gossamer.experiment import (
     fleet_room,
 )
 from gossamer.experiment._room import backbone_room_bytes
+from gossamer.experiment._rules_memory import rules_memory, temporaries_hint
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import enables_psram, is_at_broker
 from gossamer.fleet._image.frozen import freezing_hint
@@ -141,20 +142,28 @@ def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOC
         raise RunError(what, str(fleet.path), "choose a smaller model or window")
     arena_bytes, flash_bytes = check_backbone(fleet)
     findings = list(_check_groups(fleet, image, arena_bytes, count, room_bytes))
-    if not arena_bytes:
+    table_bytes = rules_memory(fleet.rules, fleet.own.peers_max).table_bytes
+    if not arena_bytes and not table_bytes:
         return Fit(findings)
-    return Fit([*findings, _check_backbone_flash(fleet, arena_bytes, flash_bytes)])
+    return Fit([*findings, _check_constants(fleet, arena_bytes, flash_bytes, table_bytes)])
 
 
-def _check_backbone_flash(fleet: Fleet, arena_bytes: int, flash_bytes: int) -> Finding:
-    """Compare a backbone's constants with what the fleet's program leaves of its partition."""
-    what = f"the backbone takes {arena_bytes:,} bytes of that RAM, and {flash_bytes:,} bytes of flash without its code"
+def _check_constants(fleet: Fleet, arena_bytes: int, backbone_bytes: int, table_bytes: int) -> Finding:
+    """Compare a backbone's constants and the rules' tables with what the fleet's program leaves of its partition."""
+    parts = []
+    if arena_bytes:
+        flash = f"{backbone_bytes:,} bytes of flash without its code"
+        parts.append((f"the backbone takes {arena_bytes:,} bytes of that RAM, and {flash}", _CUT))
+    if table_bytes:
+        parts.append((f"the rules' tables take {table_bytes:,} bytes of flash", "make the tables smaller"))
+    what, fix = "; ".join(text for text, _ in parts), ", or ".join(fix for _, fix in parts)
+    flash_bytes = backbone_bytes + table_bytes
     at_broker = is_at_broker(fleet.path.parent)
     has_camera = fleet.own.sense == "camera"
     if flash_bytes > (room_bytes := backbone_room_bytes(at_broker=at_broker, has_camera=has_camera)):
         link = "at a broker" if at_broker else "over ESP-NOW"
         what += f"; {link} the program's partition has only about {room_bytes:,} free"
-        return Finding(what, _CUT, warns=True, excess=("flash", flash_bytes, room_bytes))
+        return Finding(what, fix, warns=True, excess=("flash", flash_bytes, room_bytes))
     if flash_bytes > (room_bytes := backbone_room_bytes(at_broker=True, has_camera=has_camera)):
         what += f"; that fits over ESP-NOW, but a program at a broker leaves only about {room_bytes:,}"
     return Finding(what)
@@ -204,7 +213,7 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
     is_external = spills and heap_bytes <= _LEAST_PSRAM_BYTES and enables_psram(fleet.path.parent)
     if spills and not is_external and heap_bytes <= _LEAST_PSRAM_BYTES:
         smaller += ", or enable PSRAM with CONFIG_SPIRAM=y in sdkconfig.defaults"
-    smaller += freezing_hint(fleet)
+    smaller += freezing_hint(fleet) + temporaries_hint(fleet.rules, heap_bytes - room_bytes, fleet.own.peers_max)
     if heap_bytes > FREE_RAM_BYTES and not is_external:
         raise RunError(f"{needs}, but an ESP32-S3 has at most {FREE_RAM_BYTES:,} free", where, smaller)
     if fleet.learner.trains and checkpoint_bytes > _CHECKPOINT_BYTES_MAX:  # only a network writes any

@@ -8,6 +8,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import MAPPED_FLASH_BYTES, MIB, Partitions, Profile, checkpoints_bytes, remedies, shortage
+from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.hil._idf.partition_tables import TABLES, places_of
@@ -76,6 +77,7 @@ def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> Finding
     if not needs.fits(profile):
         mend = ", or ".join([*remedies(profile, needs.ram_bytes, needs.fits), smaller])
         if not needs.fits_memory(profile):
+            mend += temporaries_hint(fleet.rules, needs.ram_bytes - profile.memory_bytes, fleet.own.peers_max)
             raise RunError(f"{group}: {what}, but {shortage(profile)}", str(fleet.path), mend)
         flash_bytes = fleet_partitions(profile)["checkpoints"][1]
         what = f"checkpoints need {checkpoints_bytes(needs.checkpoint_bytes):,} bytes of flash"
@@ -91,6 +93,7 @@ def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> Finding
         return Finding(f"{group}: {what}, which {profile} takes from its PSRAM")
     if needs.ram_bytes > room_bytes:
         mend = ", or ".join([*remedies(replace(profile, stated_ram_bytes=room_bytes), 0, needs.fits), smaller])
+        mend += temporaries_hint(fleet.rules, needs.ram_bytes - room_bytes, fleet.own.peers_max)
         excess = "ram", needs.ram_bytes, room_bytes
         return Finding(f"{group}: {what}, and {tight}", mend, warns=True, lacks_ram=True, excess=excess)
     return Finding(f"{group}: {what}, of {profile.ram_bytes:,} on {profile}")

@@ -14,6 +14,7 @@ from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.messages import mentions
+from tests.rules.test_array_memory import ARRAYS, LARGE
 from tests.rules.test_learning import HEAD, LEARNING, mistakes
 
 pytestmark = pytest.mark.long
@@ -89,3 +90,39 @@ def test_a_schedule_that_a_fleet_cannot_run_is_refused(method: str, sets: list[s
     with pytest.raises(ExperimentError) as caught:
         load_fleet(file, ["schedule.policy=mine.py:Mine", *sets])
     assert mentions(str(caught.value), "schedule.policy", *words)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "option"),
+    [(60, "fleet.round_every_s=4"), (170, f"schedule.policy={ARRAYS}:Clipped")],
+    ids=["periodic", "bursts"],
+)
+def test_boards_run_rules_on_arrays(seconds, option, tmp_path, capfd) -> None:
+    file, out = write_fleet(tmp_path / "fleet", seconds, labelled=(0, 1), lessons=20), tmp_path / "boards"
+    sets = [f"--set=policy.name={ARRAYS}:Robust", f"--set={option}"]
+    assert main(["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(out), *sets]) == 0
+    assert main(["fleet", "replay", str(out)]) == 0
+    assert "of 2 of 2 nodes: the same bits" in capfd.readouterr().out
+    assert np.nanmax(read_run(next(out.rglob("metrics.jsonl")).parent).extra["moved"]) > 0
+
+
+@pytest.mark.parametrize(
+    ("values", "boards", "code"), [(100000, "", 2), (100000, "module = 'n4'", 2), (55000, "module = 'n4'", 0)]
+)
+def test_a_temporary_that_a_board_has_no_room_for_is_named(values, boards, code, tmp_path, capfd) -> None:
+    (tmp_path / "big.py").write_text(f"import numpy as np; {HEAD}{LARGE.replace('100000', str(values))}")
+    file = fleet_with("../big.py:Mine", tmp_path)
+    file.write_text(file.read_text() + (boards and f"[[boards]]\n{boards}\n"))
+    assert main(["fleet", "build", str(file), "-o", str(tmp_path / "out")]) == code
+    assert mentions("".join(capfd.readouterr()), "avoid", "`ranked`", "big.py:4", f"{4 * values:,} bytes")
+
+
+def test_tables_count_as_flash(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    rules = "    T = np.arange(65536.0)\n    def see_gradient(self): self.gradient *= self.T[self.round]"
+    (tmp_path / "big.py").write_text(f"import numpy as np; {HEAD}{rules}")
+    (tmp_path / "other.py").write_text(f"import numpy as np; {HEAD}{rules.replace('*=', '+=')}")
+    build = ["fleet", "build", str(fleet_with("../big.py:Mine", tmp_path)), "-o"]
+    assert main([*build, str(tmp_path / "one")]) == 0
+    assert "\nthe rules' tables take 262,144 bytes of flash\n" in "".join(capfd.readouterr())
+    assert main([*build, str(tmp_path / "two"), "--set=schedule.policy=../other.py:Mine"]) == 0
+    assert mentions("".join(capfd.readouterr()), "warning: the rules' tables take 524,288", "make the tables smaller")

@@ -14,10 +14,10 @@ import gossamer
 from gossamer import cli
 from gossamer.codegen.arduino import main
 from gossamer.native import FIRMWARE, NODE_FOLDERS
-from tests.conformance.random_experiments import RULES
 from tests.hil.idf.project import CORE, HEADERS, NODE, WARNINGS, kconfig, sources
 from tests.hil.idf.test_project import needs_cmake, registered
 from tests.link_fakes import small_job
+from tests.rules.test_array_memory import ROBUST
 
 MANIFEST = FIRMWARE / "idf_component.yml"
 PIO = json.loads((FIRMWARE / "library.json").read_text("utf-8"))
@@ -83,7 +83,7 @@ def test_platformio_builds_the_same(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_platformio_takes_an_authors_rules_by_the_flags_of_the_page(tmp_path: Path) -> None:
-    small_job(tmp_path, policy={"name": f"{RULES / 'one_peer.py'}:OnePeer"})
+    small_job(tmp_path, policy=ROBUST)
     assert cli.main(["build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")]) == 0
     (given,) = re.findall(
         r"build_flags = (.*RULES.*)", (FIRMWARE.parent / "docs" / "hardware" / "esp-idf.md").read_text("utf-8")
@@ -118,7 +118,7 @@ def test_the_arduino_library_is_whole(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_the_arduino_library_has_an_authors_rules(tmp_path: Path) -> None:
-    small_job(tmp_path, policy={"name": f"{RULES / 'one_peer.py'}:OnePeer"})
+    small_job(tmp_path, policy=ROBUST)
     assert main([str(tmp_path / "Gossamer"), str(tmp_path / "small.toml")]) == 0
     source = tmp_path / "Gossamer" / "src"
     compile_all([source / "rules.c", source / "gossamer_node.c"], tmp_path, f"-I{source}")
