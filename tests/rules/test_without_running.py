@@ -12,7 +12,9 @@ from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.rules import RulesError, c_source, load
 
-EXAMPLES = sorted((Path(__file__).parents[2] / "examples" / "rules").glob("*.py"))
+RULES = Path(__file__).parents[2] / "examples" / "rules"
+# base_graph.py computes a table, which only its copy in a run folder stores (test_examples.py).
+EXAMPLES = sorted(set(RULES.glob("*.py")) - {RULES / "base_graph.py"})
 FACTS = {"nodes": 5, "peers": 4, "parameters": 100, "rounds": 10}
 MARKS = "import pathlib\npathlib.Path(__file__).with_name('ran').touch()\n"
 ORDINARY = '''"""A file with the things that people write around their rules."""
