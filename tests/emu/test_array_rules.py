@@ -16,7 +16,7 @@ from gossamer.twin_emu import EmuPlace, node_image
 from tests.conformance.test_equal import PLACES, first_difference, prepare, run
 from tests.messages import mentions
 from tests.outside import outside
-from tests.rules.test_array_memory import ARRAYS, ROBUST, large_job, line_of
+from tests.rules.test_array_memory import ARRAYS, ROBUST, large_job, line_of, with_ballast
 from tests.rules.test_examples import example_job
 from tests.rules.test_learning import tables
 
@@ -118,6 +118,6 @@ def test_the_largest_table_takes_flash_and_only_the_bare_metal_firmware_needs_ra
 
 @pytest.mark.parametrize("command", [["run", "--on", "emu"], ["board", "build", "--target", "esp32s3"]])
 def test_a_node_that_is_too_large_names_a_temporary(command, tmp_path, capsys):
-    large_job(tmp_path)
+    large_job(tmp_path, with_ballast(5000, 50000))
     assert main([*command, str(tmp_path / "experiment.toml"), "-o", str(tmp_path / "out")]) == 2
-    assert mentions(capsys.readouterr().err, "avoid", "`ranked`", "mine.py:4", "slices")
+    assert mentions(capsys.readouterr().err, "smaller model", "avoid", "`ranked`", "mine.py:4", "slices")

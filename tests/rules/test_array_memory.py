@@ -35,7 +35,8 @@ LARGE = """\
     def merge(self):
         ranked = np.zeros(100000)
         ranked[: self.parameters] = self.w
-        self.w = ranked[1 : self.parameters + 1]
+        small = ranked[:2].copy()
+        self.w = ranked[1 : self.parameters + 1] + small[0]
 """
 QUEUED = """\
 import numpy as np
@@ -60,6 +61,11 @@ def line_of(text):
 def large_job(folder, rules=LARGE, **changes):
     (folder / "mine.py").write_text(f"import numpy as np; {HEAD}{rules}")
     return prepare(tables(**changes), folder)
+
+
+def with_ballast(values, ballast):
+    """Return rules whose largest temporary has so many values, beside a scratch array."""
+    return f"{LARGE.replace('100000', str(values))}    ballast = scratch(f32, {ballast})"
 
 
 def said_by(capsys, folder, *words, code=0):
@@ -87,7 +93,7 @@ def test_size_and_check_list_temporaries_and_tables(tmp_path, capsys):
     assert mentions(text, "1,124  in all", "share memory", "in flash") and "avoid" not in said.err
 
     text = said_by(capsys, tmp_path, "experiment", "check").out
-    assert "568 of them for temporary arrays; its tables take 12 of flash" in text
+    assert "needs 568 during a round, 568 of them for temporary arrays; its tables take 12 of flash" in text
     assert "556 of them for temporary arrays\n" in text
 
     found = json.loads(said_by(capsys, tmp_path, "experiment", "size", "--json", "--set=boards.ram=64k").out)
@@ -107,7 +113,7 @@ def test_a_node_that_is_too_large_names_a_temporary(words, code, tmp_path, capsy
     monkeypatch.chdir(tmp_path)
     large_job(tmp_path)
     said = said_by(capsys, tmp_path, *words, code=code)
-    assert mentions(said.err, "avoid", "`ranked`", "mine.py:4", "400,000 bytes", "x[i:][:64]")
+    assert mentions(said.err, "smaller model", "avoid", "`ranked`", "mine.py:4", "400,000 bytes", "x[i:][:64]")
     assert code == 4 or "mine.py:4: ranked" in said.out
 
 
@@ -120,7 +126,7 @@ def test_the_advice_fits_the_temporary_and_is_only_given_if_it_matters(tmp_path,
     changes = {"experiment": {"nodes": 20}, "model": {"layers": [32, 40, 10]}, "topology": {"kind": "ring"}}
     job_of(tmp_path, "    def merge(self): self.w += self.message(0)", **changes)
     assert mentions(said_by(capsys, tmp_path, "experiment", "size").err, "`self.message(0)`", "self.read(m, out)")
-    large_job(tmp_path, LARGE.replace("100000", "200") + "    ballast = scratch(f32, 20000)")
+    large_job(tmp_path, with_ballast(200, 20000))
     assert "avoid" not in said_by(capsys, tmp_path, "experiment", "size").err
 
 

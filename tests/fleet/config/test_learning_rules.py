@@ -14,7 +14,7 @@ from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.messages import mentions
-from tests.rules.test_array_memory import ARRAYS, LARGE
+from tests.rules.test_array_memory import ARRAYS, with_ballast
 from tests.rules.test_learning import HEAD, LEARNING, mistakes
 
 pytestmark = pytest.mark.long
@@ -107,14 +107,17 @@ def test_boards_run_rules_on_arrays(seconds, option, tmp_path, capfd) -> None:
 
 
 @pytest.mark.parametrize(
-    ("values", "boards", "code"), [(100000, "", 2), (100000, "module = 'n4'", 2), (55000, "module = 'n4'", 0)]
+    ("values", "boards", "code"),
+    [(100000, "", 2), (100000, "module = 'n4'", 2), (5000, "module = 'n4'", 0), (5000, "", 0)],
 )
 def test_a_temporary_that_a_board_has_no_room_for_is_named(values, boards, code, tmp_path, capfd) -> None:
-    (tmp_path / "big.py").write_text(f"import numpy as np; {HEAD}{LARGE.replace('100000', str(values))}")
+    (tmp_path / "big.py").write_text(f"import numpy as np; {HEAD}{with_ballast(values, 40000)}")
     file = fleet_with("../big.py:Mine", tmp_path)
     file.write_text(file.read_text() + (boards and f"[[boards]]\n{boards}\n"))
     assert main(["fleet", "build", str(file), "-o", str(tmp_path / "out")]) == code
-    assert mentions("".join(capfd.readouterr()), "avoid", "`ranked`", "big.py:4", f"{4 * values:,} bytes")
+    assert mentions(
+        "".join(capfd.readouterr()), "smaller model", "avoid", "`ranked`", "big.py:4", f"{4 * values:,} bytes"
+    )
 
 
 def test_tables_count_as_flash(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
