@@ -22,6 +22,7 @@ from gossamer.twin_sim import host
 from gossamer.twin_sim.host import HostPlace
 from tests.conformance.random_experiments import RULES
 from tests.link_fakes import small_job
+from tests.rules.test_array_memory import ROBUST
 
 pytestmark = pytest.mark.long
 
@@ -150,6 +151,15 @@ def test_a_node_starts_in_exactly_the_arena_that_is_named(compiler: str, tmp_pat
     arena = defined(folder, "ARENA_BYTES")
     assert lib.start_with(lib.image(), len(job.image), bytes(32), arena) == 0
     assert lib.start_with(lib.image(), len(job.image), bytes(32), arena - 1) == CORE_ERRORS["ARENA"][0]
+
+
+@pytest.mark.long
+def test_rules_on_arrays_compile_with_the_include_path_of_any_release(tmp_path: Path) -> None:
+    folder, job = tmp_path / "out", small_job(tmp_path, policy=ROBUST)
+    assert export_experiment(job, folder) == export_experiment(job, folder)
+    command = [*find_compiler().command, "-fsyntax-only", f"-I{FIRMWARE / 'core'}", *flags(folder), *STRICT]
+    subprocess.run([*command, folder / "rules.c"], check=True, timeout=60)
+    assert build(folder)[1].start(3, bytes(32)) == 0
 
 
 def test_a_build_for_one_experiment_refuses_what_it_left_out(tmp_path: Path) -> None:

@@ -185,3 +185,8 @@ static inline uint32_t gs_rules_choose(gs_rules_node_t *node, uint32_t count, ui
 }
 
 #endif
+
+/* Builds for earlier releases search only firmware/core, so generated C reaches newer headers through this one. */
+#ifdef GS_RULES_WITH_ARRAYS
+#include "gs_rules_arrays.h"
+#endif

@@ -181,7 +181,7 @@ def source(classes: dict[str, tuple[ReadClass, int]], hash_: int) -> str:
     """Return the C of an experiment's classes, by role."""
     files = ", ".join(dict.fromkeys(read.source.file for read, _ in classes.values()))
     has_arrays = any(read.methods is not read.written for read, _ in classes.values())
-    include = f'#include "gs_rules_{"arrays" if has_arrays else "math"}.h"'
+    include = "#define GS_RULES_WITH_ARRAYS\n" * has_arrays + '#include "gs_rules_math.h"'
     lines = [f"/* Written by gossamer.rules from {files.replace('*/', '')}; do not edit. */", include, *_HEAD]
     table = [f"const gs_rules_t gs_rules = {{\n    .hash = 0x{hash_:08x}u,\n"]
     for role, (read, own) in classes.items():
