@@ -69,7 +69,7 @@ def bench_sources(programs: Sequence[Program], folder: Path) -> list[Path]:
 
 def _renamed(text: str, number: int) -> str:
     """Give a program names of its own, so that many fit into one file."""
-    text = re.sub(r"\bpolicy_", f"p{number}_", text)
+    text = re.sub(r"\b(gs_)?policy_", rf"\1p{number}_", text)
     text = re.sub(r"\bPOLICY_", f"P{number}_", text)
     text = re.sub(r"_policy\b", f"_p{number}", text)
     text = re.sub(r"_of_policy_t\b", f"_of_p{number}_t", text)
