@@ -200,7 +200,7 @@ def main(count, first=0):
     """Check many programs in batches, with each compiler. The files of a batch stay if it fails."""
     report, compilers = Report(), [name for name in ("gcc", "clang") if shutil.which(name)]
     gc.disable()  # Collecting once per batch saves much time.
-    levels = [SANITIZED, ["-O0"], ["-O0"], ["-O2"], *[["-O0"]] * 5]
+    levels = [SANITIZED, ["-O0"], ["-O0"], ["-O2"], *[["-O0"]] * 11]  # An odd number gives each compiler all of them.
     for batch, start in enumerate(range(first, first + count, 100)):
         folder, known = Path(tempfile.mkdtemp(prefix="arrays")), len(report.failures)
         cases = drawn(range(start, min(start + 100, first + count)))
