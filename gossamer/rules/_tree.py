@@ -316,7 +316,11 @@ def inside(piece: Piece) -> Iterator[Piece]:
     waiting = [piece]
     while waiting:
         yield (piece := waiting.pop())
-        waiting += reversed(list(parts(piece)))
+        for value in reversed(vars(piece).values()):  # Calling `parts` would double the time.
+            if isinstance(value, Piece):
+                waiting.append(value)
+            elif type(value) is tuple:
+                waiting += [part for part in reversed(value) if isinstance(part, Piece)]
 
 
 def parts(piece: Piece) -> Iterator[Piece]:
