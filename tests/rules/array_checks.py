@@ -144,8 +144,6 @@ def against_numpy(text, code, given, outcome, left):
         name, where = outcome.fault
         if any(int(where.rpartition(":")[2]) in odd[excuse] for excuse in _EXCUSES.get(name, ())):
             return "fault only here"
-    if odd["empty"] and error:  # An empty list of vectors has no width in Python, so numpy cannot go on.
-        return "empty list"
     assert odd["inexact"], f"{outcome.fault} here, {error!r} in numpy; different are {_different(left, node)}"
     return "rounded"
 

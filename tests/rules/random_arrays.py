@@ -395,9 +395,11 @@ class Writer:
         reduction = self.pick("sum", "sum", "min", "max", "median")
         return self.pick(
             lambda: f"np.{reduction}({self.value(shape, d)}, axis={axis})",
-            lambda: f"np.{reduction}({self.rows(None, count, d)}, axis=0)",
-            lambda: f"np.rint(np.mean({self.rows(None, count, d)}, axis=0))",
-            lambda: f"sum({self.rows(None, count, d)})",
+            lambda: f"np.{reduction}({self.rows(2, count, d)}, axis=0)",
+            # Python reduces an empty list to a single number, so these add zeros to give it a length.
+            lambda: f"(np.zeros({count}, f32) + np.{reduction}({self.rows(None, count, d)}, axis=0))",
+            lambda: f"(np.zeros({count}, f32) + np.rint(np.mean({self.rows(None, count, d)}, axis=0)))",
+            lambda: f"(np.zeros({count}, f32) + sum({self.rows(None, count, d)}))",
             lambda: f"({self.value((3,), d)} @ {self.value((3, count), d)})",
             lambda: f"np.array([{self.comprehension(count, (), d)}], f32)",
             lambda: f"((np.arange({count}) - {self.whole(0)}) * {self.number(d)})",
