@@ -44,6 +44,8 @@ RESULTS = {
     "self.a = np.array(self.u) + self.bump()": [4] * 6,
     "self.a = np.minimum(self.w, self.bump())": [2, 3, 4, 4, 4, 4],
     "self.m[:, 2] = self.m[1, :3]; self.a[:3] = self.m[:, 2]": [2, 4, 6, 40, 50, 60],
+    f"self.a = len(np.array({NOTHING}))": [0] * 6,
+    "v = np.sqrt(np.arange(6) ** 2); v[0] = 0.5; self.a = np.floor(self.w) * v": [0.5, 2, 6, 12, 20, 30],
     "v = self.x; v = v; self.a = v": [1.5] * 6,
 }  # fmt: skip
 # The body, its fault, and the text of the line that the fault names if that is another one.
@@ -71,6 +73,9 @@ REFUSALS = {
     "rows = [self.w, self.u]; self.u += 1; self.a = rows[1]": "an array changes here",
     "v = np.sign(np.arange(6)); v[0] = 0.5": "is not a whole number",
     "v = np.floor(np.arange(6)); v[0] = 0.5": "is not a whole number",
+    "v = np.maximum(np.arange(6), -1); v[0] = 0.5": "is not a whole number",
+    "v = np.ones(self.n - (self.peers - self.round))": "without a bound",
+    "v = np.ones(self.n - (self.peers - 9) * 2)": "without a bound",
 }
 # A length that has wrapped twice exceeds its bound. Only C has a temporary that it could overflow.
 TOO_LONG = ["v = np.ones(self.n - 4294967290)", "v = np.array([np.ones(self.n - 4294967290)])"]
