@@ -23,7 +23,8 @@ for number, bits in enumerate(bits for bits in range(DEPTH, -1, -1) if NODES >> 
 
 class BaseGraph(Rules):
     def most_messages(self):
-        return 1 if self.nodes == NODES == self.peers + 1 else "an error: this needs a full graph of NODES nodes"
+        assert self.nodes == NODES == self.peers + 1, "this needs a full graph of NODES nodes"
+        return 1
 
     def share(self):
         weights = MIXING[self.round % PERIOD * NODES + self.node]

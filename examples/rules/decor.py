@@ -6,10 +6,11 @@ undirected graph, and equal steps and rates. Anyone who knows the seed can repea
 
 import numpy as np
 
-from gossamer.rules import Rules, f32, option, scratch, u32
+from gossamer.rules import f32, option, scratch, u32
+from gossamer.rules.methods import Metropolis
 
 
-class Decor(Rules):
+class Decor(Metropolis):  # Its weights preserve the mean.
     max_gradient = option(f32, 1.0, low=1e-6)  # A longer gradient is clipped to this norm.
     own_sigma = option(f32, 0.01, low=0.0)
     pair_sigma = option(f32, 0.1, low=0.0)
@@ -25,13 +26,3 @@ class Decor(Rules):
         self.common_draw(self.round, self.step, self.node, self.node, self.noise)  # No link has this key.
         self.gradient += self.own_sigma * self.noise
         self.step += 1
-
-    def share(self):
-        self.pack(self.peers)
-        self.send_all()
-
-    def message_weight(self, field):
-        return 1 / (1 + max(self.peers, field))  # Metropolis weights preserve the mean.
-
-    def own_weight(self, others):
-        return 1 - others

@@ -136,6 +136,7 @@ def test_a_difference_from_python_that_may_surprise_gets_a_warning(tmp_path, bod
         ("self.w = np.median(self.rows, axis=0)", PEERS),
         ("self.w = np.sort(self.message(0))", P),
         ("x = self.w[: self.k].copy()", 3),
+        ("for i in range(0, self.parameters, 8):\n    x = self.w[i : i + 8].copy()", 8),
         ("x = np.zeros(self.parameters // 4 + self.messages)", P // 4 + PEERS),
         ("x = self.w.copy()\nself.old = x\ny = self.w.copy()\nself.old = y", P),
         ("x = self.w.copy()\ny = self.w.copy()\nself.old = x + y", 2 * P),

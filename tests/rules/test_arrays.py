@@ -104,6 +104,8 @@ x[x < 0] = 9; x[x > 5] *= 2; m[m < 0] = 0; np.concatenate([x, m.ravel()])
 x[PICK] += 1; x[x > 2] = -x[x > 2]; m[PICK[:2]] = m[:2]; np.concatenate([x, m.ravel()])
 xs = [v * i for i, v in enumerate(x) if v > 0]; ys = xs[1:]; ys[0] = 5.5; np.array([1.5] + xs)
 [a * b for a, b in zip(x, m[0])]
+for i in range(1, len(x), 4): piece = x[i : i + 2] * 2;x[i : i + 2] = piece[::-1]; x
+[i * v + j for (j, i), v in zip(enumerate(range(two, 9, 3)), x)] + [0.5] + [i for i in range(n, two, 2)]
 np.stack([m[i] - x[:3] for i in range(1, n)]).ravel()
 sum(v * m[i] for i, v in enumerate(x[:4])) + np.mean([row[:n] for row in m], axis=0)
 np.append(np.vstack([m[:2], x[:3]]).sum(axis=0), SIGNS[1] * PAIRS[1][0])

@@ -54,6 +54,7 @@ def part(frame: Frame, operation: Operation) -> Elements:
     code = frame.code
     first, *others = frame.operands(operation.operands)
     array, given = as_array(first), [code.pin(as_number(value), "index") for value in others]
+    written = [*operation.operands[1:]]
     parts: list[Part] = [*operation.detail]
     parts += [Part("slice")] * (len(array.shape) - sum(one.kind != "new" for one in parts))
     starts: list[Expr] = []
@@ -62,7 +63,9 @@ def part(frame: Frame, operation: Operation) -> Elements:
         if one.kind == "new":
             axes.append(_Axis(None, ZERO, ONE, Size.of(1)))
         elif one.kind == "slice":
+            ends = written[len(written) - len(given) :][:2] if one.has_first and one.has_end else []
             start, axis = _slice(code, one, given, array, len(starts))
+            axis = axis._replace(bound=smallest([axis.bound, _extent(code, *ends) if ends else None]))
             starts.append(start)
             axes.append(axis)
         else:
@@ -94,6 +97,14 @@ def _slice(code: Code, one: Part, given: list[Expr], array: Elements, axis: int)
     if one.step > 1:
         count = numbers.binary("//", add(count, whole(one.step - 1)), whole(one.step))
     return first, _Axis(axis, whole(one.step), code.pin(count, "count"), bound)
+
+
+def _extent(code: Code, first: Expr, end: Expr) -> Size | None:
+    """Return a bound of the length of `a[first:end]`, if that is written `a[i : i + k]`."""
+    is_stable = isinstance(first, tree.Local) or numbers.is_constant(first)
+    if is_stable and isinstance(end, tree.Binary) and end.op == "+" and end.left == first:
+        return code.bounds.certain(end.right)
+    return None
 
 
 def _along(array: Elements, starts: list[Expr], axes: list[_Axis]) -> Elements:

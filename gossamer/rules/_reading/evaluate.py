@@ -186,6 +186,9 @@ class Evaluator:
                     for _ in self._each(target, items, scope):
                         if returned := self._block(body, scope):
                             break
+                case ast.Assert(test=test, msg=message):
+                    if not self.value(test, scope):
+                        raise AssertionError(self.value(message, scope) if message else "")
                 case _:
                     self.assign(n, scope)
             if returned:

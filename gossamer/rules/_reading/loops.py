@@ -1,4 +1,4 @@
-"""Read the head of a `for` or of a comprehension: a range, an array, or `enumerate` and `zip` of arrays."""
+"""Read the head of a `for` or of a comprehension: a range, an array, or `enumerate` and `zip` of these."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gossamer.rules._tree import Expr, Piece
 
 _Item = Expr | tuple["_Item", ...]
 
-_FIX = "write for i in range(n), range(first, end), an array, or enumerate or zip of arrays"
+_FIX = "loop over a range or an array, or over enumerate or zip of these; reverse with [::-1]"
 
 
 def iteration(reader: Reader, variables: Variables, target: ast.expr, items: ast.expr) -> Iteration | None:
@@ -49,6 +49,8 @@ class _Head:
     def item(self, n: ast.expr) -> _Item | None:
         """Return what one pass takes from an iterable."""
         typer = self._reader.typer
+        if isinstance(n, ast.Call) and self._reader.meaning(n.func) is range and 0 < len(n.args) < 4 and not n.keywords:
+            return self._number(n)
         if isinstance(n, ast.Call) and (called := self._reader.meaning(n.func)) in (range, enumerate, zip, reversed):
             if n.keywords or not ((called is zip and n.args) or (called is enumerate and len(n.args) == 1)):
                 typer.wrong(n, "a loop cannot run over this", _FIX)
@@ -67,6 +69,31 @@ class _Head:
         self.before.append(statement)
         self.lengths.append(typer.operation(n, "length", Form("u32"), items, detail=0))
         return indexed(typer, n, items, [Part("at")], [self.counter])
+
+    def _number(self, n: ast.Call) -> Expr | None:
+        """Return what one pass takes from a range."""
+        typer = self._reader.typer
+        given = [typer.to_element(typer.settle(self._reader.read(number), "u32")) for number in n.args]
+        zero, one = (tree.Literal("u32", number, at=n) for number in (0, 1))
+        first, end, step = [zero, *given, one] if len(given) == 1 else [*given, one][:3]
+        if any(number.type == "?" for number in given):
+            return None
+        if not isinstance(step, tree.Literal) or not step.value:
+            typer.wrong(step.at, "is not a constant step above 0", "count in steps of 1, and multiply the counter")
+            return None
+        kept = [self._variables.keep(hint, number, n) for hint, number in (("first", first), ("end", end))]
+        self.before += [statement for statement, _ in kept]
+        (_, first), (_, end) = kept
+        typer.translations += 1
+
+        def binary(op: str, a: Expr, b: Expr) -> Expr:
+            return tree.Binary("u32", op, a, b, at=n)
+
+        # This is the count, written so that it has a bound if `end` has one.
+        span = binary("-", tree.Call("u32", "max", (end, first), at=n), first)
+        count = binary("//", binary("+", span, tree.Literal("u32", step.value - 1, at=n)), step)
+        self.lengths.append(tree.Call("u32", "min", (count, end), at=n))
+        return binary("+", first, binary("*", self.counter, step))
 
 
 def _has_shape(target: ast.expr, item: _Item) -> bool:
