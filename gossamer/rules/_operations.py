@@ -48,7 +48,7 @@ ELEMENTWISE: Final = frozenset(
     }
 )
 # `least` and `greatest` are Python's `min` and `max`, which skip a NaN unless it comes first.
-EXTREMES: Final = ("min", "max", "argmin", "argmax", "least", "greatest")
+EXTREMES: Final = ("min", "max", "argmin", "argmax", "least", "greatest", "argleast", "arggreatest")
 REDUCTIONS: Final = ("sum", "mean", "var", "median", "quantile", *EXTREMES)
 BUILT: Final = ("list", "join", "comprehension")
 NOT_EMPTY: Final = "not empty"  # numpy cannot stack an empty list

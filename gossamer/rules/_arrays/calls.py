@@ -14,7 +14,7 @@ from gossamer.rules._arrays.knowledge import Passed
 from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, fact, is_constant
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._arrays.subscripts import named
-from gossamer.rules._arrays.values import Elements, Root, View, whole_view
+from gossamer.rules._arrays.values import UNNAMED, Elements, Root, View, whole_view
 from gossamer.rules._operations import Operation
 from gossamer.rules._tree import Expr
 
@@ -119,7 +119,8 @@ def result(frame: Frame, operation: Operation) -> Value:
     code, (written,) = frame.code, operation.operands
     array = frame.array(written)
     shared = array.borrows | (array.roots if isinstance(array, View) else frozenset())
-    passed = _passed(array, frame.origins({root for root in shared if not frame.owns(root)}))
+    repeated = {UNNAMED} if array.borrows and operation.form.is_list and operation.form.rank == 2 else set()  # [a, a]
+    passed = _passed(array, frame.origins({root for root in shared if not frame.owns(root)} | repeated))
     known = frame.knowledge.learn(("result", frame.method), passed, Passed.joined, written.at)
     if None in known.shape[1:]:
         raise RefusedError(written.at, "has rows whose length varies", "fill a scratch field, or return .reshape(-1)")

@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.code import RefusedError
-from gossamer.rules._arrays.frame import Frame
+from gossamer.rules._arrays.frame import Frame, changed_while_borrowed
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, choose, compare, count_of, multiply
 from gossamer.rules._arrays.sizes import Size, either, product
-from gossamer.rules._arrays.values import WHOLE, Elements, Lazy, View, strides_of
+from gossamer.rules._arrays.values import UNNAMED, WHOLE, Elements, Lazy, View, strides_of
 from gossamer.rules._operations import Bind, Operation, is_operation, is_shared
 
 
@@ -35,8 +35,10 @@ class GrowingLists:
 
     def begin(self, piece: Bind, view: View, *, is_private: bool) -> View:
         """Return a new list with room to grow."""
-        if not is_private or view.partition != WHOLE:
-            raise RefusedError(piece.value.at, "is not a new list, so nothing can be appended", "write list(...)")
+        may_be_argument = is_operation(piece.value, "call") and view.borrows - {UNNAMED}
+        if not is_private or view.partition != WHOLE or may_be_argument:
+            what = "is not a new list, so nothing can be appended"
+            raise RefusedError(piece.value.at, what, "write .copy() after it")
         loops = {loop for loop, _ in self.loops}
         self._around[piece.name] = self._around.get(piece.name, loops) & loops
         room: _Room = self._frame.knowledge.get(("room", self._frame.method, piece.name), _Room(Size(), Size()))
@@ -51,8 +53,12 @@ class GrowingLists:
         value = frame.lower(written)
         item = value if isinstance(value, Elements) else _single(code.let(value))
         view = frame.variables.read(piece.name, operation.at)
-        if any(not view.roots.isdisjoint(frame.variables.roots([name])) for name in frame.live if name != piece.name):
-            raise RefusedError(operation.at, "changes a list that another variable refers to", "give that a .copy()")
+        others = [other for name, other in frame.variables.targets.items() if name in frame.live and name != piece.name]
+        if any(view.roots & (other.roots | other.borrows) for other in others):
+            what = "changes a list that another variable refers to"
+            raise RefusedError(operation.at, what, "give that one a copy, with np.array(...)")
+        if view.borrows and frame.effects.changes(written):
+            raise changed_while_borrowed(operation.at)
         self._make_room(piece.name, operation, item)
         count, shape = view.shape[0], item.shape
         if shape and shape != view.shape[1:]:  # The first item sets the length of all.

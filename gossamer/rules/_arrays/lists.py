@@ -55,7 +55,9 @@ class _Items:
         """Return the items, or the sum of arrays."""
         assert self._array
         self._frame.resize(self._array, product([count_bound, self._width_bound]))
-        axes = [(self.count, count_bound)] * (not self._is_sum) + [(self._width, self._width_bound)] * self._has_rows
+        # The first pass learns the width only from the items. Its guess would make the width seem to vary.
+        width = self._frame.knowledge.get(("width", id(self._operation))) or self._width
+        axes = [(self.count, count_bound)] * (not self._is_sum) + [(width, self._width_bound)] * self._has_rows
         return whole_view(self._array, tuple(length for length, _ in axes), tuple(bound for _, bound in axes))
 
     def add_all(self, part: Expr) -> Size | None:

@@ -109,11 +109,11 @@ def _sum(code: Code, line: Elements, term: Callable[[Expr], Expr]) -> Expr:
 def _extreme(code: Code, name: str, line: Elements) -> Expr:
     best = code.variable("best", numbers.zero(line.element))
     found = code.variable("position", ZERO) if name.startswith("arg") else best
-    is_least = name in ("min", "argmin", "least")
+    is_least = name.endswith(("min", "least"))
     with code.each(line.shape) as index:
         x, position = code.let(line.get(index), "x"), _position(line, index)
         wins = compare("<" if is_least else ">", x, best)
-        if line.element == "f32" and name not in ("least", "greatest"):  # The first NaN wins.
+        if line.element == "f32" and name.endswith(("min", "max")):  # The first NaN wins.
             wins = logic("or", wins, logic("and", compare("!=", x, x), compare("==", best, best)))
         with code.when(logic("or", compare("==", position, ZERO), wins)):
             code.assign(best, x)

@@ -15,6 +15,7 @@ from gossamer.rules._tree import Expr
 Index = tuple[Expr, ...]
 Root = tuple[str, str]  # the home and the name of an array
 
+UNNAMED: Final[Root] = ("", "")  # a borrowed array that only the borrower can still reach
 WHOLE: Final = "whole"  # the partition of a view that begins where its array does, and has no gaps
 
 

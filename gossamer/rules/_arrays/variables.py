@@ -16,7 +16,7 @@ from gossamer.rules._arrays.code import Code
 from gossamer.rules._arrays.knowledge import Knowledge, common
 from gossamer.rules._arrays.numbers import NOWHERE, ZERO, is_static
 from gossamer.rules._arrays.sizes import Size, either
-from gossamer.rules._arrays.values import Root, View, strides_of
+from gossamer.rules._arrays.values import UNNAMED, Root, View, strides_of
 from gossamer.rules._tree import Expr
 
 
@@ -107,7 +107,7 @@ class ArrayVariables:
     def renew(self, root: Root) -> None:
         """Note that a temporary holds a new array. Variables that borrowed the old one stay read-only."""
         self.targets = {
-            name: target._replace(borrows=target.borrows - {root} | {("", "")}) if root in target.borrows else target
+            name: target._replace(borrows=target.borrows - {root} | {UNNAMED}) if root in target.borrows else target
             for name, target in self.targets.items()
         }
 

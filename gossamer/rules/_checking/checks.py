@@ -277,7 +277,8 @@ class _Paths:
         end = self._block(self._method.body, frozenset(known))
         if end is not None and self._method.result != "none":
             mend = f"end it with a return of type {self._method.result}"
-            self._wrong(self._method.at, f"`{self._method.name}` can end without a value", mend)
+            name = getattr(self._method.at, "name", self._method.name)  # as the author wrote it
+            self._wrong(self._method.at, f"`{name}` can end without a value", mend)
         self._summary.ranked = _ORDER in (_join([end, *self._ends]) or ())
 
     def _wrong(self, at: ast.AST, what: str, mend: str) -> None:

@@ -222,9 +222,9 @@ def _sum(lines: Array) -> Any:
 
 
 def _extreme(name: str, lines: Array) -> Any:
-    is_least = name in ("min", "argmin", "least")
+    is_least = name.endswith(("min", "least"))
     keys = lines
-    if name in ("least", "greatest") and lines.dtype == np.float32 and not np.isnan(lines[0]):
+    if name.endswith(("least", "greatest")) and lines.dtype == np.float32 and not np.isnan(lines[0]):
         keys = np.where(np.isnan(lines), np.inf if is_least else -np.inf, lines)
     position = keys.argmin(axis=0) if is_least else keys.argmax(axis=0)
     if name.startswith("arg"):

@@ -11,10 +11,11 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Form, Operation, Store, form_of, is_array, is_operation, is_shared, origin
 from gossamer.rules._reading import library, operators, shapes
 from gossamer.rules._reading.expressions import ExpressionReader
+from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._reading.typer import are_signed
-from gossamer.rules._reading.variables import SLICE, Variables, slice_ends
-from gossamer.rules._table import SETTABLE
+from gossamer.rules._reading.variables import SLICE, Variables, is_empty_list, slice_ends
+from gossamer.rules._table import QUIET, SETTABLE
 from gossamer.rules._tree import Expr, Piece
 
 
@@ -54,8 +55,14 @@ class Assignments:
             return ()
         self._typer.translations += 1
         ends = [self._typer.settle(self._reader.read(end), "u32") for end in n.args]
+        pieces = []
+        if any(isinstance(part, ast.Name) and part.id == name for part in ast.walk(n.args[1])):
+            piece, ends[0] = variables.keep("first", ends[0], statement)
+            other, ends[1] = variables.keep("end", ends[1], statement)
+            pieces = [piece, other]
         variables.declare(name, SLICE, target)
-        return [variables.assign(own, end.at, end, statement) for own, end in zip(slice_ends(name), ends, strict=True)]
+        pairs = zip(slice_ends(name), ends, strict=True)
+        return [*pieces, *(variables.assign(own, end.at, end, statement) for own, end in pairs)]
 
     def in_place(self, statement: ast.stmt, n: ast.Call) -> Piece | None:
         """Read a call that changes an array or a list, such as `a.sort()`. It is None for any other call."""
@@ -64,11 +71,13 @@ class Assignments:
             case ast.Call(func=function) if outs and library.is_known(reader.meaning(function)):
                 others = [keyword for keyword in n.keywords if keyword.arg != "out"]
                 value = reader.read(ast.copy_location(ast.Call(function, n.args, others), n))
-                return self._into(statement, outs[0], value)
+                return self._into(statement, self._receiver(outs[0]), value)
             case ast.Call(func=function, args=[matrix, number], keywords=[]) if (
                 reader.meaning(function) is np.fill_diagonal
             ):
-                place, value = reader.read(matrix), reader.read(number)
+                place = self._receiver(matrix, value := reader.read(number))
+                if place.type == "?":
+                    return tree.Do(place, at=statement)
                 if form_of(place).rank != 2 or is_array(value):
                     return tree.Do(self._typer.wrong(n, "needs a matrix and a number", "write a loop"), at=statement)
                 return self._store(statement, place, value, shapes.diagonal(self._typer, n, place))
@@ -83,20 +92,36 @@ class Assignments:
                 )
             case ast.Call(func=ast.Attribute(value=owner, attr="sort" | "fill" as name)) if reader.is_value(owner):
                 if name == "fill" and len(n.args) == 1:
-                    return self._into(statement, owner, reader.read(n.args[0]))
-                sorting = sorted if form_of(reader.read(owner)).is_list else np.sort
+                    value = reader.read(n.args[0])
+                    value = self._typer.settle(value, "f32") if is_array(value) else value
+                    return self._into(statement, self._receiver(owner, value), value)
+                place = reader.read(owner)
                 call = ast.copy_location(ast.Call(n.func, [owner, *n.args], n.keywords), n)
                 if name == "sort" and not any(isinstance(part, ast.Call) for part in ast.walk(owner)):
-                    return self._into(statement, owner, library.call_function(reader, call, sorting))
+                    sorting = sorted if form_of(place).is_list else np.sort
+                    has_key = sorting is sorted and any(keyword.arg == "key" for keyword in n.keywords)
+                    return self._into(
+                        statement, place, (by_key if has_key else library.call_function)(reader, call, sorting)
+                    )
         return None
 
-    def _into(self, statement: ast.stmt, target: ast.expr, value: Expr) -> Piece:
-        if is_array(place := self._reader.read(target)) and not is_operation(place, "gather"):
+    def _receiver(self, target: ast.expr, *later: Expr) -> Expr:
+        """Read the array that a call changes. Python finds it before the `later` values, and a `Store` after them."""
+        place = self._reader.read(target)
+        if form_of(place).is_list:
+            return self._typer.wrong(target, "is a list, not an array", "create it with np.array(...)")
+        parts = (part for value in (place, *later) for part in tree.inside(value))
+        has_call = any(isinstance(p, tree.Helper) or (isinstance(p, tree.Verb) and p.name not in QUIET) for p in parts)
+        if has_call and is_operation(place, "index", "reshape", "transpose"):
+            return self._typer.wrong(target, "may depend on a call in this line", "assign it to a name first")
+        return place
+
+    def _into(self, statement: ast.stmt, place: Expr, value: Expr) -> Piece:
+        if is_array(place) and not is_operation(place, "gather"):
             return self._store(statement, place, value)
-        refused = (
-            place if place.type == "?" else self._typer.wrong(target, "is not a view of an array", "assign the result")
-        )
-        return tree.Do(refused, at=statement)
+        if place.type != "?":
+            place = self._typer.wrong(place.at, "is not a view of an array", "assign the result")
+        return tree.Do(place, at=statement)
 
     def _either(self, statement: ast.stmt, target: ast.expr, n: ast.IfExp) -> Piece:
         """Read `target = a if c else b`. With arrays it becomes an `if`, which needs no array for the result."""
@@ -121,7 +146,7 @@ class Assignments:
         self._typer.translations += 1
         pieces: list[Piece] = []
         for position, value in enumerate(values):
-            if not isinstance(value, tree.Literal):
+            if not (isinstance(value, tree.Literal) or is_empty_list(value)):
                 piece, values[position] = self._variables.keep("value", value, statement)
                 pieces.append(piece)
         return [*pieces, *(self.assign(statement, *pair) for pair in zip(targets, values, strict=True))]

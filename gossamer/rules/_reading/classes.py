@@ -319,6 +319,9 @@ class _ClassReader:
         arguments = function.args
         others: list[object] = [*arguments.posonlyargs, *arguments.kwonlyargs, arguments.vararg, arguments.kwarg]
         others += [default for default in arguments.defaults if function.name in self.entries or not is_number(default)]
+        if not (arguments.args or function.decorator_list or any(others)):
+            self._add(text.source.problem(function.lineno, "has no `self`", f"write def {function.name}(self)"))
+            return False
         if function.decorator_list or any(others):
             what = (
                 "has a decorator"

@@ -18,7 +18,7 @@ def by_key(reader: Reader, n: ast.Call, called: Any) -> Expr:
     key, is_reversed = named.pop("key"), called is sorted and reader.meaning(named.pop("reverse", ast.Constant(False)))
     calls = [reader.meaning(part.func) for one in n.args for part in ast.walk(one) if isinstance(part, ast.Call)]
     is_plain = len(n.args) == 1 and not named and all(call is range or call is len for call in calls)
-    if not (is_plain and isinstance(is_reversed, bool) and isinstance(key, ast.Lambda) and len(key.args.args) == 1):
+    if not (is_plain and isinstance(is_reversed, bool) and isinstance(key, ast.Lambda) and _takes_one(key)):
         return typer.wrong(n, "has a key that rules do not support", _FIX)
     name = key.args.args[0].arg
 
@@ -32,9 +32,13 @@ def by_key(reader: Reader, n: ast.Call, called: Any) -> Expr:
     if form_of(items).rank != 1 or form_of(keys).rank != 1:
         return typer.wrong(n, "has arrays as its items or keys", _FIX)
     if called is not sorted:
-        position = typer.operation(n, f"arg{called.__name__}", Form("u32"), keys)
+        position = typer.operation(n, "argleast" if called is min else "arggreatest", Form("u32"), keys)
         return indexed(typer, n, items, [Part("at")], [position])
     element = form_of(keys).element
     keys = typer.elementwise(n, "negative" if element == "f32" else "~", element, keys) if is_reversed else keys
     order = typer.operation(n, "argsort", Form("u32", (False,)), keys)
     return typer.operation(n, "gather", form_of(items), items, order)
+
+
+def _takes_one(key: ast.Lambda) -> bool:
+    return len(key.args.args) == 1 == sum(isinstance(part, ast.arg) for part in ast.walk(key.args))

@@ -115,7 +115,7 @@ class Variables:
         old = None if self._is_private else self._versions.get(name)
         if old and "?" in (old.form.type, value.type):
             return tree.Do(value, at=statement)
-        if is_empty := isinstance(value, Operation) and value.name == "list" and not value.operands:
+        if is_empty := is_empty_list(value):
             is_reset = old and old.form.is_list and old.block != self._block
             value = typer.operation(
                 value.at, "list", old.form if old and is_reset else self._wanted.get(id(target), form_of(value))
@@ -138,16 +138,21 @@ class Variables:
         """Return the statement `name.append(item)`. `form` is that of a list of the item alone."""
         typer, version = self._typer, self._versions[name]
         is_first = id(version.at) not in self._wanted
-        if version.is_empty and (is_first or (form.element, version.form.element) == ("f32", "u32")):
+        holds_integers = version.form.element == "u32" or version.form.is_signed
+        widens = form.element == "f32" and holds_integers and not (form.is_signed and version.form.element == "f32")
+        if version.is_empty and (is_first or widens):
             self._wanted[id(version.at)] = form
         elif version.form.element == "f32" and not is_array(item):
             item = typer.to_float(item)
         if version.is_argument:
             return tree.Do(typer.wrong(n, "changes the list of the caller", "return a new list"), at=statement)
-        if Form(form_of(item).element, (False,) * (form_of(item).rank + 1)).type != version.form.type:
+        listed = Form(form_of(item).element, (False,) * (form_of(item).rank + 1))
+        if listed.type != version.form.type or widens or (is_array(item) and form.is_signed != version.form.is_signed):
             item = typer.wrong(
                 item.at, f"is {_type_name(form_of(item))}, but `{name}` is {_described(version)}", "convert it"
             )
+        elif form.has_list_rows != version.form.has_list_rows:
+            item = typer.wrong(item.at, f"mixes lists and arrays in `{name}`", "write np.array(...) for each item")
         return Bind(version.name, typer.operation(n, "append", version.form, self.read(name, n), item), at=statement)
 
     def _fits(self, old: _Version, value: Expr) -> bool:
@@ -173,6 +178,11 @@ class Variables:
             unique = name if self._counts[name] == 1 else f"{name}'{self._counts[name]}"
         self._versions[name] = _Version(unique, form, at, self._block, self._loops, is_given, is_empty)
         return self._versions[name]
+
+
+def is_empty_list(value: Expr) -> bool:
+    """Tell whether an expression is `[]`."""
+    return isinstance(value, Operation) and value.name == "list" and not value.operands
 
 
 def slice_ends(name: str) -> tuple[str, str]:
@@ -209,4 +219,5 @@ def _type_name(form: Form) -> str:
     if not form.rank:
         return form.element
     kind = "a list" if form.is_list else "an array" if form.rank == 1 else "a matrix"
+    kind += " of vectors" * (form.is_list and form.rank == 2)
     return f"{kind} of {'int' if form.is_signed else form.element}"
