@@ -13,6 +13,7 @@ An operation's name says what its operands and `detail` are:
 | `array` | a named array, and its shape if it has two dimensions | |
 | `index` | an array, and the numbers that the parts name | a `Part` for each subscript |
 | `gather` | an array, and an array of row numbers or a mask | |
+| `flat` | a matrix, whose elements are picked by their `position` | |
 | `reshape` | an array, and the given lengths | the position of -1, or None |
 | `length` | an array | the axis, or None for the size |
 | `full` | the lengths, and the value | |
@@ -44,7 +45,7 @@ ELEMENTWISE: Final = frozenset(
         *("negative", "~", "not", "and", "or", "copy", "float", "whole", "where", "fill"),
         *("abs", "sign", "sqrt", "exp", "log", "finite", "isnan", "floor", "ceil", "rint"),
         *("log2", "log1p", "tanh", "sin", "cos"),
-        *("square", "power", "minimum", "maximum", "magnitude"),
+        *("position", "square", "power", "minimum", "maximum", "magnitude"),
     }
 )
 # `least` and `greatest` are Python's `min` and `max`, which skip a NaN unless it comes first.
@@ -53,7 +54,7 @@ REDUCTIONS: Final = ("sum", "mean", "var", "median", "quantile", *EXTREMES)
 BUILT: Final = ("list", "join", "comprehension")
 NOT_EMPTY: Final = "not empty"  # numpy cannot stack an empty list
 
-_OF_OPERAND: Final = ("index", "reshape", "transpose", "same")
+_OF_OPERAND: Final = ("index", "flat", "reshape", "transpose", "same")
 _IN_MEMORY: Final = (
     "append",
     "cumsum",
@@ -78,6 +79,7 @@ class Form(NamedTuple):
     is_list: bool = False  # in Python, it is a list or a tuple
     has_list_rows: bool = False  # so are its rows
     is_signed: bool = False  # numpy would hold signed integers; the elements are f32 if they may be negative
+    is_tuple: bool = False  # it may be a tuple, which numpy reads as several subscripts
 
     @property
     def rank(self) -> int:

@@ -357,6 +357,8 @@ class Rules:
     def pack(self, weight: Any, values: F32 | None = None) -> Any:
         """Pack all parameters into a message with this weight field, and return the message's number for `send`.
 
+        A class with several `parts` gets only the first, and should use `pack_part`.
+
         Every pack method accepts an array `values` to pack instead of `w`. It overwrites the packed elements of that
         array with the values that a receiver will read after quantization.
         """

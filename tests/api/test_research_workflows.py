@@ -131,8 +131,8 @@ def test_training_that_diverges_is_told() -> None:
     assert not run().warnings
 
 
-def test_one_output_for_many_classes_suggests_regression() -> None:
-    with pytest.raises(gs.ExperimentError, match='end with 2.*train.task = "regression"'):
+def test_one_output_for_two_classes_suggests_multi_label() -> None:
+    with pytest.raises(gs.ExperimentError, match='end with 2.*train.task = "multi_label"'):
         run(data={"x": X, "y": Y > 1000}, train={"batch": 8, "local_steps": 1, "lr": 0.1})
 
 

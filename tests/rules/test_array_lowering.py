@@ -71,6 +71,10 @@ def node_of(program, **more):
         ("x = np.random.rand()", 0, "draw with self.normal()"),
         ("x = max(self.w, 0)", 0, "write np.maximum(a, b)"),
         ("x = self.w[5:1:-1]", 0, "has a step that rules do not support"),
+        ("pair = (0, 1)\nx = self.rows[pair]", 1, "is a tuple, not an array"),
+        ("x = self.rows[[(0, 1)][0]]", 0, "is a tuple, not an array"),
+        ("x = self.rows[self.counts > 0, self.counts]", 0, "has subscripts that rules cannot combine"),
+        ("self.rows[:, self.counts] = 0", 0, "is a copy, so assigning to it has no effect"),
         ("x = self.w[self.w]", 0, "is not an array of whole numbers"),
         ("x = self.rows[self.rows > 0]", 0, "picks elements of a matrix by a mask"),
         ("x = -self.counts", 0, "has no negative; write -self.counts.astype(f32)"),
@@ -235,6 +239,20 @@ def test_a_helper_without_annotations_cannot_call_itself(tmp_path):
     (tmp_path / "mine.py").write_text(HEAD + "        self.down(self.w)\n    def down(self, a): self.down(a[1:])\n")
     with pytest.raises(RulesError, match=f"mine.py:{FIRST + 1}: `down` calls itself"):
         load("mine.py:Mine", tmp_path)
+
+
+def test_a_whole_pack_in_a_class_with_parts_gets_a_warning(tmp_path):
+    text = "from gossamer.rules import *\nclass Mine(Rules):\n    parts = {}\n    def share(self): self.pack(1)\n"
+    found = []
+    for parts in (1, 2):
+        (tmp_path / "mine.py").write_text(text.format(parts))
+        found.append([(one.line, one.what) for one in load("mine.py:Mine", tmp_path).warnings])
+    assert found == [[], [(4, "`pack` packs only the first of the class's `parts`")]]
+
+
+def test_print_shows_lists_as_python_does(tmp_path, capsys):
+    node_of(loaded(tmp_path, "print([self.w[:1], 'and', self.w[:2].tolist()])"), prints=True).call("merge", [])
+    assert capsys.readouterr().out == "[array([0.], dtype=float32), 'and', [0.0, 1.0]]\n"
 
 
 def test_a_forgotten_import_of_array_is_named(tmp_path):

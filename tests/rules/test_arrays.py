@@ -104,6 +104,11 @@ x[x < 0] = 9; x[x > 5] *= 2; m[m < 0] = 0; np.concatenate([x, m.ravel()])
 x[PICK] += 1; x[x > 2] = -x[x > 2]; m[PICK[:2]] = m[:2]; np.concatenate([x, m.ravel()])
 xs = [v * i for i, v in enumerate(x) if v > 0]; ys = xs[1:]; ys[0] = 5.5; np.array([1.5] + xs)
 [a * b for a, b in zip(x, m[0])]
+m[np.arange(n), [2, 0, 2]] -= x[:3]; m[3, [0, 1]] = 5; m[[0, 3], 1:] *= 2; np.append(m.ravel(), m[PICK, PICK % 2])
+rest = list(range(n)); np.concatenate([m[rest].ravel(), m[1, rest], m[PICK, 1], m[1:, [2, 0]].ravel()])
+m[:, x[:3] > 0][0]
+np.append(np.take_along_axis(m, np.argsort(abs(m), axis=0)[:two], 0).ravel(), np.take_along_axis(m, m.argsort(), 1)[1])
+a, b = [x[0]], [x]; a.append(2); b.append(x * a[1]); np.append(b[1], sum(range(1, n)))
 for i in range(1, len(x), 4): piece = x[i : i + 2] * 2;x[i : i + 2] = piece[::-1]; x
 [i * v + j for (j, i), v in zip(enumerate(range(two, 9, 3)), x)] + [0.5] + [i for i in range(n, two, 2)]
 np.stack([m[i] - x[:3] for i in range(1, n)]).ravel()
@@ -148,6 +153,7 @@ FAULTS = {
     "d = two - n; [d / 2]": "RANGE",
     "np.zeros(two - n)": "RANGE",
     "rows = [x]; rows.append(x[1:]); rows[0]": "SHAPE",
+    "m[PICK, PICK]": "INDEX",
     "(m @ m)[0]": "SHAPE",
     "[np.quantile(x, n)]": "RANGE",
     "[self.step(two - n)]": "RANGE",

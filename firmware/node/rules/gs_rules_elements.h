@@ -11,6 +11,12 @@ static inline uint32_t gs_rules_magnitude(uint32_t a)
     return a < GS_RULES_SIGN ? a : 0u - a;
 }
 
+/* Where an element lies in a matrix, or a position that no array has. */
+static inline uint32_t gs_rules_position(uint32_t i, uint32_t j, uint32_t rows, uint32_t columns)
+{
+    return i < rows && j < columns ? i * columns + j : UINT32_MAX;
+}
+
 static inline uint32_t gs_rules_whole_power(uint32_t base, uint32_t exponent)
 {
     uint32_t result = 1;

@@ -137,7 +137,7 @@ _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     "length": subscripts.length,
     "gather": subscripts.gather,
     "nonzero": subscripts.nonzero,
-    "reshape": subscripts.reshape,
+    **dict.fromkeys(("reshape", "flat"), subscripts.reshape),
     "transpose": subscripts.transpose,
     "choice": _choice,
     "store": _store,

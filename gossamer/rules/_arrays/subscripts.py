@@ -146,16 +146,18 @@ def transpose(frame: Frame, operation: Operation) -> Value:
 
 
 def reshape(frame: Frame, operation: Operation) -> Value:
-    """Lower `.reshape`."""
+    """Lower `.reshape`, and `flat`, which is a view whatever numpy's layout is."""
     code, written, since = frame.code, operation.operands[0], len(frame.held)
     first, *others = frame.operands(operation.operands)
     view, given = frame.view(as_array(first), written.at), [code.pin(as_number(value), "count") for value in others]
     if not view.is_contiguous:
         raise RefusedError(written.at, "has gaps, so numpy may or may not copy it", "write .copy() after it")
-    shape = _shape(code, code.pin(_size_of(view), "count"), given, operation.detail)
+    shape = _shape(code, code.pin(_size_of(view), "count"), given, 0 if operation.name == "flat" else operation.detail)
     bounds = tuple(smallest([code.bounds.size(side), view.size]) for side in shape)
     # numpy may have laid out a computed matrix column by column, and then its reshape is a copy.
-    is_computed = len(view.shape) == 2 and any(home == "temporary" for home, _ in view.roots)
+    is_computed = (
+        operation.name == "reshape" and len(view.shape) == 2 and any(home == "temporary" for home, _ in view.roots)
+    )
     borrows = view.borrows | view.roots if is_computed and not frame.is_private(view, since) else view.borrows
     partition = WHOLE if view.partition == WHOLE else None
     return replace(

@@ -88,6 +88,7 @@ ELEMENTWISE: Final[dict[str, Callable[..., Any]]] = {
     "float": lambda x: np.asarray(x).astype(np.float32)[()],
     "log2": _log2, "log1p": _log1p, "tanh": fmath.tanh, "cos": lambda x: _wave(x, 1),
     "sin": lambda x: where(np.signbit(x), -_wave(x, 0), _wave(x, 0)),
+    "position": lambda i, j, rows, columns: where((i < rows) & (j < columns), i * columns + j, ~np.uint32(0)),
     "square": lambda x: x * x,
     "sign": lambda x: where(x == 0, np.float32(0), np.sign(x)),
     "minimum": lambda a, b: where((b < a) | (b != b), b, a),

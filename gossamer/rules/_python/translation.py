@@ -169,6 +169,8 @@ class Translator:
                 return _arrays("length", *operands, ast.Constant(detail))
             case "reshape":
                 return _arrays("reshape", ast.Constant(detail), *operands)
+            case "flat":
+                return _arrays("reshape", ast.Constant(0), *operands)
             case "transpose":
                 return _arrays("same", ast.Attribute(operands[0], "T", ast.Load()))
             case "choice":

@@ -144,6 +144,9 @@ class Assignments:
             self.refuse(statement, "needs one value for each name", "write a, b = x, y")
             return ()
         self._typer.translations += 1
+        names = {target.id for target in targets if isinstance(target, ast.Name)}
+        if len(names) == len(targets) and not any(isinstance(one, ast.Name) and one.id in names for one in ast.walk(n)):
+            return [self.assign(statement, *pair) for pair in zip(targets, values, strict=True)]
         pieces: list[Piece] = []
         for position, value in enumerate(values):
             if not (isinstance(value, tree.Literal) or is_empty_list(value)):

@@ -18,7 +18,7 @@ from gossamer.rules._reading.calls import Owner, matched, method_call
 from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of
 from gossamer.rules._reading.loops import iteration
-from gossamer.rules._reading.subscripts import subscript
+from gossamer.rules._reading.subscripts import subscript, transposed
 from gossamer.rules._reading.tables import TABLE_TYPES, table
 from gossamer.rules._reading.typer import Typer
 from gossamer.rules._reading.variables import Variables, slice_ends
@@ -120,7 +120,7 @@ class ExpressionReader:
                 return typer.operation(n, "list", Form("f32", (False,), is_list=True))
             case ast.List(elts=items) | ast.Tuple(elts=items) if items:
                 form, found = shapes.list_form(typer, n, [self._expr(item) for item in items])
-                return typer.operation(n, "list", form, *found)
+                return typer.operation(n, "list", form._replace(is_tuple=isinstance(n, ast.Tuple)), *found)
             case ast.ListComp():
                 return self._comprehension(n)
             case ast.GeneratorExp():
@@ -187,7 +187,7 @@ class ExpressionReader:
             return self.typer.wrong(n, "is a tuple", f"write {text_of(n)}[0]")
         if n.attr == "size":
             return self.typer.operation(n, "length", Form("u32"), array)
-        return shapes.transposed(self.typer, n, array)
+        return transposed(self.typer, n, array)
 
     def _comprehension(self, n: ast.ListComp | ast.GeneratorExp) -> Expr:
         loop, *others = n.generators

@@ -174,6 +174,7 @@ NUMPY: Final[dict[str, _Entry]] = _OF_ARRAYS | {
     "matmul": ("a b", reductions.dot),
     "empty": ("shape dtype?", partial(shapes.full, number=0)),
     "empty_like": ("a dtype?", partial(shapes.full, number=0, is_like=True)),
+    "take_along_axis": ("arr indices axis", shapes.take_along_axis),
     "eye": ("N * dtype?", shapes.eye),
     "isfinite": ("x", partial(_by_element, name="finite")),
     "square": ("x", _square),
@@ -215,6 +216,7 @@ _ENTRIES: Final[list[tuple[Any, _Entry]]] = [
     (int, ("x", _int)),
     (float, ("x", _float)),
     (len, ("obj", _len)),
+    (range, ("start stop?", shapes.numbers)),
     (list, ("iterable?", shapes.as_list)),
     (sorted, ("iterable * reverse?", reductions.sorted_list)),
 ]
@@ -236,7 +238,6 @@ INSTEAD: Final = {  # what to write for some functions and methods that rules ca
     "roll": "write np.concatenate([a[-k:], a[:-k]])",
     "set_trace": "write breakpoint()",
     "slice": "assign it to a name, or write a[first:end]",
-    "take_along_axis": "write a loop over the rows",
 }
 
 

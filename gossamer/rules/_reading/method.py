@@ -177,7 +177,11 @@ class _MethodReader:
         match n:
             case ast.Constant():
                 return
-            case ast.JoinedStr(values=parts):
+            case ast.Call(func=ast.Attribute(value=array, attr="tolist"), args=[], keywords=[]) if is_array(
+                self._reader.read(array)
+            ):
+                self._shown(array)
+            case ast.JoinedStr(values=parts) | ast.List(elts=parts) | ast.Tuple(elts=parts):
                 for part in parts:
                     self._shown(part)
             case ast.FormattedValue(value=value, format_spec=form):

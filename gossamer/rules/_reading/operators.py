@@ -105,7 +105,8 @@ def join(typer: Typer, at: ast.AST, arrays: Sequence[Expr], *, is_list: bool = F
     kind, found = typer.same(arrays)
     has_list_rows = is_list and any(form_of(array).has_list_rows for array in arrays)
     form = Form(kind, (False,) * max(ranks, default=1), is_list, has_list_rows, is_signed and kind != "bool")
-    return typer.operation(at, "join", form, *found)
+    is_tuple = is_list and any(form_of(array).is_tuple for array in arrays)
+    return typer.operation(at, "join", form._replace(is_tuple=is_tuple), *found)
 
 
 def _are_joined(left: Expr, right: Expr) -> bool:

@@ -165,4 +165,4 @@ def sorted_list(call: Arguments) -> Expr:
 
 def as_array(form: Form) -> Form:
     """Return the type of the array that numpy makes of a list."""
-    return form._replace(is_list=False, has_list_rows=False)
+    return form._replace(is_list=False, has_list_rows=False, is_tuple=False)

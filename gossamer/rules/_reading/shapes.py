@@ -11,7 +11,7 @@ from gossamer.rules._reading import operators
 from gossamer.rules._reading.arguments import Arguments
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._reading.reductions import as_array, as_mask
-from gossamer.rules._reading.subscripts import Reader
+from gossamer.rules._reading.subscripts import Reader, paired
 from gossamer.rules._reading.typer import Typer, are_signed
 from gossamer.rules._tree import Expr
 
@@ -135,7 +135,7 @@ def as_list(call: Arguments) -> Expr:
         call.refuse(call.at, "is a list that rules cannot hold", "write a comprehension, or use the array itself")
     if is_operation(array, *BUILT) and form_of(array).is_list:
         return array
-    return call.typer.operation(call.at, "copy", form_of(array)._replace(is_list=True), array)
+    return call.typer.operation(call.at, "copy", form_of(array)._replace(is_list=True, is_tuple=False), array)
 
 
 def asarray(call: Arguments) -> Expr:
@@ -217,10 +217,24 @@ def reshape(call: Arguments) -> Expr:
     return call.typer.operation(call.at, "reshape", form, array, *sides, detail=unknown)
 
 
-def transposed(typer: Typer, at: ast.AST, array: Expr) -> Expr:
-    """Type `.T`."""
-    form = form_of(array)
-    return typer.operation(at, "transpose" if form.rank == 2 else "same", form._replace(axes=form.axes[::-1]), array)
+def take_along_axis(call: Arguments) -> Expr:
+    """Type `np.take_along_axis` of a matrix."""
+    typer, matrix, key = call.typer, call.array("arr"), call.array("indices")
+    axis = call.axis(matrix, -1)
+    if axis is None or form_of(matrix).is_list or key.type != "u32[][]" or form_of(key).axes[1 - axis]:
+        call.refuse(call.at, "needs a matrix, and a matrix of indices", "write a[indices] for a vector")
+    count = typer.operation(call.at, "length", Form("u32"), matrix, detail=1 - axis)
+    others = typer.operation(call.at, "arange", Form("u32", (False,)), tree.Literal("u32", 0, at=call.at), count)
+    found = paired(typer, call.at, matrix, *((operators.column(typer, others), key) if axis else (key, others)))
+    return typer.operation(
+        call.at, "reshape", form_of(found)._replace(axes=form_of(key).axes), found, count, detail=axis
+    )
+
+
+def numbers(call: Arguments) -> Expr:
+    """Type a `range` outside a loop, as a list."""
+    found = arange(call)
+    return call.typer.operation(call.at, "same", form_of(found)._replace(is_list=True), found)
 
 
 def outer(call: Arguments) -> Expr:

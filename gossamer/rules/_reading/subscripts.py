@@ -10,6 +10,7 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Form, Part, form_of, is_array
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._reading.typer import Typer, is_negative
+from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr
 
 
@@ -35,6 +36,7 @@ def subscript(reader: Reader, n: ast.Subscript, array: Expr) -> Expr:
         return typer.wrong(n, "is a subscript that a list does not take", f"write np.array({text_of(n.value)})")
     parts: list[Part] = []
     numbers: list[Expr] = []
+    arrays: dict[int, Expr] = {}  # the keys that are arrays, by their axis
     for key in keys:
         if isinstance(key, ast.Slice):
             parts.append(_slice(reader, key, numbers))
@@ -45,11 +47,15 @@ def subscript(reader: Reader, n: ast.Subscript, array: Expr) -> Expr:
             if number.type == "?":
                 return number
             if is_array(number):
-                return _gather(typer, n, array, number, is_alone=len(keys) == 1 and not is_back)
+                arrays[len(parts)] = _key(typer, key, number, is_back=is_back)
+                parts.append(Part("slice"))
+                continue
             if number.type == "bool":
                 return typer.wrong(key, "is a condition, not an index", f"write int({text_of(key)})")
             parts.append(Part("back" if is_back else "at"))
             numbers.append(typer.settle(number, "u32"))
+    if arrays:
+        return _picked(typer, n, array, arrays, parts, numbers)
     if isinstance(array, tree.Array) and parts == [Part("at")]:
         if form.element == "u16":
             typer.rewrites.widened.add(id(n))
@@ -74,7 +80,7 @@ def indexed(typer: Typer, at: ast.AST, array: Expr, parts: list[Part], numbers: 
         return typer.operation(at, "index", result, array, *numbers, detail=tuple(parts))
     result = form._replace(axes=tuple(axes))
     if len(axes) < form.rank:
-        result = result._replace(is_list=form.has_list_rows, has_list_rows=False)
+        result = result._replace(is_list=form.has_list_rows, has_list_rows=False, is_tuple=form.has_list_rows)
     found = typer.operation(at, "index", result, array, *numbers, detail=tuple(parts))
     return typer.operation(at, "copy", result, found) if form.is_list and parts[0].kind == "slice" else found
 
@@ -105,18 +111,68 @@ def _slice(reader: Reader, key: ast.Slice, numbers: list[Expr]) -> Part:
     return Part("slice", key.lower is not None, key.upper is not None, step)
 
 
-def _gather(typer: Typer, n: ast.Subscript, array: Expr, key: Expr, *, is_alone: bool) -> Expr:
-    form, key_form = form_of(array), form_of(key)
-    if form.is_list:
+def _key(typer: Typer, at: ast.expr, key: Expr, *, is_back: bool) -> Expr:
+    """Return a mask or an array of indices."""
+    form = form_of(key)
+    if form.is_list and form.is_tuple:
+        return typer.wrong(at, "is a tuple, not an array", f"write np.array({text_of(at)})")
+    if form.element == "f32" or is_back:
+        return typer.wrong(at, "is not an array of whole numbers", f"write ({text_of(at)}).astype(u32)")
+    return key
+
+
+def _picked(
+    typer: Typer, n: ast.Subscript, array: Expr, keys: dict[int, Expr], parts: list[Part], numbers: list[Expr]
+) -> Expr:
+    """Type a subscript in which some keys are arrays. Each of those has a whole slice in `parts`."""
+    if refused := next((key for key in keys.values() if key.type == "?"), None):
+        return refused
+    if form_of(array).is_list:
         return typer.wrong(n, "is a subscript that a list does not take", f"write np.array({text_of(n.value)})")
-    is_mask = key_form.element == "bool"
+    forms, (axis, key) = [form_of(key) for key in keys.values()], next(iter(keys.items()))
     # A mask of two dimensions can only be assigned to, which `assignments.py` checks.
-    if not is_alone or any(key_form.axes) or (key_form.rank == 2 and not (is_mask and form.rank == 2)):
-        return typer.wrong(n, "takes an array as one of several subscripts", "select rows only: a[indices] or a[mask]")
-    if key_form.is_list and isinstance(key.at, ast.Name | ast.Attribute):  # numpy reads a tuple as several subscripts
-        return typer.wrong(key.at, "is a list, not an array", f"write np.array({text_of(key.at)})")
-    if key_form.element == "f32":
-        return typer.wrong(key.at, "is not an array of whole numbers", f"write ({text_of(key.at)}).astype(u32)")
+    is_mask = len(parts) == 1 and forms[0].element == "bool" and forms[0].axes == (False, False) == form_of(array).axes
+    are_vectors = all(form.axes == (False,) for form in forms)
+    if len(parts) == 1 and (is_mask or are_vectors):
+        return gathered(typer, n, array, key)
+    calls = (part for one in (*keys.values(), *numbers) for part in tree.inside(one))
+    has_call = any(
+        isinstance(part, tree.Helper) or (isinstance(part, tree.Verb) and part.name not in QUIET) for part in calls
+    )
+    is_masked_pair = len(keys) == 2 and any(form.element == "bool" for form in forms)
+    if not are_vectors or has_call or is_masked_pair or Part("new") in parts or len(parts) != form_of(array).rank:
+        return typer.wrong(
+            n, "has subscripts that rules cannot combine", "apply them one by one, as in a[rows][:, columns]"
+        )
+    if len(keys) == 2:
+        return paired(typer, n, array, *keys.values())
+    rest = indexed(typer, n, array, parts, numbers)
+    if axis == 0 or form_of(rest).rank == 1:
+        return gathered(typer, n, rest, key)
+    return transposed(typer, n, gathered(typer, n, transposed(typer, n, rest), key))
+
+
+def gathered(typer: Typer, at: ast.AST, array: Expr, key: Expr) -> Expr:
+    """Return `array[key]` for a mask or a vector of indices."""
+    form = form_of(array)
     element = "u32" if form.element == "u16" else form.element
-    result = form._replace(element=element, axes=(False, *form.axes[key_form.rank :]))
-    return typer.operation(n, "gather", result, array, key)
+    result = form._replace(element=element, axes=(False, *form.axes[form_of(key).rank :]))
+    return typer.operation(at, "gather", result, array, key)
+
+
+def paired(typer: Typer, at: ast.AST, matrix: Expr, rows: Expr, columns: Expr) -> Expr:
+    """Return the elements `matrix[rows, columns]` as a vector."""
+    lengths = [typer.operation(at, "length", Form("u32"), matrix, detail=axis) for axis in (0, 1)]
+    positions = typer.elementwise(at, "position", "u32", typer.to_number(rows), typer.to_number(columns), *lengths)
+    if form_of(positions).rank == 2:
+        positions = typer.operation(at, "flat", Form("u32", (False,)), positions)
+    flat = typer.operation(
+        at, "flat", Form(form_of(matrix).element, (False,), is_signed=form_of(matrix).is_signed), matrix
+    )
+    return gathered(typer, at, flat, positions)
+
+
+def transposed(typer: Typer, at: ast.AST, array: Expr) -> Expr:
+    """Type `.T`."""
+    form = form_of(array)
+    return typer.operation(at, "transpose" if form.rank == 2 else "same", form._replace(axes=form.axes[::-1]), array)

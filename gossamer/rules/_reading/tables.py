@@ -41,7 +41,7 @@ def table(typer: Typer, tables: Tables, n: ast.expr, value: Any) -> Expr:
         return typer.wrong(n, what, "store only the values that are not 0, or compute them in the rule")
     is_list = not isinstance(value, np.ndarray)
     has_list_rows = is_list and any(isinstance(row, tuple | list) for row in value)
-    form = Form(element, (False,) * values.ndim, is_list, has_list_rows, is_signed=kind == "i")
+    form = Form(element, (False,) * values.ndim, is_list, has_list_rows, kind == "i", isinstance(value, tuple))
     array = tree.Array(f"{element}[]", "table", name, tree.Literal("u32", values.size, at=n), at=n)
     shape = [tree.Literal("u32", length, at=n) for length in values.shape] if values.ndim == 2 else []
     return typer.operation(n, "array", form, array, *shape)
