@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gossamer.rules import declare, functions
 from gossamer.rules._library import PACKAGES, is_in_library
-from gossamer.rules._reading.classes import _find_text
+from gossamer.rules._reading.texts import find_text
 from gossamer.rules._reading.values import is_constant, is_same
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import TYPE_NAMES, Declared
@@ -53,12 +53,12 @@ def as_file(cls: type[Rules], role: Role = "policy") -> str:
     load(cls, role=role)
     rules = [one for one in reversed(cls.__mro__) if issubclass(one, Rules) and one is not Rules]
     family = [one for one in rules if one is cls or not _is_built_in(one)]
-    methods = [found for one in family if (found := _find_text(one, {}))]
+    methods = [found for one in family if (found := find_text(one, {}))]
     texts = {found.file: "\n".join(found.source.lines) for found in methods}  # classes without methods stand there, too
     needed: dict[str, str] = {}  # by name: the line that gives it its value
     parts = []
     for one in family:
-        found = _find_text(one, {}) or _find_text(one, texts)
+        found = find_text(one, {}) or find_text(one, texts)
         if found is None and len(family) < len(rules) and set(one.__bases__) <= set(rules):
             parts.append(_without_methods(one, family, needed))
             continue

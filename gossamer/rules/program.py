@@ -37,8 +37,9 @@ from gossamer.rules._layout import (
 )
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python.form import python_form
-from gossamer.rules._reading.classes import EARLIER_SCHEDULE, ReadClass, fits, has_own, problem_at, read_class
+from gossamer.rules._reading.classes import EARLIER_SCHEDULE, ReadClass, fits, has_own, read_class
 from gossamer.rules._reading.file import RuleFile, read_text
+from gossamer.rules._reading.texts import problem_at
 from gossamer.rules._reading.without_running import is_trusted
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules._tree import LANGUAGE_VERSION

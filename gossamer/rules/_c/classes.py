@@ -8,7 +8,8 @@ from typing import Any, Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import class_comment, comment, field_remarks
-from gossamer.rules._c.function import C_TYPES, Function, literal, text
+from gossamer.rules._c.function import Function
+from gossamer.rules._c.literals import C_TYPES, literal, text
 from gossamer.rules._c.names import Constants, safe
 from gossamer.rules._c.temporaries import pool_bytes, tables, temporaries
 from gossamer.rules._checking.writes import Writes

@@ -3,31 +3,19 @@
 from __future__ import annotations
 
 import ast
-import json
-import math
-import operator
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Final
-
-import numpy as np
+from collections.abc import Collection, Mapping, Sequence
+from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment, docstring, quoted, remarks, without_comments
+from gossamer.rules._c.literals import C_TYPES, ZEROS, accessor, declaration, folded, literal, text
 from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
 from gossamer.rules._table import CHANGING, COSTLY, FUNCTIONS, PACKS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.errors import Source
 
-C_TYPES: Final = {"u16": "uint16_t", "u32": "uint32_t", "f32": "float", "bool": "bool", "none": "void"}
-ZEROS: Final = {"u32": "0u", "f32": "0.0f", "bool": "false"}
-
 ATOM, _UNARY, _TIMES, _PLUS, _COMPARE, _LOGIC, _CHOICE = 9, 8, 7, 6, 5, 4, 3
-_OPERATORS: Final[dict[str, Callable[[Any, Any], Any]]] = {
-    "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "//": operator.floordiv,
-    "%": operator.mod, "&": operator.and_, "|": operator.or_, "^": operator.xor, "<<": operator.lshift,
-    ">>": operator.rshift,
-}  # fmt: skip
 _FUNCTIONS: Final = {"//": "gs_rules_div", "%": "gs_rules_mod", "<<": "gs_rules_left", ">>": "gs_rules_right"}
 _ORDER: Final = {("min", "u32"): "gs_rules_min", ("max", "u32"): "gs_rules_max",
                  ("min", "f32"): "gs_rules_fmin", ("max", "f32"): "gs_rules_fmax"}  # fmt: skip
@@ -470,54 +458,6 @@ class TrustedFunction(Function):
 
     def _index(self, element: tree.Element, index: Expr) -> str:
         return self._value(index)
-
-
-def accessor(prefix: str, home: str, name: str) -> str:
-    """Return the name of a table, or of the function that finds another array of a class."""
-    if home in ("temporary", "table"):
-        return f"gs_{prefix}_{name if home == 'temporary' else f'table_{safe(name)}'}"
-    return f"{prefix}_{safe(name)}"
-
-
-def folded(value: Expr) -> Expr:
-    """Work out a calculation whose numbers are all known: compilers complain of floats that overflow, and of 2 ^ 7."""
-    match value:
-        case tree.Binary(type=kind, op=op, left=left, right=right):
-            a, b = folded(left), folded(right)
-            if isinstance(a, tree.Literal) and isinstance(b, tree.Literal):
-                number = np.float32 if kind == "f32" else np.uint32
-                with np.errstate(all="ignore"):
-                    result = _OPERATORS[op](number(a.value), number(b.value))
-                return tree.Literal(kind, result.item(), at=value.at)
-        case tree.Unary(type="f32", value=inner):
-            a = folded(inner)
-            if isinstance(a, tree.Literal):
-                return tree.Literal("f32", -a.value, at=value.at)
-        case tree.Convert(type="f32", value=tree.Literal(value=number)):
-            return tree.Literal("f32", float(np.float32(number)), at=value.at)
-    return value
-
-
-def literal(value: tree.Literal) -> str:
-    """Write a number."""
-    number = value.value
-    if value.type == "bool":
-        return "true" if number else "false"
-    if value.type == "u32":
-        return f"{number}u"
-    if math.isfinite(number):
-        return f"{np.float32(number)!s}f"
-    return f"gs_float_of(0x{np.float32(number).view(np.uint32) if number == number else 0x7FC00000:08x}u)"
-
-
-def declaration(result: str, name: str, *, is_exported: bool) -> str:
-    """Declare a function up to its arguments. One that other files call gets the firmware's prefix."""
-    return f"{result} gs_{name}" if is_exported else f"static {result} {name}"
-
-
-def text(value: str) -> str:
-    """Write a string; `?` could begin a trigraph."""
-    return json.dumps(value, ensure_ascii=False).replace("?", "\\?")
 
 
 def _counts(piece: Piece) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment
-from gossamer.rules._c.function import C_TYPES, accessor, literal
+from gossamer.rules._c.literals import C_TYPES, accessor, literal
 from gossamer.rules._layout import WIDTHS
 from gossamer.rules._reading.classes import ReadClass
 

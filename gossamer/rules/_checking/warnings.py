@@ -7,7 +7,8 @@ from collections.abc import Iterator
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._checking.writes import Writes
-from gossamer.rules._reading.classes import ReadClass, called_names
+from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._reading.texts import called_names
 from gossamer.rules._table import ENTRIES, PLANS
 from gossamer.rules.errors import RulesProblem
 

@@ -85,11 +85,10 @@ class Assignments:
                 name in self._variables and form_of(self._variables.read(name, n)).is_list
             ):
                 form, (value,) = shapes.list_form(self._typer, n, [reader.read(item)])
-                return (
-                    tree.Do(value, at=statement)
-                    if value.type == "?"
-                    else self._variables.append(name, value, form, n, statement)
-                )
+                if value.type != "?":
+                    return self._variables.append(name, value, form, n, statement)
+                self._variables.declare(name, Form("?"), n)
+                return tree.Do(value, at=statement)
             case ast.Call(func=ast.Attribute(value=owner, attr="sort" | "fill" as name)) if reader.is_value(owner):
                 if name == "fill" and len(n.args) == 1:
                     value = reader.read(n.args[0])

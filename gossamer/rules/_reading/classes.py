@@ -4,25 +4,22 @@ from __future__ import annotations
 
 import ast
 import copy
-import inspect
-import linecache
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
-from pathlib import Path
 from types import FunctionType
 from typing import Any, Final
 
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._library import is_in_library
 from gossamer.rules._limits import CHAIN_MAX, INFERRED_CHAIN_MAX, make_room, too_deep, too_large
 from gossamer.rules._operations import Form, Operation
 from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
+from gossamer.rules._reading.texts import ClassText, called_names, find_text, problem_at
 from gossamer.rules._reading.typer import Rewrites
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
 from gossamer.rules.author import Rules
@@ -30,7 +27,6 @@ from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 
 SETTINGS: Final = ("everybody", "parts", "indexed")  # of the class, which are no constants for its methods
-TEXT: Final = "__rules_text__"  # the `ClassText` of a class that was built without running its file
 EARLIER_SCHEDULE: Final = "schedule of 0.24"  # a role; up to that release, no node called its `see_gradient`
 _OF_SCHEDULES: Final = ("begin_round", "see_gradient", "see_loss")
 _SIZES: Final = ("peers", "nodes", "parameters", "layers")
@@ -85,16 +81,6 @@ class ReadClass:
         return tuple(name for name in ENTRIES if name in names)
 
 
-@dataclass(frozen=True)
-class ClassText:
-    """Where one class of the family stands."""
-
-    source: Source
-    node: ast.ClassDef
-    scope: dict[str, Any]
-    file: str
-
-
 def read_class(cls: type[Rules], texts: Mapping[str, str], role: str) -> ReadClass:
     """Read a class and those that it builds on; `texts` are files known already. Raises RulesError."""
     return _ClassReader(cls, texts, role).read()
@@ -106,7 +92,7 @@ class _ClassReader:
         self._role = role = "schedule" if self._is_earlier else role
         self.name = cls.__name__
         self._family = [one for one in cls.__mro__ if issubclass(one, Rules) and one is not Rules]
-        self._texts = {one: _find_text(one, texts) for one in self._family}
+        self._texts = {one: find_text(one, texts) for one in self._family}
         self._main = next((text for text in self._texts.values() if text), None)
         self._problems: list[RulesProblem] = []
         if self._main is None:
@@ -398,22 +384,6 @@ _ARGUMENTS: Final = {
 }
 
 
-def problem_at(texts: Sequence[ClassText], name: str | None, what: str, mend: str) -> RulesProblem:
-    """Return a problem at the line where a member of a class begins, or else the class."""
-    for text in texts:
-        for statement in text.node.body:
-            match statement:
-                case ast.Assign(targets=targets):
-                    names = {n.id for target in targets for n in ast.walk(target) if isinstance(n, ast.Name)}
-                case ast.AnnAssign(target=ast.Name(id=only)) | ast.FunctionDef(name=only):
-                    names = {only}
-                case _:
-                    names = set()
-            if name in names:
-                return text.source.problem(statement.lineno, what, mend)
-    return texts[0].source.problem(texts[0].node.lineno, what, mend)
-
-
 def is_the_nodes(name: str) -> bool:
     """Tell whether every node has something of that name, so that no class can."""
     return name not in YIELDING and (name in vars(Rules) or name in Rules.__annotations__)
@@ -422,12 +392,6 @@ def is_the_nodes(name: str) -> bool:
 def has_own(cls: type[Rules], name: str) -> bool:
     """Tell whether a class has something of its own under a name that gives way to it."""
     return name in YIELDING and any(name in vars(one) for one in cls.__mro__ if one is not Rules)
-
-
-def called_names(texts: Iterable[ClassText]) -> set[str]:
-    """Return the names that methods mention, other than their own; an overridden method counts, too."""
-    methods = [n for text in texts for n in text.node.body if isinstance(n, ast.FunctionDef)]
-    return {n.attr for one in methods for n in ast.walk(one) if isinstance(n, ast.Attribute) and n.attr != one.name}
 
 
 def fits(kind: str, value: Any) -> bool:
@@ -471,36 +435,3 @@ def _size(size: int | str, options: set[str], facts: Sequence[str], at: ast.AST)
         return None
 
     return read(text)
-
-
-def _find_text(cls: type, texts: Mapping[str, str]) -> ClassText | None:
-    """Find the text of a class by its methods: inspect knows no classes of notebook cells."""
-    if isinstance(known := vars(cls).get(TEXT), ClassText):
-        return known
-    functions = [inspect.unwrap(value) for value in vars(cls).values() if isinstance(value, FunctionType)]
-    if not functions:
-        if is_in_library(cls.__module__):  # The author's file may have a class of the same name.
-            texts = {(file := inspect.getfile(cls)): "".join(linecache.getlines(file))}
-        for file, text in texts.items():
-            if found := _class_in(text, cls.__name__, None):
-                return ClassText(Source.of(Path(file).name, text), found, {}, file)
-        return None
-    code = functions[0].__code__
-    file = code.co_filename
-    if file not in texts:
-        linecache.checkcache(file)
-    text = texts.get(file) or "".join(linecache.getlines(file, functions[0].__globals__))
-    shown = Path(file).name if file in texts or Path(file).is_file() else cls.__name__  # of a notebook's cell
-    if found := _class_in(text, cls.__name__, code.co_firstlineno):
-        return ClassText(Source.of(shown, text), found, functions[0].__globals__, file)
-    what = "its source has changed since it was run" if text else "its source cannot be found"
-    raise RulesError(
-        [RulesProblem(cls.__name__, 0, 0, 0, "", what, "put the class into a file, or run its cell again")]
-    )
-
-
-def _class_in(text: str, name: str, line: int | None) -> ast.ClassDef | None:
-    """Return the class of a name, the last if there are several; with `line`, the one around it."""
-    found = [n for n in ast.walk(ast.parse(text)) if isinstance(n, ast.ClassDef) and n.name == name]
-    around = [n for n in found if line is None or n.lineno <= line <= (n.end_lineno or 0)]
-    return around[-1] if around else None

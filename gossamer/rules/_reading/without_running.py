@@ -19,11 +19,12 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.rules._reading.classes import SETTINGS, TEXT, ClassText
+from gossamer.rules._reading.classes import SETTINGS
 from gossamer.rules._reading.constants import set_constants
 from gossamer.rules._reading.evaluate import CLASS, Evaluator, Function, NeedsPythonError, Scope, Unknown, is_rules
 from gossamer.rules._reading.modules import Modules
 from gossamer.rules._reading.stored import OWN, Stored
+from gossamer.rules._reading.texts import TEXT, ClassText
 from gossamer.rules._table import PLANS
 from gossamer.rules.author import Rules
 from gossamer.rules.errors import RulesError, RulesProblem, Source
