@@ -27,7 +27,11 @@ SANITIZED = ("-O0", "-fsanitize=address,undefined", "-fno-sanitize-recover=all")
 _VALUES = np.array([0, -0.0, 1, 1, -1, 0.5, 2, 2, -2, 3, -1.5, 4, np.nan, np.inf], np.float32)
 _FAULTS = {number: name for name, (number, _) in RULES_FAULTS.items()}
 # The faults that numpy may lack, and what the line must have met.
-_EXCUSES = {"SHAPE": ("length 1", "ragged", "empty"), "INDEX": ("negative", "empty"), "RANGE": ("negative",)}
+_EXCUSES = {
+    "SHAPE": ("length 1", "ragged", "empty", "empty mask"),
+    "INDEX": ("negative", "empty"),
+    "RANGE": ("negative",),
+}
 
 
 class Outcome(NamedTuple):

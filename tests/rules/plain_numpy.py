@@ -91,6 +91,7 @@ def _oddities(value, is_rounded):
     elif isinstance(value, int | np.integer):
         yield from ["negative"] * bool(value < 0) + ["inexact"] * bool(abs(value) > 2**14)
     elif isinstance(value, float | np.floating | np.ndarray):
+        yield from ["empty mask"] * (np.shape(value) == (0,) and value.dtype == bool)  # numpy lets it index any array.
         x = np.asarray(value, float)
         yield from ["length 1"] * (1 in x.shape)
         x = x[np.isfinite(x)]
@@ -113,8 +114,8 @@ class _Noting(ast.NodeTransformer):
         self.generic_visit(node)
         if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store):
             node.value = ast.Call(ast.Name("target", ast.Load()), [node.value], [])
-        kinds = ast.Name | ast.Call | ast.BinOp | ast.Subscript | ast.List | ast.ListComp | ast.GeneratorExp
-        if not isinstance(node, kinds) or isinstance(getattr(node, "ctx", None), ast.Store):
+        is_value = isinstance(node, ast.expr) and not isinstance(node, ast.Constant | ast.Slice | ast.Tuple)
+        if not is_value or isinstance(getattr(node, "ctx", None), ast.Store):
             return node
         if isinstance(node, ast.GeneratorExp):
             node = ast.ListComp(node.elt, node.generators)
