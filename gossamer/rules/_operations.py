@@ -44,7 +44,7 @@ ELEMENTWISE: Final = frozenset(
         *COMPARISONS,
         *("negative", "~", "not", "and", "or", "copy", "float", "whole", "where", "fill"),
         *("abs", "sign", "sqrt", "exp", "log", "finite", "isnan", "floor", "ceil", "rint"),
-        *("log2", "log1p", "tanh", "sin", "cos"),
+        *("log2", "log1p", "tanh", "sin", "cos", "arccos"),
         *("position", "square", "power", "minimum", "maximum", "magnitude"),
     }
 )

@@ -135,6 +135,8 @@ np.concatenate([np.sort(np.argpartition(x, -two)[-two:]), np.partition(x, 2)[2:3
 np.concatenate([(m @ m.T).ravel(), (np.eye(n) - m[:n]).ravel(), np.add(x, 1), np.round(x / 7, 2), x.tolist()])
 np.append(np.quantile(m, 0.3, axis=0), [np.percentile(x, 100), np.percentile(x, 35), np.quantile(ODD, 0.1)])
 np.concatenate([np.tanh(x), np.sin(x), np.cos(x * 100), np.log1p(abs(x) * 1e-6), np.log2(abs(x)), [math.cos(n)]])
+np.append(np.arccos(np.arange(23) / 10 - 1.125), [math.acos(1), math.acos(-1), math.acos(0.5)])
+(m - np.quantile(m, 0.7, axis=1, keepdims=True) * np.average(m, 0, x[:4], keepdims=True)).ravel()
 [int(math.log2(2**i)) for i in range(32)]
 [1.0 if [v for v in x if v > 9] else 2.0, 3.0 if n else 4.0, n > 5 and x[99:].max() > 0]
 """.strip().split("\n")

@@ -138,4 +138,18 @@ static inline float gs_rules_cos(float x)
     return gs_rules_wave(x, 1);
 }
 
+/* By Taylor's series of the arcsine, whose argument the half-angle formula keeps within 1/2. */
+static inline float gs_rules_arccos(float x)
+{
+    const float pi = 0x1.921fb6p1f;
+    const bool is_small = gs_absf(x) <= 0.5f;
+    const float t = is_small ? x : gs_sqrtf((1.0f - gs_absf(x)) / 2.0f);
+    float series = 1.0f;
+    for (int k = 19; k > 0; k -= 2) {
+        series = 1.0f + (float)(k * k) / (float)((k + 1) * (k + 2)) * (t * t) * series;
+    }
+    const float angle = t * series;
+    return is_small ? pi / 2.0f - angle : x < 0.0f ? pi - 2.0f * angle : 2.0f * angle;
+}
+
 #endif

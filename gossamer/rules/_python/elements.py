@@ -12,7 +12,7 @@ from gossamer.spec import fmath
 
 _BY_SQUARING_MAX: Final = 64
 _ANGLE_MAX: Final = 8192
-_ONE, _NAN, _LOG2E, _TWO_BY_PI = map(np.float32, (1, np.nan, np.log2(np.e), 2 / np.pi))
+_ONE, _NAN, _LOG2E, _PI, _TWO_BY_PI = map(np.float32, (1, np.nan, np.log2(np.e), np.pi, 2 / np.pi))
 _QUARTER: Final = [np.float32(float.fromhex(part)) for part in ("0x1.92p0", "0x1.fb4p-12", "0x1.4442d2p-24")]
 
 
@@ -70,6 +70,16 @@ def _wave(x: Any, turns: int) -> Any:
     return where(size <= _ANGLE_MAX, np.where(quadrant & 2, -found, found), _NAN)
 
 
+def _arccos(x: Any) -> Any:
+    is_small = np.abs(x) <= 0.5
+    t = where(is_small, x, np.sqrt((_ONE - np.abs(x)) / 2))
+    series = _ONE
+    for k in range(19, 0, -2):
+        series = _ONE + np.float32(k * k) / np.float32((k + 1) * (k + 2)) * (t * t) * series
+    angle = t * series
+    return where(is_small, _PI / 2 - angle, np.where(x < 0, _PI - 2 * angle, 2 * angle))
+
+
 def signed(number: Any) -> int:
     """Return a whole number that may have wrapped around as Python's."""
     return int(number) - 2**32 * bool(number >= 2**31)
@@ -89,7 +99,7 @@ ELEMENTWISE: Final[dict[str, Callable[..., Any]]] = {
     "log2": _log2, "log1p": _log1p, "tanh": fmath.tanh, "cos": lambda x: _wave(x, 1),
     "sin": lambda x: where(np.signbit(x), -_wave(x, 0), _wave(x, 0)),
     "position": lambda i, j, rows, columns: where((i < rows) & (j < columns), i * columns + j, ~np.uint32(0)),
-    "square": lambda x: x * x,
+    "arccos": _arccos, "square": lambda x: x * x,
     "sign": lambda x: where(x == 0, np.float32(0), np.sign(x)),
     "minimum": lambda a, b: where((b < a) | (b != b), b, a),
     "maximum": lambda a, b: where((b > a) | (b != b), b, a),

@@ -28,7 +28,7 @@ from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
 
 _NAMES: Final = {id(function.python): name for name, function in FUNCTIONS.items()}
 _GRADIENTS: Final = ("grad", "grads", "gradients")
-_WHAT_RULES_CALL: Final = "docs/experiments/rules.md lists the functions that they can call"
+_WHAT_RULES_CALL: Final = "write it as a helper, with the functions that docs/experiments/rules.md lists"
 
 
 class ExpressionReader:

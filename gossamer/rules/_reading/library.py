@@ -163,10 +163,11 @@ NUMPY: Final[dict[str, _Entry]] = _OF_ARRAYS | {
     **{name: ("x1 x2", partial(_extreme, name=name)) for name in ("minimum", "maximum")},
     **{name: _reducing(name) for name in ("median", "count_nonzero")},
     "abs": ("x", lambda call: magnitude(call.typer, call.at, call.value("x"))),
+    "arccos": ("x", partial(_by_element, name="arccos")),
     "round": ("x decimals?", _round),
     **{name: ("x1 x2", partial(_arithmetic, sign=sign)) for name, sign in _ARITHMETIC.items()},
     **{
-        name: ("a q axis?", partial(reductions.quantile, whole=whole))
+        name: ("a q axis? * keepdims?", partial(reductions.quantile, whole=whole))
         for name, whole in (("quantile", 1), ("percentile", 100))
     },
     "partition": ("a kth axis?", partial(reductions.sort, name="sort")),
@@ -183,7 +184,7 @@ NUMPY: Final[dict[str, _Entry]] = _OF_ARRAYS | {
     "logical_and": ("x1 x2", partial(_logical, name="and")),
     "logical_or": ("x1 x2", partial(_logical, name="or")),
     "logical_not": ("x1", partial(_logical, name="not")),
-    "average": ("a axis? weights?", reductions.average),
+    "average": ("a axis? weights? * keepdims?", reductions.average),
     "sort": ("a axis? kind?", partial(reductions.sort, name="sort")),
     "zeros": ("shape dtype?", partial(shapes.full, number=0)),
     "ones": ("shape dtype?", partial(shapes.full, number=1)),
@@ -209,6 +210,7 @@ _ENTRIES: Final[list[tuple[Any, _Entry]]] = [
     *((getattr(functions, name), ("x", partial(_by_element, name=name))) for name in ("sqrt", "exp", "log", "finite")),
     *((one, ("iterable", partial(reductions.built_in, name=one.__name__))) for one in (sum, min, max, any, all)),
     (math.isfinite, ("x", partial(_of_number, name="finite"))),
+    (math.acos, ("x", partial(_of_number, name="arccos"))),
     (math.fabs, ("x", partial(_of_number, name="abs"))),
     (math.pow, ("x1 x2", _float_power)),
     (abs, NUMPY["abs"]),

@@ -95,13 +95,14 @@ def average(call: Arguments) -> Expr:
     typer, array = call.typer, call.array("a")
     axis = call.axis(array)
     if not call.has("weights"):
-        return reduced(call, "mean", array, axis)
+        return _with_axes(call, reduced(call, "mean", array, axis), array, axis)
     weights = typer.to_float(call.array("weights"))
     if form_of(weights).axes != (False,) or (form_of(array).rank == 2 and axis is None):
         call.refuse(call.at, "needs one weight for each element along an axis", "give a vector of weights, and axis=0")
     terms = operators.arithmetic(typer, call.at, "*", array, operators.column(typer, weights) if axis == 0 else weights)
     total = reduced(call, "sum", weights, None)
-    return operators.arithmetic(typer, call.at, "/", reduced(call, "sum", terms, axis), total)
+    found = operators.arithmetic(typer, call.at, "/", reduced(call, "sum", terms, axis), total)
+    return _with_axes(call, found, array, axis)
 
 
 def quantile(call: Arguments, whole: int) -> Expr:
@@ -110,7 +111,8 @@ def quantile(call: Arguments, whole: int) -> Expr:
     share = typer.to_float(call.single("q", "call it once for each"))
     if whole != 1:
         share = tree.Binary("f32", "/", share, tree.Literal("f32", float(whole), at=call.at), at=call.at)
-    return reduced(call, "quantile", array, call.axis(array), share)
+    axis = call.axis(array)
+    return _with_axes(call, reduced(call, "quantile", array, axis, share), array, axis)
 
 
 def cumsum(call: Arguments) -> Expr:
