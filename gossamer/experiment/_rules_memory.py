@@ -62,8 +62,7 @@ def temporaries_hint(experiment: Experiment, missing_bytes: int, peers_max: int 
     if not 0 < _SHARE_WORTH_A_HINT * missing_bytes <= memory.temporary_bytes:
         return ""
     largest = max(memory.temporaries, key=lambda one: one.bytes)
-    # Only `x[i:][:64]` shows the compiler a constant length; `x[i : i + 64]` gets room for all of `x`.
-    how = f"compute it in a loop over slices, written as x[i:][:64], or in {_REUSE}"
+    how = f"compute it in a loop over slices such as x[i : i + 64], or in {_REUSE}"
     if "self.message(" in largest.text:
         how = f"call self.read(m, out) for one message at a time, with {_REUSE}"
     where = f"{largest.file}:{largest.line}, {largest.bytes:,} bytes"

@@ -113,7 +113,7 @@ def test_a_node_that_is_too_large_names_a_temporary(words, code, tmp_path, capsy
     monkeypatch.chdir(tmp_path)
     large_job(tmp_path)
     said = said_by(capsys, tmp_path, *words, code=code)
-    assert mentions(said.err, "smaller model", "avoid", "`ranked`", "mine.py:4", "400,000 bytes", "x[i:][:64]")
+    assert mentions(said.err, "smaller model", "avoid", "`ranked`", "mine.py:4", "400,000 bytes", "x[i : i + 64]")
     assert code == 4 or "mine.py:4: ranked" in said.out
 
 
@@ -131,7 +131,7 @@ def test_the_advice_fits_the_temporary_and_is_only_given_if_it_matters(tmp_path,
 
 
 def test_slices_that_follow_the_advice_are_small(tmp_path):
-    rules = "    def merge(self):\n        for i in range(2): self.w[i:][:64] = np.sort(self.w[i:][:64])"
+    rules = "    def merge(self):\n        for i in range(2): self.w[i : i + 64] = np.sort(self.w[i : i + 64])"
     assert large_job(tmp_path, rules).experiment.own_plan("policy").temporary_bytes == 4 * 64
 
 
