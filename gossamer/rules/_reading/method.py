@@ -41,12 +41,14 @@ def read_method(
     wanted: dict[int, Form] = {}
     while True:
         known = dict(wanted)
-        found = _MethodReader(owner, scope, function, result, arguments, wanted).read()
+        found = MethodReader(owner, scope, function, result, arguments, wanted).read()
         if wanted == known:
             return found
 
 
-class _MethodReader:
+class MethodReader:
+    """Read a method once. `wanted` is as for `Variables`."""
+
     def __init__(
         self,
         owner: Owner,
@@ -68,6 +70,7 @@ class _MethodReader:
         self._assignments = Assignments(self._reader, self._variables)
 
     def read(self) -> ReadMethod:
+        """Return the method as a tree, with its mistakes."""
         function = self._function
         body = (*self._declare_arguments(), *self._block(function.body))
         result, typer = self._returned or Form("?"), self._typer
