@@ -1,4 +1,4 @@
-"""What a node sends, to whom, and how it merges. Change it, and run the experiment again."""
+"""How a node trains, what it sends, and to whom. Change it, and run the experiment again."""
 
 import numpy as np
 
@@ -7,18 +7,16 @@ from gossamer.rules import Rules, f32, option, scratch, u16, u32
 
 class FewPeers(Rules):
     told = option(u32, 2, low=1)  # How many peers get the model in a round; the experiment can set it.
-    radius = option(f32, 10.0, low=0.0)  # A received model counts as if it were at most this far away.
+    mu = option(f32, 0.01, low=0.0)  # How strongly local steps are drawn back to the round's first weights.
+    max_gradient = option(f32, 1.0, low=1e-6)  # A longer gradient is clipped to this norm.
     chosen = scratch(u16, "told")
 
-    def share(self):  # Called in every round, after training.
+    def see_gradient(self):  # Called in every local step. The weights and the gradient are numpy arrays.
+        self.gradient += self.mu * (self.w - self.start)
+        self.gradient *= min(1, self.max_gradient / np.linalg.norm(self.gradient))
+
+    def share(self):  # Called in every round, after training. Received models are averaged.
         count = self.choose(self.told, self.chosen)  # Draw distinct peers, or all if there are fewer.
         self.pack(1.0)
         for place in self.chosen[:count]:
             self.send(place)
-
-    def merge(self):  # Move to the mean of the node's own model and those that arrived.
-        step = np.zeros_like(self.w)
-        for m in range(self.messages):
-            difference = self.message(m) - self.w
-            step += min(1, self.radius / np.linalg.norm(difference)) * difference
-        self.w += step / (self.messages + 1)
