@@ -34,6 +34,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr, Piece
 
 ARITHMETIC: Final = ("+", "-", "*", "/", "//", "%", "&", "|", "^", "<<", ">>")
@@ -178,6 +179,11 @@ def is_in_memory(value: Expr) -> bool:
 def is_shared(value: Expr) -> bool:
     """Tell whether an array may also be reached by another name."""
     return isinstance(found := origin(value), tree.Array) or is_operation(found, "variable", "array", "choice")
+
+
+def is_call(value: Piece) -> bool:
+    """Tell whether an expression must be computed exactly once, and in its turn."""
+    return isinstance(value, tree.Helper) or (isinstance(value, tree.Verb) and value.name not in QUIET)
 
 
 def needs_lowering(piece: Piece) -> bool:

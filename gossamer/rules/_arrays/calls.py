@@ -8,14 +8,13 @@ from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.code import RefusedError
-from gossamer.rules._arrays.flow import is_call
 from gossamer.rules._arrays.frame import Frame, Value, changed_while_borrowed
 from gossamer.rules._arrays.knowledge import Passed
 from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, fact, is_constant
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._arrays.subscripts import named
 from gossamer.rules._arrays.values import UNNAMED, Elements, Root, View, whole_view
-from gossamer.rules._operations import Operation
+from gossamer.rules._operations import Operation, is_call
 from gossamer.rules._tree import Expr
 
 RESULT: Final = "result#"  # the last argument of a helper that returns an array; the helper returns its length

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Sequence
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Bind, Iteration, Operation, Store, is_array, is_shared, origin
+from gossamer.rules._operations import Bind, Iteration, Operation, Store, is_array, is_call, is_shared, origin
 from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr, Piece
 
@@ -104,11 +104,6 @@ def _is_write(piece: Piece, views: set[str]) -> bool:
         target = origin(piece.target)
         return not (isinstance(target, Operation) and target.name == "variable") or target.detail in views
     return isinstance(piece, tree.Assign) and not isinstance(piece.target, tree.Local)
-
-
-def is_call(value: Piece) -> bool:
-    """Tell whether an expression must be computed exactly once, and in its turn."""
-    return isinstance(value, tree.Helper) or (isinstance(value, tree.Verb) and value.name not in QUIET)
 
 
 def needs_statements(*values: Expr) -> bool:

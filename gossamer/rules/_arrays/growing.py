@@ -10,7 +10,7 @@ from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.frame import Frame, changed_while_borrowed
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, choose, compare, count_of, multiply
 from gossamer.rules._arrays.sizes import Size, either, product
-from gossamer.rules._arrays.values import UNNAMED, WHOLE, Elements, Lazy, View, strides_of
+from gossamer.rules._arrays.values import UNNAMED, WHOLE, Elements, View, single, strides_of
 from gossamer.rules._operations import Bind, Operation, is_operation, is_shared
 
 
@@ -51,7 +51,7 @@ class GrowingLists:
         """Lower `name.append(item)`, and return the longer list."""
         frame, code, written = self._frame, self._frame.code, operation.operands[1]
         value = frame.lower(written)
-        item = value if isinstance(value, Elements) else _single(code.let(value))
+        item = value if isinstance(value, Elements) else single(code.let(value))
         view = frame.variables.read(piece.name, operation.at)
         others = [other for name, other in frame.variables.targets.items() if name in frame.live and name != piece.name]
         if any(view.roots & (other.roots | other.borrows) for other in others):
@@ -83,7 +83,3 @@ class GrowingLists:
             raise RefusedError(operation.at, "makes a list grow without a bound that is known before the run", fix)
         total = self._added[name] = self._added.get(name, Size()) + times
         self._frame.knowledge.learn(("room", self._frame.method, name), _Room(total, width), _Room.joined, operation.at)
-
-
-def _single(value: tree.Expr) -> Lazy:
-    return Lazy(element=value.type, shape=(), bounds=(), compute=lambda _: value)

@@ -12,7 +12,7 @@ from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_
 from gossamer.rules._arrays.knowledge import common
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, compare, is_constant, multiply, subtract
 from gossamer.rules._arrays.sizes import Bound, Size, either, product
-from gossamer.rules._arrays.values import Elements, Lazy, Root, View, whole_view
+from gossamer.rules._arrays.values import Elements, Lazy, Root, View, single, whole_view
 from gossamer.rules._operations import BUILT, Comprehension, Operation, is_operation, is_shared
 from gossamer.rules._tree import Expr
 
@@ -116,7 +116,7 @@ class _Items:
                 self._note_width(length, frame.code.bounds.size(length), ONE)
                 read_message(frame, item, number, self._place(self.count, 1))
             elif isinstance(value := frame.lower(item), Expr):
-                self._put(Lazy(element=value.type, shape=(), bounds=(), compute=lambda _: value), self.count)
+                self._put(single(value), self.count)
             else:
                 self._note_shared(item, value)
                 self._note_width(value.shape[0], value.bounds[0], ONE)

@@ -141,6 +141,11 @@ def whole_view(base: tree.Array, shape: tuple[Expr, ...], bounds: tuple[Size | N
     )
 
 
+def single(value: Expr) -> Lazy:
+    """Return a number as an array without dimensions."""
+    return Lazy(element=value.type, shape=(), bounds=(), compute=lambda _: value)
+
+
 def elsewhere(*arrays: Elements) -> tuple[tuple[View, bool], ...]:
     """Return the sources of an array whose elements come from any index of these."""
     return tuple((view, False) for array in arrays for view, _ in array.reads)

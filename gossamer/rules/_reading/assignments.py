@@ -8,14 +8,24 @@ from collections.abc import Sequence
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, Operation, Store, form_of, is_array, is_operation, is_shared, origin
+from gossamer.rules._operations import (
+    Form,
+    Operation,
+    Store,
+    form_of,
+    is_array,
+    is_call,
+    is_operation,
+    is_shared,
+    origin,
+)
 from gossamer.rules._reading import library, operators, shapes
 from gossamer.rules._reading.expressions import ExpressionReader
 from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._reading.typer import are_signed
 from gossamer.rules._reading.variables import SLICE, Variables, is_empty_list, slice_ends
-from gossamer.rules._table import QUIET, SETTABLE
+from gossamer.rules._table import SETTABLE
 from gossamer.rules._tree import Expr, Piece
 
 
@@ -110,7 +120,7 @@ class Assignments:
         if form_of(place).is_list:
             return self._typer.wrong(target, "is a list, not an array", "create it with np.array(...)")
         parts = (part for value in (place, *later) for part in tree.inside(value))
-        has_call = any(isinstance(p, tree.Helper) or (isinstance(p, tree.Verb) and p.name not in QUIET) for p in parts)
+        has_call = any(map(is_call, parts))
         if has_call and is_operation(place, "index", "reshape", "transpose"):
             return self._typer.wrong(target, "may depend on a call in this line", "assign it to a name first")
         return place

@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Comprehension, Form, form_of, is_array
+from gossamer.rules._operations import Comprehension, Form, form_of, is_array, is_call
 from gossamer.rules._reading import library, operators, shapes
 from gossamer.rules._reading.calls import Owner, matched, method_call
 from gossamer.rules._reading.keys import by_key
@@ -22,7 +22,7 @@ from gossamer.rules._reading.subscripts import subscript, transposed
 from gossamer.rules._reading.tables import TABLE_TYPES, table
 from gossamer.rules._reading.typer import Typer
 from gossamer.rules._reading.variables import Variables, slice_ends
-from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, QUIET, VERBS
+from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, VERBS
 from gossamer.rules._tree import Expr
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
 
@@ -244,8 +244,7 @@ class ExpressionReader:
         if not (n.args and isinstance(n.args[0], ast.GeneratorExp) and called in library.TAKE_GENERATORS):
             return None
         found = self._comprehension(n.args[0])
-        calls = [part for part in tree.inside(found) if isinstance(part, tree.Helper | tree.Verb)]
-        if called in (any, all) and any(isinstance(call, tree.Helper) or call.name not in QUIET for call in calls):
+        if called in (any, all) and any(map(is_call, tree.inside(found))):
             return self.typer.wrong(n.args[0], "has calls that Python may skip", "put it in [ ]")
         return found
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, form_of, is_array, is_operation
+from gossamer.rules._operations import Form, form_of, is_array, is_call, is_operation
 from gossamer.rules._reading.assignments import Assignments
 from gossamer.rules._reading.calls import Owner, as_annotated
 from gossamer.rules._reading.expressions import ExpressionReader
@@ -17,7 +17,6 @@ from gossamer.rules._reading.lookup import keyword, type_named
 from gossamer.rules._reading.loops import iteration
 from gossamer.rules._reading.typer import Rewrites, Typer, is_negative
 from gossamer.rules._reading.variables import Variables, differences
-from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr, Piece
 
 _STATEMENTS: Final = "assignments, if, while, for, break, continue and return"
@@ -201,7 +200,7 @@ class MethodReader:
             case _:
                 read = self._alone(n, lambda text: self._typer.typed(self._reader.read(text)))
                 for piece in tree.inside(read):
-                    if isinstance(piece, tree.Helper) or (isinstance(piece, tree.Verb) and piece.name not in QUIET):
+                    if is_call(piece):
                         self._typer.wrong(
                             piece.at, "would be called only by the numpy engine", "assign it to a name first"
                         )

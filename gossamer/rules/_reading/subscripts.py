@@ -7,10 +7,9 @@ from collections.abc import Callable
 from typing import Protocol
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, Part, form_of, is_array
+from gossamer.rules._operations import Form, Part, form_of, is_array, is_call
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._reading.typer import Typer, is_negative
-from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr
 
 
@@ -136,9 +135,7 @@ def _picked(
     if len(parts) == 1 and (is_mask or are_vectors):
         return gathered(typer, n, array, key)
     calls = (part for one in (*keys.values(), *numbers) for part in tree.inside(one))
-    has_call = any(
-        isinstance(part, tree.Helper) or (isinstance(part, tree.Verb) and part.name not in QUIET) for part in calls
-    )
+    has_call = any(map(is_call, calls))
     is_masked_pair = len(keys) == 2 and any(form.element == "bool" for form in forms)
     if not are_vectors or has_call or is_masked_pair or Part("new") in parts or len(parts) != form_of(array).rank:
         return typer.wrong(
