@@ -78,6 +78,12 @@ class Channel:
         return int(8 * (self.protocol.room_bytes + self.protocol.own_bytes) / packet_s / 1000)
 
     @property
+    def single_kbps(self) -> float:
+        """The throughput of a single sender with full packets."""
+        packet_s = self.turn_s(self.protocol.room_bytes)
+        return 8 * (self.protocol.room_bytes + self.protocol.own_bytes) / packet_s / 1000
+
+    @property
     def is_possible(self) -> bool:
         """Whether the bit rate can carry `radio.throughput_kbps`."""
         return self.options.throughput_kbps is None or self.options.throughput_kbps <= self.most_kbps

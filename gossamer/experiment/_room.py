@@ -78,6 +78,12 @@ class FleetRoom:
     most_bytes: int
 
 
+def modelled_heap_bytes(static_bytes: int) -> tuple[int, int]:
+    """Return the free heap and its largest block, once Wi-Fi runs in a program with so much static RAM."""
+    block_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes
+    return block_bytes + _SMALL_BLOCKS_BYTES, block_bytes
+
+
 def _heap_beside_broker(link: NodeLink, mtu_bytes: int, static_bytes: int, buffers: NodeBuffers) -> int:
     """Return the heap that a program, its network stack and its full buffers leave."""
     taken_bytes = static_bytes + buffers.frames_bytes(mtu_bytes) + buffers.sending_bytes(mtu_bytes)

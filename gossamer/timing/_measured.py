@@ -1,0 +1,58 @@
+"""Give the modelled value of each figure that `gossamer board calibrate --on hil` measures."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._network import Channel
+from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
+from gossamer.experiment import RadioSection
+from gossamer.experiment._room import modelled_heap_bytes
+from gossamer.job import Job
+from gossamer.spec.constants import PHASES
+from gossamer.timing._phases import traffic_of
+from gossamer.timing._rules import Rehearsal
+from gossamer.timing._tuned import board_costs, board_table
+
+# The phase `evaluate` is in none of them, because it includes the waits for the flash.
+ACTIVITY_PHASES: Final[Mapping[str, tuple[str, ...]]] = {
+    "training": ("train",),
+    "sharing": ("share", "answer"),
+    "merging": ("receive", "merge"),
+    "inference": ("validate",),
+}
+
+
+def modelled_cycles(job: Job, round_: int = 1) -> NDArray[np.float64]:
+    """Return the cycles of each node's phases in a round of the present firmware, [N, PHASES], without measurements."""
+    costs, table, present = board_costs(job, rules=Rehearsal.of(job)), board_table(), job.plan.present(round_)
+    cycles = [
+        [table.of(work) for work in costs.phases(node, traffic, costs.tested(round_))]
+        for node, traffic in enumerate(traffic_of(job, round_))
+    ]
+    return np.array(cycles) * np.asarray(present)[:, None]
+
+
+def by_activity(by_phase: NDArray[np.float64]) -> dict[str, NDArray[np.float64]]:
+    """Add up the last axis, which is PHASES, for each activity."""
+    return {name: by_phase[..., [*map(PHASES.index, own)]].sum(axis=-1) for name, own in ACTIVITY_PHASES.items()}
+
+
+def modelled_figures(heap_program_bytes: int | None = None) -> dict[str, float]:
+    """Return the figures of flash and radio under the file's keys; with a program's static RAM, also the heap's."""
+    channel = Channel.of(RadioSection(kind="esp_now"))
+    figures = {
+        "sector_erase_us": SECTOR_ERASE_US,
+        "page_program_us": PAGE_PROGRAM_US,
+        "unicast_kbps": channel.single_kbps,
+        "unicast_loss_percent": 0.0,
+        "broadcast_kbps": channel.broadcast().single_kbps,
+        "broadcast_loss_percent": 0.0,
+    }
+    if heap_program_bytes is not None:
+        figures["heap_free_bytes"], figures["heap_block_bytes"] = modelled_heap_bytes(heap_program_bytes)
+    return figures
