@@ -8,7 +8,6 @@ from gossamer.hil.place import HilPlace
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.hil._modules import check_module
-    from gossamer.hil.check import _as_it_was as as_it_was
     from gossamer.hil.flash import _restart_chip as restart_chip
 
 share_lazily(globals())

@@ -14,18 +14,18 @@ import select
 import tempfile
 import time
 import zlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._util.files import whole_file
 from gossamer._util.flash_chip import SECTOR_BYTES
 from gossamer._util.selftest import GROUPS, judge
 from gossamer.errors import RunError
+from gossamer.hil._backups import borrowed
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
-from gossamer.hil.flash import FLASH_BAUD, Told, flash_board, read_board
+from gossamer.hil.flash import Told
 from gossamer.hil.stream import SerialStream, gather
 from gossamer.link.lines import Stream
 from gossamer.toolchain import Image, esp32s3
@@ -39,7 +39,6 @@ _FLASH_BYTES: Final = 4 * 4096  # that its speed is measured with
 _SCRATCH_BYTES: Final = 16 * 4096
 _READ_BYTES: Final = 1 << 16
 _GREETED: Final = b"kHz measured\n"
-_WRITE_BACK_TRIES: Final = 3
 _START_S: Final = 5.0
 _ASK_AGAIN_S: Final = 0.5
 _ANSWER_S: Final = 5.0
@@ -92,18 +91,20 @@ class Programs:
     regions: Sequence[tuple[int, int]]
 
 
-def check_board(bench: Bench, port: Port, told: Told, folder: Path) -> Findings:
-    """Measure a board; `folder` has what its flash held until that is back. Raises RunError: it cannot be flashed."""
-    board = Subject(
-        str(port),
-        load=lambda program: flash_board(port, [(0, str(program))], FLASH_BAUD, True, told),
-        start=lambda: bench.open(port, reset=True),
-        told=lambda text: told(port, text),
-    )
+def check_board(bench: Bench, port: Port, told: Told, folder: Path | None = None) -> Findings:
+    """Measure a board, and restore its flash. `folder` is ignored. Raises RunError: it cannot be flashed."""
     with tempfile.TemporaryDirectory(prefix="gossamer-check-") as made:
         programs = write_programs(Path(made))
-        with _as_it_was(port, programs.regions, told, folder) as (chip, flash):
-            return examine(board, programs, [("chip", chip), ("flash chip", flash), ("port", _kind(port))])
+        with borrowed([port], programs.regions, told) as (lent,):
+            board = Subject(
+                str(port),
+                load=lambda program: lent.write([(0, program.read_bytes())]),
+                start=lambda: bench.open(port, reset=True),
+                told=lambda text: told(port, text),
+            )
+            return examine(
+                board, programs, [("chip", lent.chip), ("flash chip", lent.flash_chip), ("port", _kind(port))]
+            )
 
 
 def write_programs(folder: Path) -> Programs:
@@ -137,44 +138,6 @@ def _program(image: Image, folder: Path) -> Path:
     own = folder / image.elf.stem
     own.mkdir()
     return esp32s3.write_program(image, own)
-
-
-@contextlib.contextmanager
-def _as_it_was(port: Port, regions: Sequence[tuple[int, int]], told: Told, folder: Path) -> Iterator[tuple[str, str]]:
-    """Keep parts of a board's flash (address, bytes), and write them back in the end; yield what chips it has.
-
-    They stay in files until they are back: of a check that was ended, the next one writes them.
-    """
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    kept = [(at, size_bytes, folder / f"{at:06x}") for at, size_bytes in regions]
-    older = [(at, str(path)) for at, _, path in kept if path.exists()]
-    if len(older) == len(kept):
-        told(port, "restoring the flash from an interrupted check")
-        flash_board(port, older, FLASH_BAUD, True, told, is_backup=True)
-    told(port, "backing up the flash")
-    with contextlib.ExitStack() as stack:
-        partial = [(at, size_bytes, str(stack.enter_context(whole_file(path)))) for at, size_bytes, path in kept]
-        chips = read_board(port, partial, told)
-    try:
-        yield chips
-    finally:
-        told(port, "restoring the flash")
-        _write_back(port, [(at, str(path)) for at, _, path in kept], told, folder)
-        for _, _, path in kept:
-            path.unlink()
-        folder.rmdir()
-
-
-def _write_back(port: Port, parts: Sequence[tuple[int, str]], told: Told, folder: Path) -> None:
-    for left in reversed(range(_WRITE_BACK_TRIES)):
-        try:
-            flash_board(port, parts, FLASH_BAUD, True, told, is_backup=True)
-            return
-        except RunError as error:
-            told(port, error.what)
-            if not left:
-                mend = f"check it again: its original flash is saved in {folder}, and will be restored first"
-                raise RunError(f"{error.what}; the board's flash has not been restored", error.where, mend) from error
 
 
 def _kind(port: Port) -> str:

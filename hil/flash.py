@@ -51,22 +51,16 @@ def flash_boards(
     with tempfile.TemporaryDirectory(prefix="gossamer-flash-") as made:
         loaded = esp32s3.write_program(program, Path(made))
 
-        def flash(port: Port) -> str | None:
+        def flash(port: Port) -> None:
             part = contents[port]
             parts: list[tuple[int, str | bytes]] = [
                 (0, str(loaded)),
                 (program.symbols["gs_experiment_offset"][0], part.image),
                 (program.symbols["gs_identity_offset"][0], pack_identity(part.node, len(part.image), part.key)),
             ]
-            try:
-                flash_board(port, parts, baud, stub, told or (lambda port, text: None))
-            except RunError as error:
-                return str(error)
-            return None
+            flash_board(port, parts, baud, stub, told or (lambda port, text: None), mac=port.mac)
 
-        failed = [text for text in side_by_side(flash, contents) if text is not None]
-    if failed:
-        raise RunError("\n".join(failed))
+        for_each(flash, contents)
 
 
 def check_modules(profiles: Mapping[Port, Profile]) -> dict[Port, str]:
@@ -95,16 +89,39 @@ def side_by_side(work: Callable[[Port], Result], ports: Collection[Port]) -> lis
             raise
 
 
+def for_each(work: Callable[[Port], None], ports: Collection[Port]) -> None:
+    """Do `side_by_side` to the end. Raises RunError with a line for each board that failed."""
+
+    def failure(port: Port) -> str | None:
+        try:
+            work(port)
+        except RunError as error:
+            return str(error)
+        return None
+
+    if failures := [text for text in side_by_side(failure, ports) if text]:
+        raise RunError("\n".join(failures))
+
+
 def flash_board(
-    port: Port, parts: Sequence[tuple[int, str | bytes]], baud: int, stub: bool, told: Told, *, is_backup: bool = False
+    port: Port,
+    parts: Sequence[tuple[int, str | bytes]],
+    baud: int,
+    stub: bool,
+    told: Told,
+    *,
+    is_backup: bool = False,
+    mac: str = "",
 ) -> None:
     """Write parts (an address, and a file or the contents) to one board, which restarts. Raises RunError.
 
-    A backup was read from this board, and is written back even if esptool takes it for another chip's program. That
-    also turns off esptool's guards for an encrypted flash, so nothing else may be written in this way.
+    With `mac`, a board with another address is refused. A backup was read from this board, and is written back in the
+    given order, even if esptool takes it for another chip's program. That also turns off esptool's guards for an
+    encrypted flash, so nothing else may be written in this way.
     """
     size_bytes = sum(len(source) if isinstance(source, bytes) else Path(source).stat().st_size for _, source in parts)
-    request = {"do": "flash", "parts": _encoded(parts), "force": is_backup, "starts": True}
+    action = "in_order" if is_backup else "flash"
+    request = {"do": action, "parts": _encoded(parts), "force": is_backup, "starts": True, "mac": mac}
     _with_loader(request, port, size_bytes, baud, stub, told)
     told(port, "ready")
 
@@ -127,13 +144,13 @@ def read_board(port: Port, parts: Sequence[tuple[int, int, str]], told: Told, st
     return facts["about"], facts["flash"]
 
 
-def survey_board(port: Port, regions: Sequence[tuple[int, int]]) -> tuple[dict[str, Any], list[bytes]]:
-    """Return a board's `mac`, `about`, `flash_mb` and `psram_mb`, and regions of its flash (address, bytes).
+def survey_board(port: Port, regions: Sequence[tuple[int, int]], mac: str = "") -> tuple[dict[str, Any], list[bytes]]:
+    """Return a board's `mac`, `about`, `flash`, `flash_mb` and `psram_mb`, and regions of its flash (address, bytes).
 
-    The board starts anew. Raises RunError.
+    The board starts anew. Raises RunError, also if `mac` is given and is not the board's.
     """
     total_bytes = sum(size_bytes for _, size_bytes in regions)
-    request = {"do": "survey", "regions": list(regions)}
+    request = {"do": "survey", "regions": list(regions), "mac": mac}
     facts = _with_loader(request, port, total_bytes, FLASH_BAUD, True, lambda *_: None)
     return facts, [base64.b64decode(text) for text in facts.pop("regions")]
 

@@ -148,7 +148,7 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
     known = {}
     for info in infos:
         own = info.serial_number if sharing[info.serial_number] == 1 and info.serial_number != _NOBODYS else None
-        known[info.device] = _with_mac(Port(info.device, own or "", info.location or ""))
+        known[system.real_port(info.device)] = _with_mac(Port(info.device, own or "", info.location or ""))
 
     def named(names: Iterable[str]) -> list[Port]:
         there = {system.real_port(name): name for name in names if system.port_exists(name)}  # each once

@@ -10,13 +10,11 @@ from typing import Final
 
 from gossamer import __version__, toolchain
 from gossamer._util.files import whole_file
-from gossamer._util.flash_chip import SECTOR_BYTES
-from gossamer.cli._check_board import backup_folder, board_at, run_program
+from gossamer.cli._check_board import board_at, run_program
 from gossamer.codegen import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.errors import GossamerError, RunError
-from gossamer.runs.progress import print_board
 from gossamer.toolchain import Image, esp32s3
 from gossamer.twin_emu import BENCH_END as END
 from gossamer.twin_emu import Bench, Comparison, judged
@@ -66,14 +64,10 @@ def _check_out(out: Path) -> None:
 
 def _on_board(image: Image, path: str) -> bytes:
     """Flash a program, return what it says, and restore the flash. Raises RunError."""
-    from gossamer.hil import as_it_was as _as_it_was
     from gossamer.hil.diagnosis import readable
 
     with board_at(path) as (desk, port):
-        loaded = esp32s3.write_program(image, image.elf.parent)
-        used = [(0, -(-loaded.stat().st_size // SECTOR_BYTES) * SECTOR_BYTES)]
-        with _as_it_was(port, used, print_board, backup_folder(port, "benched-boards")):
-            said = run_program(desk, port, loaded, END, _LISTEN_S)
+        said = run_program(desk, port, esp32s3.write_program(image, image.elf.parent), END, _LISTEN_S)
     if b"bench begins" not in said:
         what = (
             f"the program did not start within {_LISTEN_S:g} s; seen: {readable(said.decode('latin-1')) or 'nothing'}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import platform
 import sys
 from collections.abc import Iterator, Sequence
@@ -24,12 +23,6 @@ if TYPE_CHECKING:  # it needs pyserial, which is an extra
     from gossamer.hil.usb import UsbBench
 
 
-def backup_folder(port: Port, purpose: str) -> Path:
-    """Return where the contents of a board's flash are kept until they are written back."""
-    state = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state")
-    return state / "gossamer" / purpose / "".join(letter if letter.isalnum() else "-" for letter in port.id)
-
-
 @contextlib.contextmanager
 def board_at(path: str) -> Iterator[tuple[UsbBench, Port]]:
     """Yield the board at a serial port. Raises RunError if there is none."""
@@ -44,12 +37,15 @@ def board_at(path: str) -> Iterator[tuple[UsbBench, Port]]:
 
 
 def run_program(bench: UsbBench, port: Port, program: Path, end: bytes, timeout_s: float) -> bytes:
-    """Flash a program, and return what it prints up to `end`. Raises RunError."""
-    from gossamer.hil.flash import FLASH_BAUD, flash_board
+    """Flash a program, return what it prints up to `end`, and restore the flash. Raises RunError."""
+    from gossamer.hil._backups import borrowed, sectors_of
 
-    flash_board(port, [(0, str(program))], FLASH_BAUD, True, print_board)
-    with contextlib.closing(bench.open(port, reset=True)) as stream:
-        return stream.gather(timeout_s, lambda said: end in said, prompt=b"\n")  # it answers on the line that prompts
+    contents = program.read_bytes()
+    bench.take(port)
+    with borrowed([port], [sectors_of(0, len(contents))], print_board) as (board,):
+        board.write([(0, contents)])
+        with contextlib.closing(bench.open(port, reset=True)) as stream:  # It answers on the line that prompts.
+            return stream.gather(timeout_s, lambda said: end in said, prompt=b"\n")
 
 
 def check_board(paths: Sequence[str]) -> bool:
@@ -63,7 +59,7 @@ def check_board(paths: Sequence[str]) -> bool:
             raise RunError(
                 f"only one board can be checked at a time; found: {there}", "--check", "name its port: --port PATH"
             )
-        found = check(bench, ports[0], print_board, backup_folder(ports[0], "checked-boards"))
+        found = check(bench, ports[0], print_board)
     _report(found)
     print(
         "The board's flash was restored. Please submit this report with the name that is printed on the board "

@@ -35,7 +35,7 @@ def _emulated(machine: str) -> Verdict:
 
 
 def _board(path: str, clock_mhz: int) -> Verdict:
-    """Flash the self-test to a board and listen; the board has no node then. Raises RunError."""
+    """Flash the self-test to a board and listen, then restore its flash. Raises RunError."""
     from gossamer.hil.diagnosis import readable
 
     with board_at(path) as (bench, port), tempfile.TemporaryDirectory(prefix="gossamer-") as made:

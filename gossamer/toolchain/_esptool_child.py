@@ -58,7 +58,7 @@ def loader(request: dict[str, Any]) -> Iterator[Any]:
         mac = introduce(board)
         if board.CHIP_NAME != request["chip"]:
             raise ValueError(f"it is an {board.CHIP_NAME}, not an {request['chip']}")
-        if request.get("mac", mac) != mac:
+        if request.get("mac") and request["mac"] != mac:
             raise ValueError(f"another board, {mac}, has taken its place")
         ready = run_stub(board) if request["stub"] else board
         if request["baud"] > 115200:
@@ -108,7 +108,13 @@ def in_order(request: dict[str, Any]) -> None:
     with loader(request) as board:
         for number, (at, part) in enumerate(request["parts"]):
             tell(part=number, done=0, total=0)
-            write_flash(board, [(at, source_of(part))], skip_flashed=True)
+            write_flash(board, [(at, source_of(part))], skip_flashed=True, force=request.get("force", False))
+
+
+def tell_chips(board: Any) -> None:
+    """Tell the chip's description, and the identifier of its flash."""
+    maker, kind, size = board.flash_id().to_bytes(4, "little")[:3]
+    tell(about=board.get_chip_description(), flash=f"{maker:02x} {kind:02x}{size:02x}")
 
 
 def read(request: dict[str, Any]) -> None:
@@ -116,8 +122,7 @@ def read(request: dict[str, Any]) -> None:
     from esptool.cmds import read_flash
 
     with loader(request) as board:
-        maker, kind, size = board.flash_id().to_bytes(4, "little")[:3]
-        tell(about=board.get_chip_description(), flash=f"{maker:02x} {kind:02x}{size:02x}")
+        tell_chips(board)
         for at, size_bytes, file in request["parts"]:
             read_flash(board, at, size_bytes, file)
 
@@ -142,7 +147,7 @@ def memory(request: dict[str, Any]) -> None:
 def survey(request: dict[str, Any]) -> None:
     """Do `memory`, and tell the contents of `regions` (address, bytes). Beyond a small flash they read as erased."""
     with loader(request) as board:
-        tell(about=board.get_chip_description())
+        tell_chips(board)
         flash_mb = tell_memory(board)
         if flash_mb:
             board.flash_set_parameters(flash_mb << 20)

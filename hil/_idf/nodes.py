@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,7 +19,7 @@ from gossamer.hil._idf.network import Network
 from gossamer.hil._idf.node_program import Connection, NodeVariant, variant_for
 from gossamer.hil._idf.program import Parts, Program, erased
 from gossamer.hil.bench import as_mac
-from gossamer.hil.flash import side_by_side, write_in_order
+from gossamer.hil.flash import for_each, side_by_side, write_in_order
 from gossamer.hil.hear import hear
 from gossamer.hil.place import assign
 from gossamer.hil.usb import UsbBench
@@ -109,7 +109,7 @@ def write_nodes(
         except RunError as error:
             raise RunError(f"{error}\nNo other board was changed.") from error
         del waiting[first]
-    _for_each(install, waiting)
+    for_each(install, waiting)
 
 
 def fleet_concerns(bench: UsbBench, ports: Collection[Port]) -> list[str]:
@@ -138,19 +138,7 @@ def _read_boards(bench: UsbBench, wanted: Mapping[int, str], nodes: int) -> list
         chosen = assign(known, wanted, nodes).values()
         if not (unread := [port for port in chosen if port not in boards]):
             return [boards[port] for port in chosen]
-        _for_each(read, unread)
-
-
-def _for_each(work: Callable[[Port], None], ports: Collection[Port]) -> None:
-    def failure(port: Port) -> str | None:
-        try:
-            work(port)
-        except RunError as error:
-            return str(error)
-        return None
-
-    if failures := [text for text in side_by_side(failure, ports) if text]:
-        raise RunError("\n".join(failures))
+        for_each(read, unread)
 
 
 def _concern(board: Board) -> str | None:

@@ -23,6 +23,7 @@ SYNC, FLASH_BEGIN, FLASH_DATA, FLASH_END, REG_READ, MD5, SECURITY = 0x08, 0x02, 
 MEM_END, PACKED_BEGIN, PACKED_DATA, PACKED_END, READ_FLASH = 0x06, 0x10, 0x11, 0x12, 0xD2
 REG_WRITE, WATCHDOG_CONFIG = 0x09, 0x60008098  # RTC_CNTL_WDTCONFIG0_REG, whose highest bit starts it
 FLASH_BYTES = 4 << 20
+SECTOR_BYTES = 4096
 MAC = bytes.fromhex("348518aabbcc")
 # The smallest image for the original ESP32, whose chip id is 0: two headers, one segment of four zeros, and a checksum.
 ESP32_PROGRAM = struct.pack("<4BIB15xII4x11xB", 0xE9, 1, 2, 0x20, 0x40080000, 0xEE, 0x40080000, 4, 0xEF)
@@ -32,73 +33,32 @@ def slip(data: bytes) -> bytes:
     return b"\xc0" + data.replace(b"\xdb", b"\xdb\xdd").replace(b"\xc0", b"\xdb\xdc") + b"\xc0"
 
 
-class Rom(threading.Thread):
-    """Be a board in its loader. What a trouble does is set before `start`.
+class Loader:
+    """Answer esptool's commands; a subclass carries the bytes.
 
-    `chatter` is said again and again, by itself; `answers` False: nothing else is. `spoil` changes answers, given the
-    command, how often it was answered, and the bytes. `cut_after`: it is unplugged after so many commands.
-    A program sent to its memory is taken for esptool's faster loader, whose commands it has then. `program` is what the
-    board says once it was flashed and is spoken to.
+    `answers` False: it ignores all commands. `spoil` changes answers, given the command, how often it was answered, and
+    the bytes. `cut_after`: it is unplugged after so many commands. A program sent to its memory is taken for esptool's
+    faster loader, whose commands it has then.
     """
 
-    def __init__(self, path: Path, chip_id: int = 9, mac: bytes = MAC) -> None:
-        super().__init__(daemon=True)
-        self.master, self._slave = pty.openpty()
-        tty.setraw(self._slave)
-        self.path = path
-        path.symlink_to(os.ttyname(self._slave))
+    def __init__(self, chip_id: int = 9, mac: bytes = MAC) -> None:
         self.chip_id = chip_id
         self.registers = {0x60007044: int.from_bytes(mac[2:], "big"), 0x60007048: int.from_bytes(mac[:2], "big")}
-        self.chatter = b""
         self.answers = True
         self.misses = 0  # commands at first, as if it was not reset yet
         self.spoil: Callable[[int, int, bytes], bytes] = lambda command, times, data: data
         self.cut_after: int | None = None
-        self.program = b""
         self.is_stub = False
         self.is_flashed = False
-        self.trickle = False
         self.watchdog_resets = 0
         self.flash = bytearray(b"\xff" * FLASH_BYTES)
         self.commands: list[int] = []
         self.written: list[int] = []  # where writing began
         self._at = 0
         self._unpacker = zlib.decompressobj()
-        self._ended = threading.Event()
 
-    def __enter__(self) -> Rom:
-        self.start()
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        self._ended.set()
-        self.join()
-        self._unplug()
-
-    def _unplug(self) -> None:
-        self.path.unlink(missing_ok=True)
-        for end in (self.master, self._slave):
-            with contextlib.suppress(OSError):
-                os.close(end)
-
-    def run(self) -> None:
-        coming = b""
-        said_s = 0.0
-        while not self._ended.is_set():
-            if self.chatter and time.monotonic() - said_s > 0.1:
-                said_s = time.monotonic()
-                self._say(self.chatter)
-            if not select.select([self.master], [], [], 0.05)[0]:
-                continue
-            coming += os.read(self.master, 1 << 16)
-            if self.is_flashed and self.program and b"\xc0" not in coming:
-                self._say(self.program)
-                self.program = coming = b""
-            rest = self._take_all(coming)
-            if rest is None:
-                self._unplug()
-                return
-            coming = rest
+    def _say(self, data: bytes) -> None:
+        raise NotImplementedError
 
     def _take_all(self, coming: bytes) -> bytes | None:
         """Do the commands that are whole; return what is left, None when unplugged."""
@@ -149,6 +109,7 @@ class Rom(threading.Thread):
         if command in (FLASH_BEGIN, PACKED_BEGIN):
             erase_bytes, _, _, self._at = struct.unpack_from("<IIII", data)
             self._unpacker = zlib.decompressobj()
+            erase_bytes += -erase_bytes % SECTOR_BYTES
             self.flash[self._at : self._at + erase_bytes] = b"\xff" * erase_bytes
             if erase_bytes:
                 self.written.append(self._at)
@@ -165,6 +126,59 @@ class Rom(threading.Thread):
             digest = hashlib.md5(self.flash[at : at + length])
             return 0, digest.digest() if self.is_stub else digest.hexdigest().encode(), 0
         return 0, b"", 0
+
+
+class Rom(Loader, threading.Thread):
+    """Be a board in its loader, on a pty without control lines. What a trouble does is set before `start`.
+
+    `chatter` is said again and again, by itself. `program` is what the board says once it was flashed and is spoken to.
+    """
+
+    def __init__(self, path: Path, chip_id: int = 9, mac: bytes = MAC) -> None:
+        Loader.__init__(self, chip_id, mac)
+        threading.Thread.__init__(self, daemon=True)
+        self.master, self._slave = pty.openpty()
+        tty.setraw(self._slave)
+        self.path = path
+        path.symlink_to(os.ttyname(self._slave))
+        self.chatter = b""
+        self.program = b""
+        self.trickle = False
+        self._ended = threading.Event()
+
+    def __enter__(self) -> Rom:
+        self.start()
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self._ended.set()
+        self.join()
+        self._unplug()
+
+    def _unplug(self) -> None:
+        self.path.unlink(missing_ok=True)
+        for end in (self.master, self._slave):
+            with contextlib.suppress(OSError):
+                os.close(end)
+
+    def run(self) -> None:
+        coming = b""
+        said_s = 0.0
+        while not self._ended.is_set():
+            if self.chatter and time.monotonic() - said_s > 0.1:
+                said_s = time.monotonic()
+                self._say(self.chatter)
+            if not select.select([self.master], [], [], 0.05)[0]:
+                continue
+            coming += os.read(self.master, 1 << 16)
+            if self.is_flashed and self.program and b"\xc0" not in coming:
+                self._say(self.program)
+                self.program = coming = b""
+            rest = self._take_all(coming)
+            if rest is None:
+                self._unplug()
+                return
+            coming = rest
 
     def _say(self, data: bytes) -> None:
         with contextlib.suppress(OSError):

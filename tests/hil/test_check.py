@@ -3,28 +3,18 @@
 from __future__ import annotations
 
 import contextlib
-import mmap
 import os
 import re
-import select
-import signal
 import socket
-import subprocess
 import threading
-from pathlib import Path
 
 import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.hil import Port
-from gossamer.hil.check import Findings, Subject, Talk, _as_it_was, _measure
-from gossamer.hil.stream import SerialStream
-from gossamer.hil.usb import UsbBench
+from gossamer.hil.check import Findings, Subject, Talk, _measure
 from gossamer.toolchain import ToolchainError, find, find_emulator
-from gossamer.twin_emu._checks.selftest import on_qemu
-from tests.hil.measure_here import build_measure
-from tests.hil.rom import ESP32_PROGRAM, FLASH_BYTES, Rom
+from tests.hil.usb_desk import Desk
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -37,103 +27,18 @@ try:
 except ToolchainError as missing:
     pytest.skip(str(missing), allow_module_level=True)
 
-FIRST_OF_LOADER = b"\xc0\x00\x08\x24\x00"  # SYNC
-
-
-class Board(Rom):
-    """Be a loader until it is reset, then the program in its flash; power that goes ends the program at once."""
-
-    def __init__(self, path: Path, program: Path) -> None:
-        super().__init__(path)
-        file = path.with_suffix(".flash")
-        file.write_bytes(os.urandom(FLASH_BYTES))
-        self._file = file
-        with file.open("r+b") as opened:
-            self._mapped = mmap.mmap(opened.fileno(), FLASH_BYTES)
-        self.flash = self._mapped  # type: ignore[assignment]
-        self._command = program
-        self._selftest = on_qemu().encode("latin-1")
-        self._process: subprocess.Popen[bytes] | None = None
-        self._ends = socket.socketpair()  # ours, the program's
-        self.resets = 0
-        self._is_down, self._is_up = threading.Event(), threading.Event()
-
-    def reset(self) -> None:
-        """Start anew what is in the flash."""
-        self._is_up.clear()
-        self._is_down.set()
-        assert self._is_up.wait(10)
-
-    def _start_anew(self) -> None:
-        self._is_down.clear()
-        self.stop()
-        self.resets += 1
-        self.program = self._selftest if b"selftest ends" in self.flash[: 1 << 18] else b""
-        if not self.program:
-            self._close_line()
-            self._ends = socket.socketpair()
-            mhz = 160 if self.resets > 2 else 240
-            words = f"ESP32-S3, MAC 348518aabbcc, {mhz}001 kHz measured"
-            line = self._ends[1].fileno()
-            environment = {"GS_LINE": str(line), "GS_FLASH": str(self._file), "GS_WORDS": words}
-            self._process = subprocess.Popen([self._command], env=environment, pass_fds=[line])
-        self._is_up.set()
-
-    def stop(self) -> None:
-        """Take its power."""
-        if self._process is not None:
-            self._process.send_signal(signal.SIGKILL)
-            self._process.wait()
-            self._process = None
-
-    def run(self) -> None:
-        coming = b""
-        while not self._ended.is_set():
-            if self._is_down.is_set():
-                self._start_anew()
-            line = self._ends[0]
-            for end in select.select([self.master, line], [], [], 0.05)[0]:
-                if end is line:
-                    self._say(line.recv(1 << 12))
-                    continue
-                data = os.read(self.master, 1 << 12)
-                if FIRST_OF_LOADER in data:
-                    self.stop()
-                    coming = b""
-                if self._process is not None:
-                    line.sendall(data)
-                elif self.program and FIRST_OF_LOADER not in data:
-                    self._say(self.program)
-                    self.program = b""
-                else:
-                    coming = self._take_all(coming + data) or b""
-        self.stop()
-        self._close_line()
-        self._mapped.close()
-
-    def _close_line(self) -> None:
-        for end in self._ends:
-            end.close()
-
 
 def test_a_board_is_measured_and_left_as_it_was(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gossamer.hil.locks._shared_folder", lambda: tmp_path / "locks")
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr("gossamer.hil.check.CUTS", 3)
-    with Board(tmp_path / "port", build_measure(tmp_path)) as board:
-
-        class Bench(UsbBench):
-            def open(self, port: Port, *, reset: bool) -> SerialStream:
-                if reset:  # a pty has no control lines
-                    board.reset()
-                return super().open(port, reset=False)
-
-        monkeypatch.setattr("gossamer.hil.usb.UsbBench", Bench)
-        before = bytes(board.flash[:])
+    with Desk(1) as desk:
+        desk.attach(monkeypatch)
+        (board,) = desk.boards
+        board.flash[:] = before = os.urandom(len(board.flash))
         assert main(["boards", "--check", "--port", str(board.path)]) == 0
-        assert bytes(board.flash[:]) == before
+        assert board.flash[:] == before
+        assert not list((desk.folder / "state/gossamer/backups").iterdir())
     out = capsys.readouterr().out
     rows = dict(re.split(r"  +", line, maxsplit=1) for line in out.splitlines() if re.search(r"\S  +\S", line))
     assert rows["chip"].startswith("ESP32-S3")
@@ -143,25 +48,6 @@ def test_a_board_is_measured_and_left_as_it_was(
     assert re.match(r"192 bytes after [\d.]+ ms", rows["answers"])
     assert re.match(r"[\d,]+ KB/s", rows["from the board"]) and re.match(r"[\d,]+ KB/s", rows["to the board"])
     assert mentions(rows["checkpoints"], "3 resets", "survived")
-    assert not list((tmp_path / "state").rglob("*port*"))
-
-
-def test_what_an_ended_check_left_is_written_back_by_the_next(tmp_path: Path) -> None:
-    regions = [(0, 8192), (0x300000, 4096)]
-    kept = tmp_path / "kept"
-    kept.mkdir()
-    with Rom(tmp_path / "port") as board:
-        port = Port(str(board.path))
-        for at, size_bytes in regions:
-            # esptool writes another chip's program only by force
-            (kept / f"{at:06x}").write_bytes(ESP32_PROGRAM + os.urandom(size_bytes - len(ESP32_PROGRAM)))
-        held = {at: (kept / f"{at:06x}").read_bytes() for at, _ in regions}
-        with pytest.raises(KeyboardInterrupt), _as_it_was(port, regions, lambda port, text: None, kept):
-            assert board.flash[:8192] == held[0]
-            board.flash[:8192] = bytes(8192)
-            raise KeyboardInterrupt
-        assert all(board.flash[at : at + size_bytes] == held[at] for at, size_bytes in regions)
-    assert not kept.exists()
 
 
 def test_a_program_that_fails_or_is_silent_is_a_finding_and_spoils_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
