@@ -58,6 +58,7 @@ _PATHS: Final = (
     ("model", "node_weights"),
     ("churn", "trace"),
     ("topology", "path"),
+    ("time", "measured"),
 )
 _PYTHON: Final = {**TAGS, "metrics": "callback"}  # the key that may name a Python file, by section
 _ARRAYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
@@ -322,7 +323,8 @@ def _absolute(value: Any, own: Mapping[str, bytes]) -> Any:
     """Return a path as it is found from anywhere; there is no file that it is beside."""
     if isinstance(value, list | tuple):
         return [_absolute(item, own) for item in value]
-    return value if value in own or not isinstance(value, str | Path) else str(Path(value).resolve())
+    is_path = isinstance(value, str | Path) and value not in own and value != "none"  # That word removes a file.
+    return str(Path(value).resolve()) if is_path else value
 
 
 # --- models and data --------------------------------------------------------------------------------------------------

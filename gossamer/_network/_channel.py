@@ -10,7 +10,8 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import RadioSection
+from gossamer.experiment import Experiment, RadioSection
+from gossamer.experiment._measured_radio import ESP_NOW_DATA_BYTES, measured_kbps
 
 F64 = NDArray[np.float64]
 
@@ -32,7 +33,9 @@ class _Protocol:
 # Wi-Fi: IEEE 802.11n at MCS 7, TCP segments. The ESP-IDF Programming Guide measured 20 Mbit/s in the air of a lab.
 # That includes TCP's acknowledgements: with one for each segment, these timings give 21 Mbit/s.
 _PROTOCOLS: Final = {
-    "esp_now": _Protocol(room_bytes=242, own_bytes=8, header_bytes=43, ack_us=10 + 304, measured_kbps=214),
+    "esp_now": _Protocol(
+        room_bytes=ESP_NOW_DATA_BYTES, own_bytes=8, header_bytes=43, ack_us=10 + 304, measured_kbps=214
+    ),
     "wifi": _Protocol(room_bytes=1460, header_bytes=94, ack_us=10 + 34, hops=2, measured_kbps=20_000),
 }
 _TIMINGS: Final[dict[str, dict[str, int]]] = {
@@ -70,6 +73,15 @@ class Channel:
         packet_s = ideal.transmit_s(protocol.room_bytes) + ideal._access_s + protocol.ack_us / 1e6
         ideal_kbps = 8 * (protocol.room_bytes + protocol.own_bytes) / packet_s / 1000
         return replace(ideal, stretch=ideal_kbps / (options.throughput_kbps or protocol.measured_kbps))
+
+    @classmethod
+    def between_nodes(cls, experiment: Experiment) -> Self:
+        """Return the channel of an experiment, at the throughput of `time.measured` if that applies."""
+        return cls.of(experiment.radio).at_kbps(measured_kbps(experiment))
+
+    def at_kbps(self, kbps: float | None) -> Self:
+        """Return the channel on which a single sender has this throughput; None changes nothing."""
+        return self if kbps is None else replace(self, stretch=self.stretch * self.single_kbps / kbps)
 
     @property
     def most_kbps(self) -> int:

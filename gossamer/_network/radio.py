@@ -32,6 +32,7 @@ from gossamer._network.mobility import RandomWaypoints
 from gossamer._network.shaping import ROUTE, LinkModel
 from gossamer._util.streams import EnvironmentStream
 from gossamer.experiment import Experiment, RadioSection
+from gossamer.experiment._measured_radio import has_measured_loss
 from gossamer.spec import rng
 from gossamer.spec.wire import Header
 
@@ -67,8 +68,9 @@ class Radio:
         collides: bool = True,
     ) -> None:
         self._collides = collides
-        self._retries_losses = retries_losses  # Earlier runs gave up a frame that [link] dropped at once.
-        self._channel = Channel.of(experiment.radio)
+        # Earlier runs gave up a frame that [link] dropped at once. A measured throughput includes the retries.
+        self._retries_losses = retries_losses and not has_measured_loss(experiment)
+        self._channel = Channel.between_nodes(experiment)
         head, self._options = experiment.experiment, self._channel.options
         nodes = head.nodes
         self.lost: list[bytes] = []

@@ -25,10 +25,10 @@ from gossamer._study._text import in_line
 from gossamer._util.statistics import Interval, Rank, interval, one_interval, rank
 from gossamer._util.text import counted
 from gossamer.experiment import shared_idle_options
+from gossamer.experiment._origins import describe_origins, origins_of
 from gossamer.report import (
     COLORS,
     IDEALIZED,
-    MODELLED,
     SCRIPT,
     Series,
     cost_charts,
@@ -45,6 +45,7 @@ from gossamer.report import (
     spread,
     warning_card,
 )
+from gossamer.report._costs import basis
 from gossamer.spec import ACCURACY, Metric
 
 Found = Sequence[tuple[Trial, Outcome]]
@@ -168,6 +169,13 @@ def network_note(found: Found) -> str:
     return f"Over separate links, {IDEALIZED}." if is_idealized else ""
 
 
+def origin_notes(found: Found) -> list[str]:
+    """Say which figures are measured and which are modelled, if any trial has `time.measured`."""
+    return describe_origins(
+        (", ".join(filter(None, (trial.case, trial.where))), origins_of(trial.experiment)) for trial, _ in found
+    )
+
+
 def checkpoint_note(found: Found) -> str:
     """Name the cases whose modelled time is mostly that of checkpoints; nothing if there are none."""
     costs = [(trial, outcome.cost) for trial, outcome in found if outcome.cost is not None and outcome.cost.notes]
@@ -247,7 +255,8 @@ def _charts(cases: dict[str, list[tuple[Trial, Outcome]]], metric: Metric, refer
         references=references,
     )
     first = score_chart(metric, by_round, references=references)
-    return grid([first, sent, *cost_charts(metric, by_seconds, by_joules, references)])
+    source = basis(outcome.cost for own in cases.values() for _, outcome in own)
+    return grid([first, sent, *cost_charts(metric, by_seconds, by_joules, references, source)])
 
 
 def _greatest_mean(own: list[tuple[Trial, Outcome]]) -> float:
@@ -315,8 +324,9 @@ def _ranking(
         modelled += [f"seconds to {score_writer(metric)(target)}", "J per node until then"]
     tables = html_table(note, good, good_rows) + html_table("Cost, in the same order.", cost, cost_rows)
     found = [trial for own in cases.values() for trial in own]
-    note = " ".join(filter(None, (network_note(found), escape(checkpoint_note(found)))))
-    return tables + html_table(f"Time and energy. {MODELLED} {note}".rstrip(), modelled, modelled_rows)
+    note = " ".join(filter(None, (network_note(found), *map(escape, (checkpoint_note(found), *origin_notes(found))))))
+    source = basis(outcome.cost for _, outcome in found)
+    return tables + html_table(f"Time and energy. {source} {note}".rstrip(), modelled, modelled_rows)
 
 
 def _extra(cases: dict[str, list[tuple[Trial, Outcome]]]) -> str:

@@ -19,6 +19,7 @@ from gossamer._study._report import (
     grouped,
     modelled_costs,
     network_note,
+    origin_notes,
     ranking,
     setting_lines,
     warnings_of,
@@ -75,6 +76,8 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
         lines += ["", idealized]
     if checkpoints := checkpoint_note(found):
         lines += ["", in_markdown(checkpoints)]
+    for text in origin_notes(found):
+        lines += ["", in_markdown(text)]
     lines += _reference_table(list(grouped(found)), references, study.metric, is_private)
     return "\n".join(lines) + "\n"
 

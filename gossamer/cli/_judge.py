@@ -60,7 +60,8 @@ def _describe_cost(cost: Cost | None) -> dict[str, Any]:
         "time_shares": cost.time_shares,
         "notes": cost.notes,
     }
-    return {"modelled_seconds": cost.seconds, "joules": cost.joules, "modelled": details}
+    origins = {"figures": cost.origins.values()} if cost.origins else {}
+    return {"modelled_seconds": cost.seconds, "joules": cost.joules, "modelled": details, **origins}
 
 
 def describe_comparisons(comparisons: Sequence[Comparison]) -> dict[str, Any]:

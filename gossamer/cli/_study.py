@@ -27,10 +27,12 @@ from gossamer._study import (
     write_p,
     write_score,
 )
+from gossamer._study._report import origin_notes
 from gossamer._util.quantities import significant
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
+from gossamer.experiment._origins import origins_of
 from gossamer.fleet._trial.study_file import load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._trial.study_verdict import check_fleet_study, judge_fleet_study
@@ -139,6 +141,8 @@ class _StudyPrinter(Printer):
             print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
         if note := network_note(ending.found):
             print(f"\n{note}")
+        for text in origin_notes(ending.found):
+            print(f"\n{in_line(text)}")
         out = ending.folder
         print(f"\ntable: {out / 'table.csv'}\ncurves: {out / 'curves.csv'}\nreport: {out / 'report.html'}")
 
@@ -158,6 +162,7 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
             "level_with_best": place.level,
             "bytes_node": _node_bytes(cases[place.name]),
             **_costs(cases[place.name], study.target),
+            **({"figures": own.values()} if (own := origins_of(cases[place.name][0][0].experiment)) else {}),
         }
         for place in ranking(cases)
     ]

@@ -265,7 +265,8 @@ def _divisors(nodes: int) -> str:
     return f"allowed divisors of {nodes}, such as {' * '.join(map(str, squarest(nodes)))}"
 
 
-def _link(link: LinkSection, network: Model, policy: PolicySection) -> Iterator[Finding]:
+def check_link(link: LinkSection, network: Model, policy: PolicySection) -> Iterator[Finding]:
+    """Yield the options of [link] that contradict each other or the model."""
     low, high = link.bandwidth_kbps
     if low > high:
         yield ("link", "bandwidth_kbps"), f"[{low}, {high}] is in descending order", "write the smaller value first"
@@ -399,7 +400,7 @@ _RULES: Final[dict[Rule, tuple[str, ...]]] = {
     _targets: ("network", "data"),
     _policy: ("policy", "network", "data"),
     _topology: ("topology", "experiment"),
-    _link: ("link", "network", "policy"),
+    check_link: ("link", "network", "policy"),
     _own_links: ("link", "experiment"),
     _churn: ("churn", "experiment"),
     _emu: ("emu",),

@@ -7,12 +7,13 @@ everything that depends on the experiment depends on the contents.
 from __future__ import annotations
 
 import tomllib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, Final, Literal
+from typing import Annotated, Any, Final, Literal, NamedTuple
 
-from pydantic import ValidationError
+from pydantic import ValidationError, WithJsonSchema
 
+from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._dump import as_toml
 from gossamer.experiment._explain import Finding, explain, explain_unknown
@@ -85,11 +86,6 @@ class Measurements(Section):
         """Whether the figures come from an emulator."""
         return self.source == "emulator"
 
-    @property
-    def has_cycles(self) -> bool:
-        """Whether any computing was measured."""
-        return any(self.cycle_ratio(activity) is not None for activity in ACTIVITIES)
-
     def cycle_ratio(self, activity: str) -> float | None:
         """Return the measured cycles of one of `ACTIVITIES` over the modelled ones; None if it was not measured."""
         measured, modelled = getattr(self, f"{activity}_cycles"), getattr(self, f"{activity}_modelled_cycles")
@@ -105,6 +101,24 @@ class Measurements(Section):
             if found := [f"{key} = {as_toml(values[key])}" for key in keys if key in values]:
                 lines += ["", f"# {comment}", *found]
         return "\n".join(lines) + "\n"
+
+
+# An option that users write as the name of a file. After loading, it holds the contents.
+MeasuredOption = Annotated[Measurements, WithJsonSchema({"type": ["string", "object"]})]
+
+
+class FlashTimes(NamedTuple):
+    """How long the flash takes, for experiments and fleets alike."""
+
+    erase_us: int = SECTOR_ERASE_US  # a sector
+    program_us: int = PAGE_PROGRAM_US  # a page
+
+    @classmethod
+    def of(cls, measured: Measurements | None) -> FlashTimes:
+        """Return the measured times, or else the data sheet's."""
+        if measured is None:
+            return cls()
+        return cls(measured.sector_erase_us or SECTOR_ERASE_US, measured.page_program_us or PAGE_PROGRAM_US)
 
 
 _PAIRS: Final = tuple((f"{activity}_cycles", f"{activity}_modelled_cycles") for activity in ACTIVITIES)
@@ -221,3 +235,9 @@ def read_measurements(path: Path) -> Measurements:
             for key, what, fix in findings
         )
     return figures
+
+
+def other_clock(figures: Measurements, clocks_mhz: Iterable[float]) -> str | None:
+    """Say so if nodes run at another clock than the measured boards."""
+    others = [mhz for mhz in clocks_mhz if mhz != figures.clock_mhz]
+    return f"was measured at {figures.clock_mhz} MHz, but nodes run at {others[0]:g} MHz" if others else None

@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 from typing import Final, Literal
 
+from gossamer.experiment._measurements import Measurements
+
 NodeLink = Literal["a serial line", "MQTT", "MQTT with TLS"]
 
 # Sums of the free blocks. Images and placements depend on the first one, so it must not change.
@@ -84,19 +86,39 @@ def modelled_heap_bytes(static_bytes: int) -> tuple[int, int]:
     return block_bytes + _SMALL_BLOCKS_BYTES, block_bytes
 
 
+def _surplus_bytes(measured: Measurements | None) -> tuple[int, int]:
+    """Return by how much the measured free heap and its largest block exceed the modelled ones."""
+    if measured is None or not (measured.heap_free_bytes and measured.heap_block_bytes and measured.heap_program_bytes):
+        return 0, 0
+    free_bytes, block_bytes = modelled_heap_bytes(measured.heap_program_bytes)
+    return measured.heap_free_bytes - free_bytes, measured.heap_block_bytes - block_bytes
+
+
+def wifi_block_bytes(measured: Measurements | None) -> int:
+    """Return the largest free block that a starter's program has beside Wi-Fi."""
+    return max(BLOCK_BYTES_WITH_WIFI + _surplus_bytes(measured)[1], 1000)
+
+
+def camera_block_bytes(measured: Measurements | None) -> int:
+    """Return the same beside Wi-Fi and a camera."""
+    return max(BLOCK_BYTES_WITH_CAMERA + _surplus_bytes(measured)[1], 1000)
+
+
 def _heap_beside_broker(link: NodeLink, mtu_bytes: int, static_bytes: int, buffers: NodeBuffers) -> int:
     """Return the heap that a program, its network stack and its full buffers leave."""
     taken_bytes = static_bytes + buffers.frames_bytes(mtu_bytes) + buffers.sending_bytes(mtu_bytes)
     return _STATIC_AND_HEAP_BYTES - taken_bytes - (_TLS_BYTES if link == "MQTT with TLS" else 0)
 
 
-def node_room_bytes(link: NodeLink, mtu_bytes: int, buffers: NodeBuffers | None = None) -> int:
+def node_room_bytes(
+    link: NodeLink, mtu_bytes: int, buffers: NodeBuffers | None = None, measured: Measurements | None = None
+) -> int:
     """Return the internal RAM that ESP-IDF, its network stack and the buffers leave for an experiment's node."""
     buffers = buffers or NodeBuffers()
     if link == "a serial line":
         left_bytes = FREE_RAM_BYTES - (buffers.inbox + 1) * mtu_bytes - _LINE_BYTES
     else:
-        left_bytes = _heap_beside_broker(link, mtu_bytes, _NODE_STATIC_BYTES, buffers)
+        left_bytes = _heap_beside_broker(link, mtu_bytes, _NODE_STATIC_BYTES, buffers) + _surplus_bytes(measured)[0]
     return max(1000, min(left_bytes // 1000 * 1000, BLOCK_BYTES))
 
 
@@ -105,12 +127,14 @@ def fleet_room(
     mtu_bytes: int,
     static_bytes: int = _STATIC_AND_BLOCK_BYTES - BLOCK_BYTES_WITH_WIFI,
     buffers: NodeBuffers | None = None,
+    measured: Measurements | None = None,
 ) -> FleetRoom:
     """Return what a program with Wi-Fi leaves for a fleet's board. `link` is None for a board without a broker."""
-    left_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes
+    more_heap_bytes, more_block_bytes = _surplus_bytes(measured)
+    left_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes + more_block_bytes
     if link is not None:
         buffers = replace(buffers or NodeBuffers(), kept_messages=0)  # A fleet repeats its messages by itself.
-        heap_bytes = _heap_beside_broker(link, mtu_bytes, static_bytes + _SENSING_BYTES, buffers)
+        heap_bytes = _heap_beside_broker(link, mtu_bytes, static_bytes + _SENSING_BYTES, buffers) + more_heap_bytes
         left_bytes = min(left_bytes, heap_bytes // 1000 * 1000)
     return FleetRoom(max(left_bytes, 0), max(left_bytes + _DOUBT_BYTES, 0))
 

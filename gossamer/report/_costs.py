@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from html import escape
 from typing import Final
@@ -24,6 +24,7 @@ from gossamer.spec import Metric
 from gossamer.timing import Cost, capacities_j
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
+_PREDICTED: Final = "Predicted for the ESP32-S3, partly from measured figures."
 _NO_MODULE: Final = "these figures are hypothetical, because no ESP32-S3 module holds such a node"
 IDEALIZED: Final = (
     'these seconds and joules are idealized: each link has its own transmitter, unless radio.kind = "wifi" or "esp_now"'
@@ -33,14 +34,21 @@ _FLASH_ENOUGH_H: Final = 10 * 365 * 24
 _NODES_LISTED: Final = 16
 
 
+def basis(costs: Iterable[Cost | None]) -> str:
+    """Return the sentence that says whether some seconds and joules rest on measurements."""
+    is_measured = any(cost and cost.origins and cost.origins.has_measurements for cost in costs)
+    return _PREDICTED if is_measured else MODELLED
+
+
 def cost_charts(
     metric: Metric,
     by_seconds: Sequence[Series],
     by_joules: Sequence[Series],
     references: Mapping[str, float] | None = None,
+    note: str = MODELLED,
 ) -> list[str]:
     """Return the charts of the score against the modelled time, and against the modelled energy of a node."""
-    note, show = f"{MODELLED} {scale_note(metric)}", score_writer(metric)
+    note, show = f"{note} {scale_note(metric)}", score_writer(metric)
     unit, size_s = time_unit(max((own.x.max(initial=0) for own in by_seconds), default=0))
     by_time = [replace(own, x=_rounded(own.x / size_s)) for own in by_seconds]  # for round ticks in that unit
 
@@ -87,7 +95,8 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
             by_seconds.append(replace(series, x=course.seconds[shown]))
             by_joules.append(replace(series, x=_rounded(course.joules[shown].mean(axis=1))))
     runs = {run_mark(tally.name, number): _of_run(cost) for number, tally, cost in priced}
-    note = f"{MODELLED} Means over the nodes; the battery is the first to run out, and each life is the shortest."
+    source = basis(cost for _, _, cost in priced)
+    note = f"{source} Means over the nodes; the battery is the first to run out, and each life is the shortest."
     if any(cost.is_idealized for _, _, cost in priced):
         note += f" Over separate links, {escape(IDEALIZED)}."
     if too_large := [tally.name for _, tally, cost in priced if not cost.fits_a_module]:
@@ -96,6 +105,8 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
     names_by_note: dict[str, list[str]] = {}
     for _, tally, cost in priced:
         names_by_note.setdefault(". ".join([time_line(cost), *cost.notes]), []).append(tally.name)
+        if cost.origins is not None:
+            names_by_note.setdefault(str(cost.origins), []).append(tally.name)
     for text, names in names_by_note.items():
         name = f"{', '.join(names)}: " if len(tallies) > 1 else ""
         tables += f'<p class="card note">{escape(name + text)}.</p>'
@@ -104,18 +115,18 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
         listed = np.sort(np.argsort(-cost.spent_j[-1], kind="stable")[:_NODES_LISTED]).tolist()
         note = "By node." if len(listed) == len(cost.mean_ma) else f"The {len(listed)} nodes that spend the most."
         tables += _table(note, "node", {str(node): _figures(cost, [node]) for node in listed})
-    charts = [*cost_charts(metric, by_seconds, by_joules), _charge_chart(priced, points)]
+    charts = [*cost_charts(metric, by_seconds, by_joules, note=source), _charge_chart(priced, points, source)]
     return f"<h2>Time and energy (modelled)</h2>{grid(charts)}{tables}"
 
 
-def _charge_chart(priced: Sequence[tuple[int, Tally, Cost]], points: int) -> str:
+def _charge_chart(priced: Sequence[tuple[int, Tally, Cost]], points: int, note: str) -> str:
     """Return the chart of the charge that is left after each round; nothing without batteries."""
     series = []
     for number, tally, cost in priced:
         if tally.run.experiment.energy.battery_mah is not None:
             left = np.maximum(1 - cost.spent_j / capacities_j(tally.run.experiment), 0)
             series.append(Series.of(tally.name, number % COLORS, left, points))
-    return measured_chart("Charge of the batteries", MODELLED, series, lambda share: f"{share:.0%}")
+    return measured_chart("Charge of the batteries", note, series, lambda share: f"{share:.0%}")
 
 
 def cost_lines(cost: Cost) -> list[str]:
@@ -127,14 +138,16 @@ def cost_lines(cost: Cost) -> list[str]:
     figures = _figures(cost, [first])
     battery = f"{figures['battery']} last {figures['battery life']}"
     flash = f", and the flash {figures['flash life']}" if cost.flash_erases[first] else ""
+    source = "modelled, not measured" if basis([cost]) == MODELLED else "predicted from measurements"
     return [
-        f"modelled, not measured: {duration(cost.seconds)} and {energy} per node over {cost.network}"
+        f"{source}: {duration(cost.seconds)} and {energy} per node over {cost.network}"
         + (f" ({causes})" if causes else ""),
         f"  at {figures['mean current']}, {battery}{flash}",
         *([] if cost.fits_a_module else [f"  {_NO_MODULE}"]),
         *([f"  {_FLASH_REMEDY}"] if flash and cost.flash_life_h[first] < _FLASH_ENOUGH_H else []),
         f"  {time_line(cost)}",
         *([f"  {IDEALIZED}"] if cost.is_idealized else []),
+        *(f"  {line}" for line in (cost.origins.lines() if cost.origins else ())),
     ]
 
 

@@ -12,9 +12,10 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
+from gossamer._util.flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, SECTOR_BYTES
 from gossamer._util.streams import EnvironmentStream, between, fractions
 from gossamer.experiment import READING, Experiment
+from gossamer.experiment._measurements import FlashTimes
 from gossamer.spec.constants import PolicyKind
 from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts, SharedChannel
@@ -36,11 +37,12 @@ def checkpoint_sectors(workload: Workload) -> F64:
     return np.ceil((CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes) / SECTOR_BYTES)
 
 
-def checkpoint_s(workload: Workload) -> F64:
+def checkpoint_s(experiment: Experiment, workload: Workload) -> F64:
     """Return how long each node waits for its flash when it writes a checkpoint, [N]."""
     # The head is programmed last, and on its own (gs_flash.c).
     pages = np.ceil((CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes) / PAGE_BYTES) + 1
-    return np.asarray(checkpoint_sectors(workload) * (SECTOR_ERASE_US / 1e6) + pages * (PAGE_PROGRAM_US / 1e6))
+    flash = FlashTimes.of(experiment.time.measured)
+    return np.asarray(checkpoint_sectors(workload) * (flash.erase_us / 1e6) + pages * (flash.program_us / 1e6))
 
 
 class _Busy(NamedTuple):
@@ -92,7 +94,7 @@ class Clock:
         )
         self._cycle_s = slowness(experiment) / (clocks_mhz * 1e6)
         self._slowdowns = experiment.slowdowns(reading)
-        self._flash_s = checkpoint_s(workload)
+        self._flash_s = checkpoint_s(experiment, workload)
         self._has_radio = experiment.policy.kind is not PolicyKind.LOCAL
         self._sleeps = experiment.energy.wait == "sleep"
 

@@ -17,6 +17,7 @@ from gossamer._util.quantities import duration
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import COSTS_CORRECTED, READING, Experiment, drains, ranges
+from gossamer.experiment._origins import Origins, origins_of
 from gossamer.timing._accounts import Accounts, RoundsUntil
 from gossamer.timing._billing import affordable_joules, bill
 from gossamer.timing._clock import Clock, Rounds, checkpoint_sectors
@@ -41,7 +42,7 @@ def capacities_j(experiment: Experiment) -> F64:
 
 @dataclass(frozen=True)
 class Cost:
-    """What a run of R rounds would cost on N boards. Every figure is modelled, and no board has confirmed it."""
+    """What a run of R rounds would cost on N boards. It is modelled, with the figures of `time.measured` if set."""
 
     network: str
     """What carries the frames, in words."""
@@ -77,6 +78,8 @@ class Cost:
     """For free-running nodes, the data behind `Run.at`; not a supported interface."""
     obstacles: tuple[Obstacle, ...] = field(default=(), repr=False)
     """The findings behind `gossamer.judge(check_boards=True)`; not a supported interface."""
+    origins: Origins | None = field(default=None, repr=False)
+    """With `time.measured`, which figures are measured and which are modelled; not a supported interface."""
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -202,6 +205,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
             *transmitter_obstacles(experiment, rounds.airtime_s),
             *battery_obstacles(experiment, empty),
         ),
+        origins=origins_of(experiment),
     )
 
 

@@ -11,8 +11,10 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.experiment._origins import cycle_ratios
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
+from gossamer.timing._measured import phase_ratios
 from gossamer.timing._phases import traffic_of
 from gossamer.timing._predicting import predict
 from gossamer.timing._rules import Rehearsal
@@ -37,9 +39,10 @@ class CountedCycles:
             [table.of(work) for work in costs.phases(node, traffic, tested=False)]
             for node, traffic in enumerate(traffic_of(job, 0))
         ]
-        self._expected = np.stack([predict(job, 0), np.array(cycles)], axis=1)
+        self._expected = np.stack([predict(job, 0), np.array(cycles) * phase_ratios(job.experiment)], axis=1)
         self._expected[:, :, _EVALUATE] = 0
         self._planned_steps = np.maximum(job.local_steps, 1)
+        self._untuned_cycles = OTHER_CYCLES * cycle_ratios(job.experiment)["sharing"]  # That phase is untuned code.
 
     def expected(self, node: int, steps: float) -> F64:
         """Return the predicted instructions and cycles of a round with so many local steps, [2, PHASES]."""
@@ -49,21 +52,20 @@ class CountedCycles:
 
     def of_training(self, node: int, steps: float, instructions: int) -> float:
         """Return the cycles of what a node counted up to its DONE."""
-        return _cycles(instructions, *self.expected(node, steps)[:, _TRAINING].sum(axis=1).tolist())
+        return self._cycles(instructions, *self.expected(node, steps)[:, _TRAINING].sum(axis=1).tolist())
 
     def of_merging(self, node: int, instructions: int) -> float:
         """Return the cycles of what a node counted from its DONE to the end of its merge."""
-        return _cycles(instructions, *self._expected[node][:, _MERGING].sum(axis=1).tolist())
+        return self._cycles(instructions, *self._expected[node][:, _MERGING].sum(axis=1).tolist())
 
     def by_phase(self, node: int, steps: float, counted: list[int]) -> F64:
         """Return the predicted cycles of a round, and those of its counted instructions, [2, PHASES]."""
         instructions, cycles = self.expected(node, steps)
-        converted = list(map(_cycles, counted, instructions, cycles))
+        converted = list(map(self._cycles, counted, instructions, cycles))
         converted[_EVALUATE] = 0.0
         return np.array([cycles, converted])
 
-
-def _cycles(counted: float, predicted: float, predicted_cycles: float) -> float:
-    """Convert a count. The result grows with it, so the count of unfinished work gives a lower bound."""
-    foreseen = min(counted, _FORESEEN * predicted)
-    return foreseen * predicted_cycles / max(predicted, 1) + (counted - foreseen) * OTHER_CYCLES
+    def _cycles(self, counted: float, predicted: float, predicted_cycles: float) -> float:
+        """Convert a count. The result grows with it, so the count of unfinished work gives a lower bound."""
+        foreseen = min(counted, _FORESEEN * predicted)
+        return foreseen * predicted_cycles / max(predicted, 1) + (counted - foreseen) * self._untuned_cycles

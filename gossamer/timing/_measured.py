@@ -9,8 +9,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._network import Channel
-from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
-from gossamer.experiment import RadioSection
+from gossamer.experiment import Experiment, RadioSection
+from gossamer.experiment._measurements import FlashTimes
+from gossamer.experiment._origins import cycle_ratios
 from gossamer.experiment._room import modelled_heap_bytes
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
@@ -42,12 +43,19 @@ def by_activity(by_phase: NDArray[np.float64]) -> dict[str, NDArray[np.float64]]
     return {name: by_phase[..., [*map(PHASES.index, own)]].sum(axis=-1) for name, own in ACTIVITY_PHASES.items()}
 
 
+def phase_ratios(experiment: Experiment) -> NDArray[np.float64]:
+    """Return the factor of `time.measured` on the cycles of each phase, [PHASES]."""
+    ratios = cycle_ratios(experiment)
+    by_phase = {phase: ratios[name] for name, phases in ACTIVITY_PHASES.items() for phase in phases}
+    return np.array([by_phase.get(phase, ratios["inference"]) for phase in PHASES])
+
+
 def modelled_figures(heap_program_bytes: int | None = None) -> dict[str, float]:
     """Return the figures of flash and radio under the file's keys; with a program's static RAM, also the heap's."""
     channel = Channel.of(RadioSection(kind="esp_now"))
     figures = {
-        "sector_erase_us": SECTOR_ERASE_US,
-        "page_program_us": PAGE_PROGRAM_US,
+        "sector_erase_us": FlashTimes().erase_us,
+        "page_program_us": FlashTimes().program_us,
         "unicast_kbps": channel.single_kbps,
         "unicast_loss_percent": 0.0,
         "broadcast_kbps": channel.broadcast().single_kbps,

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from gossamer._network import Channel
 from gossamer._util.obstacle import Obstacle
 from gossamer.experiment import COSTS_CORRECTED, WIFI_LOSSLESS, Experiment, sends_over_wifi
+from gossamer.experiment._measured_radio import has_measured_loss
 from gossamer.place import Row
 from gossamer.spec.constants import PolicyKind
 from gossamer.timing._workload import Workload
@@ -98,10 +99,11 @@ class SharedChannel:
     def __init__(self, experiment: Experiment, workload: Workload, reading: int) -> None:
         self._experiment, self._mtu_bytes = experiment, experiment.link.mtu_bytes
         self._has_server = experiment.policy.kind is PolicyKind.FEDAVG
-        channel = Channel.of(experiment.radio)
+        channel = Channel.between_nodes(experiment)
         self._channel = channel.direct() if self._has_server else channel
         is_addressed = experiment.burst.speakers is None  # A broadcast is never repeated.
-        self._retries = channel.options.retries if reading >= COSTS_CORRECTED and is_addressed else 0
+        repeats_losses = is_addressed and not has_measured_loss(experiment)  # Measured retries are in the throughput.
+        self._retries = channel.options.retries if reading >= COSTS_CORRECTED and repeats_losses else 0
         self._collides = reading < WIFI_LOSSLESS or not sends_over_wifi(experiment)
         self._delay_s = longest_delays_s(experiment, workload)
         self.name = {"esp_now": "ESP-NOW", "wifi": "Wi-Fi", None: "a shared radio channel"}[experiment.radio.kind]

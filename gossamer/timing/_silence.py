@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from gossamer._util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
+from gossamer._util.flash_chip import PAGE_BYTES, SECTOR_BYTES
+from gossamer.experiment._measurements import FlashTimes
 from gossamer.job import Job
 from gossamer.timing._memory import memory_wait_s
 from gossamer.timing._tuned import board_costs, board_table
 from gossamer.timing._workload import Workload
-
-_FLASH_S_PER_BYTE = (SECTOR_ERASE_US / SECTOR_BYTES + PAGE_PROGRAM_US / PAGE_BYTES) / 1e6
 
 
 def longest_work_s(job: Job, clock_mhz: float) -> float:
@@ -22,5 +21,7 @@ def longest_work_s(job: Job, clock_mhz: float) -> float:
     test = board_costs(job).evaluation(len(job.test_y))
     cycles = work.steps * work.step + work.before + job.config["fifo"] * work.message_merged + work.after
     cycles += work.checkpoint + board_table().of(test)
-    waits_s = memory_wait_s(job, tested=True).sum(axis=1) + work.checkpoint_bytes * _FLASH_S_PER_BYTE
+    flash = FlashTimes.of(job.experiment.time.measured)
+    flash_s_per_byte = (flash.erase_us / SECTOR_BYTES + flash.program_us / PAGE_BYTES) / 1e6
+    waits_s = memory_wait_s(job, tested=True).sum(axis=1) + work.checkpoint_bytes * flash_s_per_byte
     return float((cycles / (clock_mhz * 1e6) + waits_s).max())

@@ -55,7 +55,7 @@ class Timeline:
         self._prices = [_Prices(*values) for values in zip(*columns, strict=True)]
         factors = slowness(experiment) * experiment.time.cycles_per_instruction
         self._cycle_s: list[float] = (factors / (np.array(experiment.clocks_mhz()) * 1e6)).tolist()
-        self._flash_s: list[float] = checkpoint_s(workload).tolist()
+        self._flash_s: list[float] = checkpoint_s(experiment, workload).tolist()
         self._is_checkpoint_due = experiment.time.is_checkpoint_due
         self._slowdowns = experiment.slowdowns()
         # What each node's newest tasks were charged.

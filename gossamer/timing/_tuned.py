@@ -35,9 +35,14 @@ def cycle_table_of(experiment: Experiment, reading: int = READING) -> int:
     """Return the number of the table that prices an experiment, in a run with this `reading`."""
     if experiment.time.cycle_table:
         return experiment.time.cycle_table
-    if drains(experiment) or reading < CYCLES_REFITTED:
+    if _keeps_first_table(experiment) or reading < CYCLES_REFITTED:
         return 1
     return 2 if reading < CYCLES_OF_LISTS else NEWEST_TABLE
+
+
+def _keeps_first_table(experiment: Experiment) -> bool:
+    """Batteries keep the results of earlier releases. But measurements are relative to the present firmware."""
+    return drains(experiment) and experiment.time.measured is None
 
 
 @cache
@@ -54,7 +59,7 @@ def board_costs(job: Job, number: int = NEWEST_TABLE, rules: Rehearsal | None = 
 
 def table_warnings(job: Job) -> list[str]:
     """Say so if batteries have kept an experiment on a table that misjudges its training."""
-    if job.experiment.time.cycle_table or job.reading < CYCLES_REFITTED or not drains(job.experiment):
+    if job.experiment.time.cycle_table or job.reading < CYCLES_REFITTED or not _keeps_first_table(job.experiment):
         return []
     first, newest = (board_table(number).of(board_costs(job, number).train) for number in (1, NEWEST_TABLE))
     if abs(first / newest - 1) <= _TOLERANCE:

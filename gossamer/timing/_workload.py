@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import ONE_CLOCK, chooses_steps
+from gossamer.experiment._origins import cycle_ratios
 from gossamer.job import Job
 from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import PHASES, PolicyKind
@@ -25,13 +26,20 @@ F64 = NDArray[np.float64]
 
 _TRAIN: Final = PHASES.index("train")
 _VIRTUAL: Final = [PHASES.index(name) for name in ("train", "validate", "share", "merge", "evaluate")]
+# The measurement that corrects each price. Like the framing of messages, a checkpoint's CRC is untuned code.
+_ACTIVITY_OF: Final = {
+    "step": "training",
+    "sample_validated": "inference",
+    **dict.fromkeys(("before", "byte_sent", "checkpoint"), "sharing"),
+    **dict.fromkeys(("byte_received", "message_merged", "after"), "merging"),
+}
 
 
 @dataclass(frozen=True)
 class Workload:
     """Hold arrays [N]. They do not depend on [radio], and on [time] and [energy] only through the table of cycles.
 
-    Costs are in cycles unless named.
+    Costs are in cycles unless named, and include the corrections of `time.measured`.
     """
 
     steps: F64  # planned local steps per round
@@ -97,10 +105,12 @@ def _board_columns(job: Job) -> dict[str, F64]:
     by_method = {method: replace(costs, method=method) for method in set(methods)}
     prices = {method: _prices(own, table, traffic, round(sum(validated) / nodes)) for method, own in by_method.items()}
     columns = {name: np.array([prices[method][name] for method in methods]) for name in prices[methods[0]]}
-    columns["before"] += columns.pop("sample_validated") * validated
     if costs.settings.privacy_samples:
         trained = (by_method[method].train_on(len(y)) for method, (_, y) in zip(methods, job.shards, strict=True))
         columns["step"] = np.array([table.of(work) for work in trained]) / costs.settings.local_steps
+    ratios = cycle_ratios(job.experiment)
+    columns |= {name: ratios[activity] * columns[name] for name, activity in _ACTIVITY_OF.items()}
+    columns["before"] += columns.pop("sample_validated") * validated
     waits_s, steps = memory_wait_s(job, tested=False), job.local_steps.astype(np.float64)
     return columns | {
         "steps": steps,

@@ -65,7 +65,7 @@ from gossamer.fleet._config.quantity import (
 from gossamer.fleet._config.rows import check_rows, complete_rows
 from gossamer.fleet._config.rule_classes import check_rule_classes
 from gossamer.fleet._config.traces import TracesSection
-from gossamer.fleet._config.trial import TrialSection
+from gossamer.fleet._config.trial import STORED_MEASUREMENTS, TrialSection
 from gossamer.fleet._config.typed import check_typed
 from gossamer.fleet._config.weights import SOURCES, layer_options, layers_of
 from gossamer.fleet._config.window_order import by_channel, reads_by_reading, was_reordered
@@ -207,6 +207,9 @@ class FleetLoader(OtherLoader):
         for finding in complete_boards(tables.get("fleet")):
             self._note(*finding)
         self._complete_front(tables)
+        if isinstance(own := tables.get("fleet"), dict):
+            stored = None if self._run_files else STORED_MEASUREMENTS
+            self._read_measured(own.get("trial"), ("fleet", "trial", "measured"), stored)
         _add_speech_defaults(tables)
         converted = self._convert_layers(tables)
         overrides = [*overrides, *converted, *self._complete_layers(tables)]

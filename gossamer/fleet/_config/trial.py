@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import combinations
-from typing import Annotated
+from typing import Annotated, Final
 
 import numpy as np
 from pydantic import Field
 
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._measurements import MeasuredOption, other_clock
 from gossamer.experiment._section import Section
+from gossamer.experiment._sections import TimeSection
 from gossamer.experiment._topologies import Link
 from gossamer.spec.topology import components
 
+STORED_MEASUREMENTS: Final = "measured.toml"  # The copy in a fleet's folder.
 _Pairs = Annotated[tuple[Link, ...], Field(max_length=65535)]
 
 
@@ -30,6 +33,10 @@ class TrialSection(Section):
     packet_loss: Annotated[float, Field(ge=0, le=1)] = 0.0
     """Probability that a board misses an ESP-NOW packet, and with it the whole frame. A frame of 1,024 bytes has five
     packets. Unlike `link.loss`, this also applies to greetings."""
+    measured: MeasuredOption | None = None
+    """File that `gossamer board calibrate --on hil` wrote, relative to the fleet file, or `none`. Its figures
+    replace the modelled ones, but `packet_loss` or `link.loss` replaces its loss. It makes `timed` the default, and
+    never changes the image."""
 
     def unheard(self, boards: int) -> set[Link]:
         """Return the pairs of a sender and a board that does not hear it."""
@@ -45,7 +52,10 @@ class TrialSection(Section):
 
 
 def check_trial(trial: TrialSection) -> Iterator[Finding]:
-    """Yield the pairs that make no sense."""
+    """Yield the pairs that make no sense, and measurements of another clock."""
+    clock_mhz = TimeSection().clock_mhz
+    if trial.measured and (what := other_clock(trial.measured, [clock_mhz])):
+        yield ("fleet", "trial", "measured"), what, f"measure at {clock_mhz:g} MHz"
     for option, pairs in ("reach", trial.reach or ()), ("one_way", trial.one_way):
         if any(first == second for first, second in pairs):
             yield ("fleet", "trial", option), "pairs a board with itself", "name two boards in each, such as [[0, 1]]"

@@ -5,6 +5,7 @@ fleet.json       format, how many boards there are, the overrides; what the rule
 fleet-file.toml  the fleet's file
 NAME.py          its rule files, if it has any; reading a folder never runs them
 backbone.tflite  the model of its front end, if it has one
+measured.toml    the figures of `fleet.trial.measured`, if it is set
 experiment.bin   the image
 fleet.key        of `fleet build` alone
 N/journal.bin    of board N
@@ -25,6 +26,7 @@ from gossamer.errors import RunError
 from gossamer.experiment._own_rules import complete_copy
 from gossamer.fleet._config.fleet import Fleet, load_stored_fleet
 from gossamer.fleet._config.front import STORED_BACKBONE
+from gossamer.fleet._config.trial import STORED_MEASUREMENTS
 from gossamer.fleet._esp_idf.cmake import OUT
 from gossamer.fleet._folder.sample_privacy import ignore_samples
 from gossamer.fleet._image.frozen import network_with
@@ -119,6 +121,8 @@ class FleetFolder:
             info["ids"] = self.ids
         if (backbone := self.fleet.own.front.file) is not None:
             files[STORED_BACKBONE] = backbone.path.read_bytes()
+        if (measured := self.fleet.own.trial.measured) is not None:
+            files[STORED_MEASUREMENTS] = measured.dumps().encode()
         if (rule_file := self.fleet.rule_file) is not None:
             if rule_file.exists():  # format 1 kept no copy
                 files[rule_file.name] = complete_copy(self.fleet.rules.policy, rule_file)
