@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-OF_EXPERIMENTS: Final = ("ram", "flash", "clock", "period", "radio", "battery")
-OF_FLEETS: Final = ("ram", "flash", "stack")
+OF_EXPERIMENTS: Final = ("ram", "flash", "clock", "period", "radio", "battery", "firmware")
+OF_FLEETS: Final = ("ram", "flash", "stack", "pin")
 
 
 @dataclass(frozen=True)
@@ -15,6 +15,12 @@ class Obstacle:
 
     name: str  # By this, a user accepts it.
     message: str
-    needed: float | None = None  # None means that it could not be checked, and the message says why.
+    needed: float | None = None
     available: float | None = None
     is_final: bool = True  # False if further rounds of the run could still remove it.
+    has_figures: bool = True  # False for a finding that is no matter of quantity.
+
+    @property
+    def is_unchecked(self) -> bool:
+        """Whether this is no finding, but a check that could not be made. The message says why."""
+        return self.has_figures and self.needed is None

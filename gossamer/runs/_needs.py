@@ -21,23 +21,23 @@ from gossamer.experiment import (
 )
 from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.job import Job
+from gossamer.runs._honoured import unhonoured_options, uses_access_point
 from gossamer.timing import ungrouped_nodes
 
-_CLOCK_MHZ_MAX: Final = 240.0
 _USUAL_MTU_BYTES: Final = 1024  # The free RAM beside Wi-Fi was measured with frames of this size.
 _SMALLER: Final = "choose a smaller model, batch or FIFO (see `gossamer experiment size`)"
 _UNKNOWN: Final = "a node's memory was not checked, because that needs a C compiler; install gcc or clang"
 
 
 def unmet_needs(job: Job) -> list[Obstacle]:
-    """Return the findings about memory and the clock. Raises GossamerError."""
-    return [*_of_memory(job), *_of_clock(job.experiment)]
+    """Return the findings about the options and the memory. Raises GossamerError."""
+    return [*unhonoured_options(job.experiment), *_of_memory(job)]
 
 
 def _room(experiment: Experiment) -> tuple[str, int]:
     """Return what connects the experiment's boards, and the internal RAM that it leaves for a node."""
     radio, broker = experiment.radio, experiment.hil.broker
-    is_at_broker = radio.kind == "wifi" or experiment.hil.backend == "remote"
+    is_at_broker = uses_access_point(experiment)
     if radio.on and not is_at_broker:  # Any radio needs the Wi-Fi driver.
         inbox_bytes = NodeBuffers().inbox * max(experiment.link.mtu_bytes - _USUAL_MTU_BYTES, 0)
         return "ESP-NOW" if radio.kind else "the radio", max(BLOCK_BYTES_WITH_WIFI - inbox_bytes, 1000)
@@ -85,12 +85,3 @@ def _of_placement(experiment: Experiment, whole: Placement, who: str, option: st
         fix = f"lower link.mtu_bytes, since the buffers for frames grow with it; otherwise {fix}"
     fix += temporaries_hint(experiment, placement.missing_bytes)
     yield Obstacle("ram", f"{what}; {fix}", whole.least_ram_bytes, profile.memory_bytes)
-
-
-def _of_clock(experiment: Experiment) -> Iterator[Obstacle]:
-    is_free = experiment.experiment.pace == "free"
-    factor = experiment.time.cycles_per_instruction if is_free else 1.0
-    if (fastest_mhz := max(experiment.clocks_mhz()) / factor) > _CLOCK_MHZ_MAX:
-        what = f"nodes are modelled at {fastest_mhz:g} MHz, but an ESP32-S3 has at most {_CLOCK_MHZ_MAX:g}"
-        fix = "raise time.cycles_per_instruction to 1" if factor < 1 else "lower clock_mhz"
-        yield Obstacle("clock", f"{what}; {fix}", fastest_mhz, _CLOCK_MHZ_MAX)

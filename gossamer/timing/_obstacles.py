@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._network import Timetable
 from gossamer._util.obstacle import Obstacle
 from gossamer._util.quantities import duration
 from gossamer._util.text import counted
@@ -16,6 +18,8 @@ from gossamer.timing._clock import Rounds
 
 F64 = NDArray[np.float64]
 Mask = NDArray[np.bool_]
+
+_TICK_S: Final = 1e-6  # The resolution of recorded times.
 
 
 def stated_period_s(experiment: Experiment) -> float | None:
@@ -27,8 +31,7 @@ def stated_period_s(experiment: Experiment) -> float | None:
 def period_obstacles(experiment: Experiment, rounds: Rounds, present: Mask, slowed: Mask) -> Iterator[Obstacle]:
     """Yield a finding if nodes cannot keep their period. Both masks are [R, N].
 
-    A round may be late because of a scheduled fault, or now and then for a checkpoint. Free-running nodes that are
-    told to sleep, leave or wait are judged by their median round, since the record does not set that time apart.
+    A round may be late now and then for a checkpoint, and by as much as a scheduled fault or absence explains.
     """
     if (period_s := stated_period_s(experiment)) is None:
         return
@@ -39,26 +42,50 @@ def period_obstacles(experiment: Experiment, rounds: Rounds, present: Mask, slow
             np.broadcast_to((present * own).max(axis=1, keepdims=True), present.shape)
             for own in (flash_s, computing_s, slowed)
         )
-    judged = present & ~slowed
-    if not judged.any():
-        return
-    work_s = np.where(judged, rounds.busy_s - flash_s, 0)
-    may_idle = is_free and bool(experiment.virtual_only or experiment.time.wait_messages)
-    if may_idle:
-        usual_s = [np.median(own_s[own]) if own.any() else 0 for own_s, own in zip(work_s.T, judged.T, strict=True)]
-        work_s = np.minimum(work_s, np.maximum(usual_s, computing_s))
+    work_s = np.where(present, rounds.busy_s - flash_s, 0)
+    if is_free:
+        work_s = np.maximum(work_s - _excused_s(experiment, rounds, work_s > period_s), present * computing_s)
+    # Without its slowdown, a round would take at least this share of its time.
+    share = np.where(slowed, 1 / max((slow.factor for slow in experiment.slowdowns()), default=1.0), 1.0)
+    work_s, computing_s = share * work_s, share * computing_s
     if work_s.max() > period_s:
         worst = np.unravel_index(work_s.argmax(), work_s.shape)
         late = f"{np.count_nonzero(work_s.max(axis=1) > period_s)} of {counted(len(work_s), 'round')}"
-        yield _late(experiment, period_s, late, float(work_s[worst]), float(computing_s[worst]), not may_idle)
+        is_final = not experiment.time.wait_messages  # Only the whole run tells when the first node has finished.
+        yield _late(experiment, period_s, late, float(work_s[worst]), float(computing_s[worst]), is_final)
         return
-    mean_s = float(((work_s + judged * flash_s).sum(axis=0) / np.maximum(judged.sum(axis=0), 1)).max())
+    mean_s = float(((work_s + present * flash_s).sum(axis=0) / np.maximum(present.sum(axis=0), 1)).max())
     if mean_s > period_s:
         what = (
             f"time.round_every_s is {period_s:g}, but a round takes {duration(mean_s)} on average (modelled), because "
             f"a checkpoint takes {duration(flash_s.max())}; raise time.checkpoint_every, or the period"
         )
         yield Obstacle("period", what, mean_s, period_s, is_final=False)
+
+
+def _excused_s(experiment: Experiment, rounds: Rounds, late: Mask) -> F64:
+    """Return the part of each late round that a free-running node was away, or may have waited for one that was."""
+    timetable, excused_s = Timetable(experiment), np.zeros(late.shape)
+    ended_s = (rounds.duration_s - rounds.pause_s).cumsum(axis=0)
+    began_s = np.maximum(ended_s - rounds.busy_s, 0)
+
+    def away_s(node: int, from_s: float, to_s: float) -> float:
+        return to_s - from_s - timetable.awake_s(node, from_s, to_s)
+
+    if experiment.virtual_only:
+        for number, node in np.argwhere(late).tolist():
+            excused_s[number, node] = away_s(node, began_s[number, node], ended_s[number, node])
+    if (wait_s := experiment.time.wait_s) is None:
+        return excused_s
+    # A peer also sends nothing once it has finished, and too little or too late after a fault.
+    first_fault = min((event.round for event in experiment.faults.event), default=len(late))
+    quiet_from_s = min(ended_s[-1].min(), began_s[first_fault:].min(initial=math.inf))
+    absentees = [node for node, end_s in enumerate(ended_s[-1].tolist()) if away_s(node, 0, end_s) > _TICK_S]
+    for number, node in np.argwhere(late).tolist():
+        span_s = ended_s[number - 1, node] if number else 0.0, ended_s[number, node]
+        if span_s[1] > quiet_from_s or any(away_s(peer, *span_s) > _TICK_S for peer in absentees):
+            excused_s[number, node] += wait_s
+    return excused_s
 
 
 def _late(

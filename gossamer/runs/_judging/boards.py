@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from gossamer._util.obstacle import Obstacle
+from gossamer._util.obstacle import OF_EXPERIMENTS, Obstacle
 from gossamer.errors import GossamerError
 from gossamer.record import Run, RunReader
 from gossamer.runs._judging.verdict import Check, Verdict
@@ -14,6 +14,17 @@ from gossamer.runs._judging.verdict import Check, Verdict
 _FLAG: Final = "--check-boards"
 _LOOK_EVERY_S: Final = 5.0  # A shorter run is judged whole.
 _UNPRICED: Final = "the run has no modelled times, so its period, radio and batteries were not checked; use --on sim"
+_SUBJECTS: Final = {
+    "ram": "RAM",
+    "flash": "flash",
+    "clock": "the clock",
+    "period": "the rounds' period",
+    "radio": "the radio's speed and load",
+    "battery": "batteries",
+    "firmware": "settings that the firmware lacks",
+    "stack": "the application's stacks",
+    "pin": "its pins",
+}
 
 
 class UnfitError(GossamerError):
@@ -24,15 +35,18 @@ class UnfitError(GossamerError):
         self.verdict = verdict
 
 
-def board_checks(obstacles: Sequence[Obstacle], accepted: Sequence[str] | None) -> list[Check]:
-    """Return a check for each finding, or a passed one if there is none."""
+def board_checks(
+    obstacles: Sequence[Obstacle], accepted: Sequence[str] | None, checked: Sequence[str] = OF_EXPERIMENTS
+) -> list[Check]:
+    """Return a check for each finding, or else a passed one that lists the kinds of finding that were `checked`."""
     checks = [_check(obstacle, obstacle.name in (accepted or ())) for obstacle in obstacles]
-    return checks or [Check(_FLAG, True, "nothing was found that boards cannot do")]
+    subjects = ", ".join(_SUBJECTS[name] for name in checked)
+    return checks or [Check(_FLAG, True, f"nothing was found that boards cannot do; checked: {subjects}")]
 
 
 def _check(obstacle: Obstacle, is_accepted: bool) -> Check:
     name, figures = f"{_FLAG} {obstacle.name}", (obstacle.needed, obstacle.available)
-    if obstacle.needed is None:
+    if obstacle.is_unchecked:
         return Check(name, True, obstacle.message, is_evidence=False)
     if is_accepted:
         return Check(name, True, f"{obstacle.name} (accepted): {obstacle.message}", *figures, is_evidence=False)
