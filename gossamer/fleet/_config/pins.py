@@ -34,7 +34,7 @@ def check_pins(kinds: Sequence[BoardKind], sense: Sense, uses: Iterable[tuple[in
     may_be_octal = not kinds or not all(kind.is_psram_known for kind in kinds)
     for pin, purpose in uses:
         owners = [(kind, owner) for kind in kinds if (owner := _owners(kind, sense).get(pin))]
-        if refusal := _refusal_by_chip(pin):
+        if refusal := refusal_by_chip(pin):
             what = refusal
         elif owners:
             what = f"belongs to the {owners[0][1]} of {owners[0][0].name}"
@@ -44,7 +44,7 @@ def check_pins(kinds: Sequence[BoardKind], sense: Sense, uses: Iterable[tuple[in
             purposes[pin] = purpose
             yield from _warnings(pin, purpose, may_be_octal=may_be_octal)
             continue
-        yield PinProblem(pin, f"pin {pin}, for {purpose}, {what}", _choose_another(kinds, sense, purposes))
+        yield PinProblem(pin, f"pin {pin}, for {purpose}, {what}", choose_another(kinds, sense, purposes))
 
 
 def check_board_pins(kind: BoardKind, sense: Sense, trusted: BoardKind | None) -> Iterator[PinProblem]:
@@ -53,7 +53,7 @@ def check_board_pins(kind: BoardKind, sense: Sense, trusted: BoardKind | None) -
     owners = _other_owners(kind)
     for pin, option in kind.pins(sense):
         purpose = f"{option} of {kind.name}"
-        if refusal := _refusal_by_chip(pin):
+        if refusal := refusal_by_chip(pin):
             what = refusal
         elif pin in owners:
             what = f"is also used for {owners[pin]}"
@@ -65,7 +65,8 @@ def check_board_pins(kind: BoardKind, sense: Sense, trusted: BoardKind | None) -
         yield PinProblem(pin, f"pin {pin}, for {purpose}, {what}", "correct it by the board's schematic")
 
 
-def _refusal_by_chip(pin: int) -> str | None:
+def refusal_by_chip(pin: int) -> str | None:
+    """Say why no application can use a pin, if none can."""
     if pin not in _PINS:
         return "does not exist on an ESP32-S3"
     if pin in _USB:
@@ -111,10 +112,11 @@ def free_pins(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[int] = 
         *OCTAL_PSRAM_PINS,
         *(pin for kind in kinds for pin in _owners(kind, sense)),
     }
-    return [pin for pin in _PINS if pin not in taken and not _refusal_by_chip(pin)]
+    return [pin for pin in _PINS if pin not in taken and not refusal_by_chip(pin)]
 
 
-def _choose_another(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[int]) -> str:
+def choose_another(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[int]) -> str:
+    """Return the advice to choose one of the free pins."""
     free = [str(pin) for pin in free_pins(kinds, sense, in_use)]
     if not free:
         example = '{ like = "NAME", camera = false }'

@@ -9,9 +9,9 @@ from typing import Final
 from gossamer._util.obstacle import Obstacle
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.board_notes import describe_boards
+from gossamer.fleet._firmware.application.checks import Application
 from gossamer.fleet._firmware.cautions import cautions, settle_bits
 from gossamer.fleet._firmware.receivers import check_receivers
-from gossamer.fleet._firmware.stacks.fit import stack_obstacles
 from gossamer.fleet._folder.folder import check_boards
 from gossamer.fleet._image.image import scaling_of
 from gossamer.fleet._image.memory import check_backbone, check_fit
@@ -47,13 +47,8 @@ def read_scene(
         taken = "rows" if takes_rows(fleet.own.front) else "signal"
         say(f"there is no folder {app}, so the boards run an application that only takes the {taken}")
         app = IDLE_APP
-    overflows = stack_obstacles(fleet, app)
-    if request.accepted is None:
-        for overflow in overflows:
-            if overflow.needed is not None:
-                say(f"warning: {overflow.message}")
-    else:
-        require_fit(fleet.name, overflows, request.accepted)
+    application = Application.read(fleet, app)
+    obstacles = _announce(application.obstacles(), request, fleet, say)
     check_backbone(fleet)
     if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
         read = Recordings({}, {})  # Neither the boards nor the scaling need any.
@@ -82,13 +77,25 @@ def read_scene(
     say(fit.report())
     if request.accepted is not None:
         require_fit(fleet.name, fit.obstacles(), request.accepted)
+    obstacles += _announce(application.obstacles_beside(image), request, fleet, say)
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces), untaught):
         say(line)
     if fleet.tuning_obstacles:
         say(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles)))
     for line in describe_boards(fleet, app):
         say(line)
-    return app, image, traces, read.is_synthetic and request.idle_boards is None, [*overflows, *fit.obstacles()]
+    return app, image, traces, read.is_synthetic and request.idle_boards is None, [*obstacles, *fit.obstacles()]
+
+
+def _announce(found: list[Obstacle], request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> list[Obstacle]:
+    """Warn of findings and return them. With `--check-boards`, raises UnfitError unless they are accepted."""
+    if request.accepted is not None:
+        require_fit(fleet.name, found, request.accepted)
+        return found
+    for obstacle in found:
+        if not obstacle.is_unchecked:
+            say(f"warning: {obstacle.message}")
+    return found
 
 
 def _count_untaught(fleet: Fleet, traces: Sequence[Trace]) -> int:

@@ -11,11 +11,14 @@ from typing import TYPE_CHECKING, Final, cast
 from gossamer._network.shaping import LinkModel
 from gossamer._system import system
 from gossamer._util.keys import new_secret
+from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._broker.questions import Answerer
 from gossamer.fleet._broker.watch import Watcher, watching
 from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._firmware.application.pins import pin_obstacles
+from gossamer.fleet._firmware.application.program import PinUse
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.fleet._image.image import data_key, scaling_of
@@ -75,11 +78,13 @@ class Trying:
         self._watcher = watcher
         self._follower = Follower(self.fleet, air, watcher)
         watcher.recorder.time_by(lambda: air.ms / 1000)
-        watcher.recorder.facts({"counts_lost": True})
+        self._origins = trial_origins(self.fleet, setup.radio, is_timed=air.is_timed, is_on_chip=request.chip)
+        watcher.recorder.facts({"counts_lost": True, **({"figures": str(self._origins)} if self._origins else {})})
         air.owner = self._follower.hear
         air.lost = watcher.rows.count_lost
         air.unheard = setup.unheard
-        air.packet_loss = self.fleet.own.trial.packet_loss
+        air.packet_loss, broadcast_loss = packet_losses(self.fleet, setup.radio)
+        air.broadcast_loss = None if broadcast_loss == air.packet_loss else broadcast_loss
         air.meters = [Meter(over_esp_now=setup.radio is not None and setup.radio.options.is_on) for _ in self.traces]
         air.idle_step_ms = _SLOW_STEP_MS if self.fleet.own.front.definition.is_slow and not request.speed else 0
         links = LinkModel(watcher.recorder.experiment.plan())
@@ -90,6 +95,7 @@ class Trying:
         self._audits = [DriverAudit(self.fleet, board, needs_source) for board in air.boards]
         air.after_step = self._follow_drivers
         self._missing_results: dict[int, str] = {}  # By board, why it was tested without the last result.
+        self._pin_users: dict[int, int] = {}  # By pin, the first board whose application has used it.
 
     def await_results(self, end_ms: int) -> Generator[Event, None, int]:
         """Run up to the tests, and postpone those until the boards have the result of their last burst.
@@ -123,8 +129,17 @@ class Trying:
                 raise RunError(f"board {event.board} does not start: {event.text}", str(self.fleet.path))
             if event.kind == Line.TEXT:
                 self._audits[event.board].see_line(event.text)
+            elif event.kind == Line.GPIO:
+                self._pin_users.setdefault(event.pin, event.board)
             self._questions.see(event)
             yield event
+
+    def misused_pins(self) -> list[Obstacle]:
+        """Return the findings about the pins that boards have used so far, unless the source has shown one already."""
+        if any(obstacle.name == "pin" for obstacle in self._setup.obstacles):
+            return []
+        uses = (PinUse(pin, f"the application of board {board}") for pin, board in self._pin_users.items())
+        return list(pin_obstacles(self.fleet, uses))
 
     def check_drivers(self) -> None:
         """Judge what the drivers have delivered up to the end of a run. Raises RunError."""
@@ -198,7 +213,7 @@ class Trying:
             sent_bytes,
             strain,
             lessons,
-            setup.obstacles,
+            [*setup.obstacles, *self.misused_pins()],
         )
 
 
@@ -217,6 +232,8 @@ def try_boards(
         end_ms = 1000 * request.seconds if request.seconds else _end_of_traces_ms(trying)
         for event in _run_to_end(trying, end_ms, on_start):
             tell(event, trying.fleet)
+        for misuse in trying.misused_pins() if request.accepted is None else ():
+            say(f"warning: {misuse.message}")
         tried = trying.score()
         for board in trying.air.boards:
             board.await_callbacks(trying.air.ms)

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from gossamer.fleet._firmware.stacks import fit
-from gossamer.fleet._firmware.stacks.compiled import read_compiled
-from gossamer.fleet._firmware.stacks.sketches import read_sketch, sketches_in
+from gossamer.fleet._firmware.application import stacks
+from gossamer.fleet._firmware.application.compiled import read_compiled
+from gossamer.fleet._firmware.application.sketches import read_sketch, sketches_in
 from gossamer.fleet.boards import app_flags, app_sources
 from gossamer.native import FIRMWARE
 from tests.messages import mentions
@@ -82,7 +82,7 @@ void loop() { Serial.report(); unsigned long times[1000]; { report(); } }
 
 @pytest.fixture(autouse=True)
 def own_cache(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossamer.fleet._firmware.stacks.compiled.make_cache_folder", lambda error: tmp_path)
+    monkeypatch.setattr("gossamer.fleet._firmware.application.compiled.make_cache_folder", lambda error: tmp_path)
 
 
 def compiled(folder, **files):
@@ -93,14 +93,14 @@ def compiled(folder, **files):
 
 def found(program, **settings):
     """Return the bytes that each overflowing chain of calls has, by that chain."""
-    return {re.search(r": (.*) needs", one.message)[1]: one.available for one in fit.overflows(program, settings)}
+    return {re.search(r": (.*) needs", one.message)[1]: one.available for one in stacks.overflows(program, settings)}
 
 
 def test_each_function_is_held_to_the_stack_of_its_own_task(tmp_path):
     program = compiled(tmp_path, main=MAIN, other=OTHER)
     expected = {"shown": 4096, "sense": 4096, "tight": 2048, "ticked": 2048, "rang": 4096, "pointed_at": 16384}
     assert {chain.split()[0]: size for chain, size in found(program).items()} == expected
-    (chain,) = (one for one in fit.overflows(program, {}) if "shown" in one.message)
+    (chain,) = (one for one in stacks.overflows(program, {}) if "shown" in one.message)
     assert 2000 + 2000 + 512 <= chain.needed < 2000 + 2000 + 512 + 300
     settings = {"GOSSAMER_STACK_BYTES": "6144", "FREERTOS_TIMER_TASK_STACK_DEPTH": "4096"}
     assert found(program, **settings)["trained"] == 6144 and "ticked" not in found(program, **settings)
@@ -123,16 +123,16 @@ def test_a_sketch_is_read_from_its_text(tmp_path):
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "mine.ino").write_text(SKETCH)
     (files,) = sketches_in(tmp_path)
-    overflows = list(fit.overflows(read_sketch(files), {}))
+    overflows = list(stacks.overflows(read_sketch(files, {}), {}))
     assert [(one.needed, one.available) for one in overflows] == [(8000 + 512, 8192), (3840 + 512, 4096)]
     assert mentions(overflows[1].message, "mine.ino:9", "readSensor", "`read`")
     files[0].write_text(SKETCH + "SET_LOOP_TASK_STACK_SIZE(9 * 1024);\n")
-    assert found(read_sketch(files)) == {"readSensor": 4096}
+    assert found(read_sketch(files, {})) == {"readSensor": 4096}
 
 
 def test_the_sizes_are_those_of_the_firmware():
     port = FIRMWARE / "port/esp_idf"
     assert (
-        f"#define STACK_BYTES {fit._SENSING_BYTES}u" in (port / "components/gossamer_fleet/src/gs_os_idf.c").read_text()
+        f"#define STACK_BYTES {stacks._SENSING_BYTES}u" in (port / "components/gossamer_fleet/src/gs_os_idf.c").read_text()
     )
-    assert f"LEAST_STACK_BYTES {fit._RESERVE_BYTES}u" in (port / "emulator/gossamer_emulator/gs_margins.c").read_text()
+    assert f"LEAST_STACK_BYTES {stacks._RESERVE_BYTES}u" in (port / "emulator/gossamer_emulator/gs_margins.c").read_text()

@@ -2,6 +2,8 @@
 #pragma once
 
 #define IRAM_ATTR
+#ifndef DRAM_ATTR /* The check of static data keeps these two in the text. */
 #define DRAM_ATTR
 #define EXT_RAM_BSS_ATTR
+#endif
 #define DRAM_STR(text) (text)

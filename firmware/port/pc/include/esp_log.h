@@ -25,9 +25,11 @@ void gs_pc_log(char level, const char *tag, const char *format, ...) __attribute
 #define ESP_LOGV(tag, ...) ((void)0)
 
 /* These are allowed in interrupt handlers. */
-#define ESP_EARLY_LOGE(tag, ...) (printf("E %s: ", tag), printf(__VA_ARGS__), (void)puts(""))
-#define ESP_EARLY_LOGW(tag, ...) (printf("W %s: ", tag), printf(__VA_ARGS__), (void)puts(""))
-#define ESP_EARLY_LOGI(tag, ...) (printf("I %s: ", tag), printf(__VA_ARGS__), (void)puts(""))
+#define GS_PC_EARLY_LOG(level, tag, ...) \
+    (esp_rom_printf(level " %s: ", tag), esp_rom_printf(__VA_ARGS__), (void)esp_rom_printf("\n"))
+#define ESP_EARLY_LOGE(tag, ...) GS_PC_EARLY_LOG("E", tag, __VA_ARGS__)
+#define ESP_EARLY_LOGW(tag, ...) GS_PC_EARLY_LOG("W", tag, __VA_ARGS__)
+#define ESP_EARLY_LOGI(tag, ...) GS_PC_EARLY_LOG("I", tag, __VA_ARGS__)
 #define ESP_DRAM_LOGE ESP_EARLY_LOGE
 #define ESP_DRAM_LOGW ESP_EARLY_LOGW
 #define ESP_DRAM_LOGI ESP_EARLY_LOGI

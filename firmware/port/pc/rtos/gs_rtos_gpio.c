@@ -15,7 +15,10 @@
 #define INTERRUPT_WATCHDOG_US 300000u /* This is ESP-IDF's default. */
 #define OPEN_DRAIN (GPIO_MODE_OUTPUT_OD & ~GPIO_MODE_OUTPUT)
 
-#define CHECK_PIN(number, real_call) (GPIO_IS_VALID_GPIO(number) ? GS_CHIP_OR(real_call, ESP_OK) : refuse_pin(number))
+/* USB, the flash or a PSRAM may need these pins. The twin knows the board, and judges any use of them. */
+#define SYSTEM_PINS (3ull << 19 | 0xFFFull << 26)
+
+#define CHECK_PIN(number, real_call) (use_pin(number) ? GS_CHIP_OR(real_call, ESP_OK) : refuse_pin(number))
 
 typedef struct {
     gpio_mode_t mode;
@@ -51,6 +54,25 @@ static esp_err_t refuse_pin(int number)
 {
     log_pin("E gpio: the ESP32-S3 has no pin %d", number);
     return ESP_ERR_INVALID_ARG;
+}
+
+static void tell_pin(int number)
+{
+    pin_t *const pin = &pins[number];
+    gs_line_send_gpio((uint8_t)number, (pin->mode & GPIO_MODE_OUTPUT) != 0, pin->is_set_high);
+    pin->is_told = true;
+}
+
+/* Return whether the pin exists. */
+static bool use_pin(int number)
+{
+    if (!GPIO_IS_VALID_GPIO(number)) {
+        return false;
+    }
+    if (SYSTEM_PINS >> number & 1u && !pins[number].is_told) {
+        tell_pin(number);
+    }
+    return true;
 }
 
 static bool is_output_only(const pin_t *pin)
@@ -146,7 +168,7 @@ static esp_err_t set_handler(gpio_num_t number, gpio_isr_t handler, void *arg)
         log_pin("E gpio: call gpio_install_isr_service before changing the handler of pin %d", number);
         return ESP_ERR_INVALID_STATE;
     }
-    if (!GPIO_IS_VALID_GPIO(number)) {
+    if (!use_pin(number)) {
         return refuse_pin(number);
     }
     pins[number].handler = handler;
@@ -158,7 +180,7 @@ static esp_err_t set_handler(gpio_num_t number, gpio_isr_t handler, void *arg)
 
 static esp_err_t enable_interrupt(gpio_num_t number, bool interrupts)
 {
-    if (!GPIO_IS_VALID_GPIO(number)) {
+    if (!use_pin(number)) {
         return refuse_pin(number);
     }
     pins[number].interrupts = interrupts;
@@ -224,13 +246,6 @@ esp_err_t GS_VIRTUAL(gpio_set_intr_type)(gpio_num_t number, gpio_int_type_t trig
 
 /* --- modes and levels --------------------------------------------------------------------------------------------- */
 
-static void tell_pin(int number)
-{
-    pin_t *const pin = &pins[number];
-    gs_line_send_gpio((uint8_t)number, (pin->mode & GPIO_MODE_OUTPUT) != 0, pin->is_set_high);
-    pin->is_told = true;
-}
-
 static void set_mode(int number, gpio_mode_t mode)
 {
     const bool changes_direction = (pins[number].mode ^ mode) & GPIO_MODE_OUTPUT;
@@ -268,6 +283,7 @@ esp_err_t GS_VIRTUAL(gpio_config)(const gpio_config_t *config)
     const esp_err_t err = GS_CHIP_OR(gpio_config(config), config->pin_bit_mask ? ESP_OK : ESP_ERR_INVALID_ARG);
     for (int number = 0; err == ESP_OK && number < GPIO_NUM_MAX; ++number) {
         if (config->pin_bit_mask >> number & 1u) {
+            (void)use_pin(number);
             pins[number].trigger = config->intr_type;
             pins[number].interrupts = config->intr_type != GPIO_INTR_DISABLE;
             set_mode(number, config->mode);
@@ -329,7 +345,7 @@ esp_err_t GS_VIRTUAL(gpio_set_level)(gpio_num_t number, uint32_t level)
 int GS_VIRTUAL(gpio_get_level)(gpio_num_t number)
 {
     gs_turn_poll();
-    if (!GPIO_IS_VALID_GPIO(number)) {
+    if (!use_pin(number)) {
         return 0;
     }
     pin_t *const pin = &pins[number];

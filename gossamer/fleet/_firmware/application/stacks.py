@@ -1,33 +1,35 @@
 """Compare an application's deepest chains of calls with the stacks of their tasks on the chip.
 
-The frames of Gossamer, ESP-IDF and the C library are not counted, so what is found overflows for certain, and a
-program without a finding may still overflow.
+Of the libraries, only printing and logging count, with the least that they take. So what is found overflows for
+certain, and a program without a finding may still overflow.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
 from gossamer._util.obstacle import Obstacle
-from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._esp_idf.sdkconfig import declared, project_settings
-from gossamer.fleet._firmware.stacks.compiled import read_compiled
-from gossamer.fleet._firmware.stacks.program import Entry, Function, Program
-from gossamer.fleet._firmware.stacks.sketches import read_sketch, sketches_in
-from gossamer.fleet._twin.boards import app_flags, app_sources
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.native import BuildError
+from gossamer.fleet._esp_idf.sdkconfig import declared
+from gossamer.fleet._firmware.application.program import Entry, Function, Program
 
 _RESERVE_BYTES: Final = 512  # For interrupts. A run on the whole chip demands as much (gs_margins.c).
 _SENSING_BYTES: Final = 4096  # As in gs_os_idf.c.
 _LOOP_BYTES: Final = 8192  # Arduino's default.
 _EXTRA_BYTES: Final = 512  # ESP-IDF adds this to the options of two of its tasks.
 _FEEDERS: Final = {"gossamer_feed", "gossamer_feed_picture"}  # These call `on_window`.
-_UNKNOWN: Final = "stack frames were not checked; that needs gcc or clang, and an application that builds for this PC"
+# The bytes that a call takes with newlib, and with a smaller printf. Source: the stack pointers in the backtrace of
+# ESP-IDF's issue 1733, where ESP_LOGI is 1,424 bytes deep at the console's lock, of which vfprintf's frame has 784.
+# ESP-IDF's migration guide for 6.0 measures 1,748 bytes for fprintf with newlib, and 802 with picolibc.
+_LIBRARY_BYTES: Final = {
+    r"v?f?printf|gs_pc_log|ESP_LOG[EWI]|log_[ewi]": (1400, 600),
+    r"v?(?:sn?|as)printf": (900, 200),
+    r"f?puts|putchar|fputc|fwrite|fflush": (500, 300),
+}
+_DECORATION: Final = re.compile(r"^(?:__mingw_|__)|_chk$")  # The PC's C library may add these to a name.
+_SMALL_PRINTF: Final = ("NEWLIB_NANO_FORMAT", "LIBC_NEWLIB_NANO_FORMAT", "LIBC_PICOLIBC")
 
 Chain = tuple[Function, ...]
 
@@ -39,25 +41,9 @@ class _Stack:
     option: str = ""  # What enlarges it, if anything does.
 
 
-def stack_obstacles(fleet: Fleet, app: Path) -> list[Obstacle]:
-    """Return a finding for each task that an application, or else a project's sketch, overflows.
-
-    Raises OSError.
-    """
-    if app == IDLE_APP:
-        return [found for files in sketches_in(fleet.path.parent) for found in overflows(read_sketch(files), {})]
-    try:
-        program = read_compiled(app_sources(app), app_flags(app, next(iter(fleet.own.board), None)))
-    except (BuildError, RunError):  # The build reports that, unless it is for the chip alone.
-        program = None
-    if program is None:
-        return [Obstacle("stack", _UNKNOWN)]
-    return list(overflows(program, {name: value for name, (value, _) in project_settings(app).items()}))
-
-
 def overflows(program: Program, settings: Mapping[str, str]) -> Iterator[Obstacle]:
     """Yield the overflows of a program under the options of its sdkconfig."""
-    calls = _Calls(program)
+    calls = _Calls(program, any(settings.get(option) == "y" for option in _SMALL_PRINTF))
     has_reader = any(entry.member.startswith("read") for entry in program.entries)
     is_fed = not has_reader and any(_FEEDERS.intersection(function.calls) for function in program.functions)
     started = {
@@ -79,9 +65,15 @@ def overflows(program: Program, settings: Mapping[str, str]) -> Iterator[Obstacl
 
 
 def _describe(chain: Chain, needed_bytes: int, stack: _Stack) -> str:
-    largest = max(chain, key=lambda function: function.frame_bytes)
-    path = " > ".join(function.name for function in chain[: chain.index(largest) + 1])
+    own = [function for function in chain if function.file]
+    largest = max(own, key=lambda function: function.frame_bytes)
     fix = f"make the large variables of {largest.name} static, or allocate them"
+    if chain[-1].frame_bytes > largest.frame_bytes:
+        largest = own[-1]
+        fix = f"{chain[-1].name} alone takes about {chain[-1].frame_bytes:,}, so call it from another task"
+    else:
+        chain = chain[: chain.index(largest) + 1]
+    path = " > ".join(function.name for function in chain)
     return (
         f"{largest.file}:{largest.line}: {path} needs at least {needed_bytes:,} bytes of stack, but on the chip "
         f"{stack.task} has {stack.size_bytes:,}; {fix}" + (f", or raise {stack.option}" if stack.option else "")
@@ -119,7 +111,8 @@ def _configured(task: str, option: str, default: int, settings: Mapping[str, str
 class _Calls:
     """Follows the direct calls of a program. `reached` has the functions that it has visited."""
 
-    def __init__(self, program: Program) -> None:
+    def __init__(self, program: Program, has_small_printf: bool) -> None:
+        self._has_small_printf = has_small_printf
         self.reached: set[Function] = set()
         self._functions = program.functions
         self._on_window = [entry for entry in program.entries if entry.member == "on_window"]
@@ -139,10 +132,18 @@ class _Calls:
         return self._deepest.get(function, ())
 
     def _called(self, function: Function) -> list[Function]:
-        found = [self.find(name, function.file) for name in function.calls]
+        found = [self.find(name, function.file) or self._of_library(name) for name in function.calls]
         if _FEEDERS.intersection(function.calls):
             found += [self.find(entry.function, entry.file) for entry in self._on_window]
         return [called for called in found if called is not None]
+
+    def _of_library(self, symbol: str) -> Function | None:
+        """Return a library's function, which has no file, if its use of the stack is known."""
+        name = _DECORATION.sub("", symbol)
+        for names, sizes in _LIBRARY_BYTES.items():
+            if re.fullmatch(names, name):
+                return Function(name.replace("gs_pc_log", "ESP_LOG"), "", 0, sizes[self._has_small_printf], ())
+        return None
 
 
 def _chain_bytes(chain: Sequence[Function]) -> int:

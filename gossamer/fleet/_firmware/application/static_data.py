@@ -1,0 +1,78 @@
+"""Compare an application's static data and stacks with the RAM and flash that its fleet leaves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from operator import attrgetter
+from typing import Final
+
+from gossamer._util.obstacle import Obstacle
+from gossamer.experiment import BLOCK_BYTES_WITH_CAMERA, BLOCK_BYTES_WITH_WIFI
+from gossamer.experiment._room import backbone_room_bytes
+from gossamer.experiment._rules_memory import rules_memory
+from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._esp_idf.sdkconfig import is_at_broker
+from gossamer.fleet._firmware.application.program import Program, Variable
+from gossamer.fleet._image.memory import board_sizes, check_backbone
+
+_STARTER_BYTES: Final = 10_000  # The free RAM was measured beside a starter's own data and task, which take less.
+_SKETCH_FLASH_BYTES: Final = (
+    2_000_000  # Arduino's largest partition for 4 MB has 3 MiB, and our program takes the rest.
+)
+_EXTERNAL_OPTION: Final = "SPIRAM_ALLOW_BSS_SEG_EXTERNAL_MEMORY"
+
+
+def data_obstacles(fleet: Fleet, image: bytes, program: Program, settings: Mapping[str, str]) -> Iterator[Obstacle]:
+    """Yield a finding for each memory that a program's data overfills, under the options of its sdkconfig.
+
+    A fleet that does not fit by itself is left to `check_fit`. Raises BuildError.
+    """
+    arena_bytes, backbone_bytes = check_backbone(fleet)
+    has_psram = settings.get("SPIRAM") == "y"
+    may_be_external = program.is_sketch or (has_psram and settings.get(_EXTERNAL_OPTION) == "y")
+    inside = [one for one in program.variables if not one.is_constant and not (one.is_external and may_be_external)]
+    inside += [
+        Variable(f"the stack of {entry.function}", entry.file, entry.stack_bytes)
+        for entry in program.entries
+        if entry.stack_bytes and entry.task == "own"
+    ]
+    if (own_bytes := _sum(inside)) > _STARTER_BYTES:
+        has_camera = fleet.own.front.picture is not None
+        free_bytes = (BLOCK_BYTES_WITH_CAMERA if has_camera else BLOCK_BYTES_WITH_WIFI) - arena_bytes
+        free_bytes -= 0 if has_psram else _internal_heap_bytes(fleet, image)
+        if own_bytes > (free_bytes := max(free_bytes, 0) + _STARTER_BYTES):
+            fix = "make it smaller, make it const if it never changes, or allocate it in the PSRAM of a board with one"
+            yield _excess("ram", "static data and tasks", "RAM", inside, free_bytes, fix)
+
+    constants = [variable for variable in program.variables if variable.is_constant]
+    free_bytes = _SKETCH_FLASH_BYTES
+    if not program.is_sketch:
+        free_bytes = backbone_room_bytes(
+            at_broker=is_at_broker(fleet.path.parent), has_camera=fleet.own.sense == "camera"
+        )
+    free_bytes -= backbone_bytes + rules_memory(fleet.rules, fleet.own.peers_max).table_bytes
+    if _sum(constants) > free_bytes >= 0:
+        fix = "make it smaller, or keep it outside the program's partition"
+        yield _excess("flash", "constants", "flash", constants, free_bytes, fix)
+
+
+def _internal_heap_bytes(fleet: Fleet, image: bytes) -> int:
+    """Return the most that a board without PSRAM allocates for the fleet."""
+    boards = fleet.rules.boards
+    if not boards.groups:
+        return board_sizes(image)[0]
+    inside = [board for at, board in boards.first_nodes().items() if not boards.groups[at].profile.psram_bytes]
+    return max((board_sizes(image, board)[0] for board in inside), default=0)
+
+
+def _sum(variables: Sequence[Variable]) -> int:
+    return sum(variable.size_bytes for variable in variables)
+
+
+def _excess(name: str, parts: str, memory: str, variables: Sequence[Variable], free_bytes: int, fix: str) -> Obstacle:
+    largest = max(variables, key=attrgetter("size_bytes"))
+    what = (
+        f"{largest.place}: the application's {parts} need {_sum(variables):,} bytes of {memory}, but beside Wi-Fi and "
+        f"the fleet a board has about {free_bytes:,} free; {largest.name} takes {largest.size_bytes:,}, so {fix}"
+    )
+    return Obstacle(name, what, _sum(variables), free_bytes)
