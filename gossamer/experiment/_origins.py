@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from gossamer._util.text import counted
@@ -44,6 +44,7 @@ class Origins:
     modelled: tuple[str, ...]
     options: tuple[tuple[str, str], ...]  # Each figure that the user has set, with its option.
     unused: tuple[str, ...]
+    frame_loss: float | None = None  # The `link.loss` that follows from the file's loss of packets.
 
     @classmethod
     def of(
@@ -72,6 +73,8 @@ class Origins:
         boards = counted(file.boards, "emulated board" if file.is_emulated else "board")
         source = f"not measured, but taken from {boards}" if file.is_emulated else f"measured on {boards}"
         yield f"{source} (firmware {file.firmware}): {_listed(self.taken) or 'nothing that this run uses'}"
+        if self.frame_loss:
+            yield f"that loss of packets gives link.loss = {self.frame_loss:.3g}"
         yield f"modelled: {_listed(self.modelled)}"
         if self.options:
             yield "set by options: " + ", ".join(f"{_listed([name])} ({option})" for name, option in self.options)
@@ -98,7 +101,7 @@ def _listed(names: Iterable[str]) -> str:
     return ", ".join(FIGURES[name][0] if name in FIGURES else name.replace("_", " ") for name in names)
 
 
-def describe_origins(cases: Iterable[tuple[str, Origins | None]]) -> list[str]:
+def describe_origins(cases: Iterable[tuple[str, Origins | str | None]]) -> list[str]:
     """Return a sentence for each group of named cases with the same origins; none if no case has a file."""
     names: dict[str, dict[str, None]] = {}
     for name, origins in cases:
@@ -131,7 +134,8 @@ def origins_of(experiment: Setup) -> Origins | None:
         needed.append("free_heap")
     if experiment.boards.groups:
         others.append("memory_waits")
-    return Origins.of(file, needed, options, others)
+    frame_loss = experiment.link.loss if has_measured_loss(experiment) else None
+    return replace(Origins.of(file, needed, options, others), frame_loss=frame_loss)
 
 
 def states_speed(experiment: Setup) -> bool:

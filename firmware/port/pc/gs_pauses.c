@@ -12,7 +12,7 @@
 #define WORK_US_MIN 2000u         /* A short piece of learning takes a millisecond or less, and as much rest. */
 #define S3_PRODUCTS_PER_MS 17000u /* about 7 cycles each at 240 MHz, for a task that rests as long as it works */
 
-static uint32_t speed = S3_PRODUCTS_PER_MS;
+static uint32_t speed;
 static uint64_t step_us;
 static bool is_timed;
 static gs_timed_journal_t journal;
@@ -24,15 +24,16 @@ static uint64_t period_us;
 static uint64_t slack_us; /* Pauses before the next reading may add up to this. */
 static uint64_t radio_free_us;
 
-void gs_pauses_open(bool timed)
+void gs_pauses_open(bool timed, gs_flash_times_t times, uint32_t training_permille)
 {
     is_timed = timed;
-    gs_timed_journal_open(&journal);
+    speed = 1000 * S3_PRODUCTS_PER_MS / training_permille;
+    gs_timed_journal_open(&journal, times);
 }
 
 void gs_pauses_set_speed(uint32_t products_per_ms)
 {
-    speed = products_per_ms > 0 ? products_per_ms : S3_PRODUCTS_PER_MS;
+    speed = products_per_ms > 0 ? products_per_ms : speed;
 }
 
 void gs_pauses_see_step(void *ctx, uint64_t products)
@@ -68,7 +69,7 @@ void gs_pauses_write_flash(uint32_t us)
     }
     gs_turn_spend_us(us);
     ended_us = gs_tasks_now_us();
-    is_unblamed |= us >= GS_ERASE_US;
+    is_unblamed |= us >= journal.times.erase_us;
     if (guards == 0 && !gs_turn_is_held()) {
         gs_tasks_sleep_until_us(ended_us + 1);
     }
@@ -77,7 +78,7 @@ void gs_pauses_write_flash(uint32_t us)
 void gs_pauses_write_journal(const uint8_t *piece, size_t len)
 {
     const uint32_t us = gs_timed_journal_add(&journal, piece, len);
-    if (is_timed && us >= GS_ERASE_US) {
+    if (is_timed && us >= journal.times.erase_us) {
         gs_line_put(GS_LINE_JOURNAL_ERASED, "", 0);
     }
     gs_pauses_write_flash(us);

@@ -9,7 +9,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-void gs_pauses_open(bool is_timed);
+#include "model/gs_receiver.h"
+
+/* `training_permille` is the time that an ESP32-S3 takes to train, in thousandths of the modelled one. */
+void gs_pauses_open(bool is_timed, gs_flash_times_t flash_times, uint32_t training_permille);
 
 /* Model another chip than the ESP32-S3, by the products that its learning task trains per millisecond. */
 void gs_pauses_set_speed(uint32_t products_per_ms);

@@ -1,12 +1,13 @@
 /* A board of a fleet as a process on this PC: it runs the application as it is, with time, sensor, pins and air from
    whoever started it (gossamer/fleet/_twin/boards.py).
 
-       board FOLDER START MS [calls | timed [PRODUCTS_PER_MS] [sketch]]
+       board FOLDER START MS [measured ERASE_US PAGE_US TRAINING_PERMILLE] [calls | timed [PRODUCTS_PER_MS] [sketch]]
 
    FOLDER has identity.bin and experiment.bin, as the partitions of these names, trace.bin and device.bin; the board
    keeps flash.bin there.
    No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h.
-   With `timed` it pauses as gs_pauses.h describes. A `sketch` spends no time on a journal, since it writes none. */
+   With `timed` it pauses as gs_pauses.h describes. A `sketch` spends no time on a journal, since it writes none.
+   The figures after `measured` replace the modelled ones, as in gs_pauses_open. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,6 +50,7 @@ static bool tells_calls;
 static bool has_pauses;
 static bool is_sketch;
 static uint32_t products_per_ms;
+static gs_flash_times_t flash_times = {GS_ERASE_US, GS_PAGE_PROGRAM_US};
 static uint32_t period_ms;
 static uint32_t traces_opened;
 
@@ -160,7 +162,7 @@ static gs_err_t on_erase(void *ctx, uint32_t offset)
     if (has_pauses) {
         gs_line_send_erased((uint32_t)((uintptr_t)ctx + offset) / GS_FLASH_SECTOR_BYTES);
     }
-    spend_on_flash(GS_ERASE_US);
+    spend_on_flash(flash_times.erase_us);
     return blank_sector(ctx, offset);
 }
 
@@ -171,7 +173,7 @@ static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size
     for (size_t i = 0; i < len; ++i) {
         page[i] &= data[i];
     }
-    spend_on_flash(gs_program_us((uint32_t)len));
+    spend_on_flash(gs_program_us(flash_times.page_us, (uint32_t)len));
     return err ? err : write_flash(ctx, offset, page, len);
 }
 
@@ -698,12 +700,20 @@ int main(int count, char **words)
         return 2;
     }
     folder = words[1];
-    tells_calls = count > 4 && strcmp(words[4], "calls") == 0;
-    has_pauses = count > 4 && strcmp(words[4], "timed") == 0;
+    int at = 4;
+    uint32_t training_permille = 1000;
+    if (count > at + 3 && strcmp(words[at], "measured") == 0) {
+        flash_times.erase_us = (uint32_t)strtoul(words[at + 1], NULL, 10);
+        flash_times.page_us = (uint32_t)strtoul(words[at + 2], NULL, 10);
+        training_permille = (uint32_t)strtoul(words[at + 3], NULL, 10);
+        at += 4;
+    }
+    tells_calls = count > at && strcmp(words[at], "calls") == 0;
+    has_pauses = count > at && strcmp(words[at], "timed") == 0;
     is_sketch = strcmp(words[count - 1], "sketch") == 0;
-    gs_pauses_open(has_pauses);
-    if (has_pauses && count > 5 + is_sketch) {
-        products_per_ms = (uint32_t)strtoul(words[5], NULL, 10);
+    gs_pauses_open(has_pauses, flash_times, training_permille);
+    if (has_pauses && count > at + 1 + is_sketch) {
+        products_per_ms = (uint32_t)strtoul(words[at + 1], NULL, 10);
         gs_pauses_set_speed(products_per_ms);
     }
     start_number = (uint32_t)strtoul(words[2], NULL, 10);

@@ -99,6 +99,8 @@ class Fleet:
     has_converted_layers: bool = False  # The listed layers were rewritten for the order of the front end `raw`.
     samples_file: str = ""  # The option `model.samples`.
     tuning_obstacles: tuple[str, ...] = ()  # Without these options of the file, `adapts_training` would be true.
+    measured_file: str = ""  # The name that `fleet.trial.measured` gave; the option holds the contents.
+    states_loss: bool = False  # `link.loss` is set, perhaps to 0.
 
     @property
     def can_forget_others(self) -> bool:
@@ -207,9 +209,9 @@ class FleetLoader(OtherLoader):
         for finding in complete_boards(tables.get("fleet")):
             self._note(*finding)
         self._complete_front(tables)
-        if isinstance(own := tables.get("fleet"), dict):
-            stored = None if self._run_files else STORED_MEASUREMENTS
-            self._read_measured(own.get("trial"), ("fleet", "trial", "measured"), stored)
+        trial = own.get("trial") if isinstance(own := tables.get("fleet"), dict) else None
+        stored = None if self._run_files else STORED_MEASUREMENTS
+        measured_file = self._read_measured(trial, ("fleet", "trial", "measured"), stored)
         _add_speech_defaults(tables)
         converted = self._convert_layers(tables)
         overrides = [*overrides, *converted, *self._complete_layers(tables)]
@@ -244,6 +246,8 @@ class FleetLoader(OtherLoader):
             order=config.model.order,
             has_converted_layers=bool(converted),
             samples_file=config.model.samples,
+            measured_file=measured_file,
+            states_loss="loss" in config.link.model_fields_set,
         )
 
     def written(self, overrides: Sequence[str]) -> dict[str, Any]:

@@ -20,6 +20,7 @@ def input_files(fleet: Fleet) -> list[Path]:
     optional = (
         fleet.rules.model.weights,
         fleet.samples_file,
+        fleet.measured_file,
         fleet.rule_file,
         fleet.schedule_file,
         options.ask.models if options.ask else None,

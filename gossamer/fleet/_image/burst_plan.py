@@ -43,7 +43,7 @@ _PRODUCTS_PER_MS: Final = 17_000
 _PIECE_MS: Final = 2  # A piece of work and its rest take at least this long, and hold as many steps as fit.
 _WHOLE: Final = 1024  # The unit of shares.
 _OTHER_MESSAGES: Final = 2  # Other policies than Gist get the time for so many different messages.
-_UNACKNOWLEDGED_PERCENT: Final = 90
+UNACKNOWLEDGED_PERCENT: Final = 90
 ALL_PEERS: Final = 5  # So many teachers are all each other's peers.
 
 
@@ -119,7 +119,7 @@ def _broadcast_ms(fleet: Fleet, air_ms: int) -> int:
         different = min(_WHOLE * heads + drawn * (_WHOLE - undrawn), _WHOLE * addressed)
     elif fleet.rules.policy.program and not fleet.rules.policy.sends_to_all:
         different = _WHOLE * addressed
-    return math.ceil(air_ms * (different // max(addressed, 1) * _UNACKNOWLEDGED_PERCENT // 100) / _WHOLE)
+    return math.ceil(air_ms * (different // max(addressed, 1) * UNACKNOWLEDGED_PERCENT // 100) / _WHOLE)
 
 
 def air_ms_of_round(fleet: Fleet, air_ms: int, teachers: int) -> int:

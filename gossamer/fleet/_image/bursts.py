@@ -30,7 +30,7 @@ from gossamer.spec.image import pack_block
 
 _FRAGMENT_BYTES: Final = 240  # of a frame, in one ESP-NOW packet
 _OVERHEAD_BYTES: Final = HEADER_BYTES + SEAL_BYTES + TAG_BYTES
-_LOAD: Final = 0.8  # The rounds leave the rest of the channel to other messages.
+PLANNED_LOAD: Final = 0.8  # The rounds leave the rest of the channel to other messages.
 PERIOD_MS_MAX: Final = 60_000
 _SLOW_S: Final = 120
 _SEND_LESS: Final = "choose a smaller model, fewer policy.bits, or Gist with more policy.segments"
@@ -41,7 +41,7 @@ def air_ms(fleet: Fleet) -> int:
     messages, message_bytes = round_messages(fleet, fleet.own.peers_max)
     frames = math.ceil(message_bytes / (fleet.rules.link.mtu_bytes - _OVERHEAD_BYTES))
     fragments = messages * (message_bytes + frames * _OVERHEAD_BYTES) / _FRAGMENT_BYTES
-    return math.ceil(1000 * fragments * Channel.of(RadioSection(kind="esp_now")).turn_s(_FRAGMENT_BYTES) / _LOAD)
+    return math.ceil(1000 * fragments * Channel.of(RadioSection(kind="esp_now")).turn_s(_FRAGMENT_BYTES) / PLANNED_LOAD)
 
 
 def bursts_block(fleet: Fleet) -> bytes:

@@ -41,9 +41,8 @@ def model_radio(
     if fits_radio(link.mtu_bytes):
         options = sketch_radio_options() if has_sketch_radio(fleet, app) else options
         has_slices = has_independent_frames(fleet.rules)
-        return RadioModel(
-            options, boards, link.mtu_bytes, link.reassembly, unheard, has_slices, ids, fleet.rules.plan().seed
-        )
+        seed, measured = fleet.rules.plan().seed, fleet.own.trial.measured
+        return RadioModel(options, boards, link.mtu_bytes, link.reassembly, unheard, has_slices, ids, seed, measured)
     if options.is_on:
         raise RunError(f"link.mtu_bytes is {link.mtu_bytes}, too long for ESP-NOW", str(fleet.path), "lower it")
     return None

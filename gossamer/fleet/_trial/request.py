@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from gossamer._util.obstacle import Obstacle
+from gossamer.experiment._origins import Origins
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._scoring.lesson_summary import LessonSummary
 from gossamer.fleet._scoring.score import Score
@@ -62,3 +63,4 @@ class Tried:
     strain: Strain | None = None
     lessons: LessonSummary | None = None
     obstacles: Sequence[Obstacle] = ()
+    origins: Origins | None = None  # With `fleet.trial.measured`.

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from gossamer._util.obstacle import Obstacle
 from gossamer.errors import RunError, need_linux
+from gossamer.experiment._origins import EMULATED_WARNING
 from gossamer.fleet._broker.questions import Teacher
 from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.front import front_sources
@@ -18,6 +19,7 @@ from gossamer.fleet._protocol.numbers import derived_ids
 from gossamer.fleet._traces.trace import Trace
 from gossamer.fleet._trial.asking import load_teacher
 from gossamer.fleet._trial.judging import check_fleet
+from gossamer.fleet._trial.measured import slow_radio_obstacles
 from gossamer.fleet._trial.network import model_radio, radio_options, unheard_pairs
 from gossamer.fleet._trial.request import TryRequest
 from gossamer.fleet._trial.scene import read_scene
@@ -93,11 +95,16 @@ def prepare(request: TryRequest, say: Callable[[str], None]) -> Setup:
         board_image(rules)
         if fleet.own.front.file is not None:
             say(_SLOW_BACKBONE)
-    if fleet.own.trial.timed and (request.emulate or request.chip):
+    if (fleet.own.trial.timed or fleet.own.trial.measured) and (request.emulate or request.chip):
         say(_NOT_TIMED)
     unheard = unheard_pairs(fleet, len(traces), say)
     ids = derived_ids(len(traces)) if derives_numbers(fleet, app) else ()
     radio = model_radio(fleet, app, len(traces), unheard, ids)
+    if fleet.own.trial.measured is not None and fleet.own.trial.measured.is_emulated:
+        say(f"warning: fleet.trial.measured: {EMULATED_WARNING}")
+    for obstacle in slow_radio_obstacles(fleet, radio, len(traces)):
+        say(f"warning: {obstacle.message}")
+        obstacles.append(obstacle)
     teacher, lines = load_teacher(request.teacher, fleet, image, radio_options(fleet, app))
     for line in lines or describe_asking(fleet, image, len(traces), app):
         say(line)

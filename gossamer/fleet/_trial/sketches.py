@@ -19,9 +19,9 @@ def has_sketch_radio(fleet: Fleet, app: Path) -> bool:
 
 
 def is_timed(fleet: Fleet, app: Path) -> bool:
-    """Tell whether frames, training and writes to flash take time, as they do by default for a sketch."""
-    stated = fleet.own.trial.timed
-    return has_sketch_radio(fleet, app) if stated is None else stated
+    """Tell whether frames, training and writes to flash take time: by default for a sketch, or if measured."""
+    trial = fleet.own.trial
+    return has_sketch_radio(fleet, app) or trial.measured is not None if trial.timed is None else trial.timed
 
 
 def derives_numbers(fleet: Fleet, app: Path) -> bool:

@@ -111,6 +111,7 @@ def _try(trial: FleetTrial) -> FleetOutcome:
         warnings=tuple(warnings),
         rounds=max((part.rounds for burst in bursts for part in burst.parts.values()), default=None),
         adapted=fleet.adapts_training if fleet.bursts else None,
+        origins=tried.origins.values() | {"text": str(tried.origins)} if tried.origins else None,
     )
 
 
@@ -142,6 +143,8 @@ def _conclude(ending: FleetEnding, watcher: Watcher) -> None:
         rows = ending.cells(where)
         rows[0][0] = in_line(where) or rows[0][0]
         watcher.conclude("\n".join(["", *aligned(rows)]))
+    for text in ending.origin_notes:
+        watcher.conclude(f"\n{in_line(text)}")
     watcher.conclude(f"\ntable: {out / 'table.csv'}\nreport: {out / 'report.html'}")
     for line in write_winners(ending.winners(), out):
         watcher.conclude(line)

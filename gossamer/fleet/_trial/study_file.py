@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, Self
+from typing import Any, Final, Self
 
 from pydantic import BaseModel
 
@@ -59,6 +59,7 @@ class FleetOutcome(BaseModel, frozen=True):
     rounds: int | None = None  # Of the longest burst, with those that only share.
     adapted: bool | None = None  # Whether the boards chose their rate, steps and decay; None without bursts.
     rmse: float | None = None
+    origins: dict[str, Any] | None = None  # With `fleet.trial.measured`: `Origins.values`, and its sentence as `text`.
 
     @classmethod
     def read(cls, path: Path) -> Self | None:
@@ -73,7 +74,11 @@ class FleetOutcome(BaseModel, frozen=True):
     def write(self, path: Path) -> None:
         """Store the outcome, whole or not at all. Raises OSError."""
         with whole_file(path) as partial:
-            partial.write_text(json.dumps({"format": _FORMAT, **self.model_dump()}), "utf-8", newline="\n")
+            partial.write_text(
+                json.dumps({"format": _FORMAT, **self.model_dump(exclude=None if self.origins else {"origins"})}),
+                "utf-8",
+                newline="\n",
+            )
 
 
 def load_fleet_study(path: Path) -> FleetStudy:

@@ -16,6 +16,7 @@ from gossamer._study._results import as_csv
 from gossamer._study._text import in_line, in_markdown
 from gossamer._util.statistics import Interval, Rank, one_interval, rank
 from gossamer._util.text import counted
+from gossamer.experiment._origins import describe_origins
 from gossamer.fleet._as_data.best_settings import Winner
 from gossamer.fleet._trial.study_file import FleetOutcome, FleetStudy, FleetTrial
 from gossamer.report import document, heading, warning_card
@@ -92,6 +93,14 @@ class FleetEnding:
         lines += dict.fromkeys(doubt for where in self._outcomes for doubt in self._doubts(where))
         return list(map(in_line, lines))
 
+    @cached_property
+    def origin_notes(self) -> list[str]:
+        """Which figures are measured and which are modelled, if any trial has `fleet.trial.measured`."""
+        return describe_origins(
+            (", ".join(filter(None, (trial.case, trial.where))), (outcome.origins or {}).get("text"))
+            for trial, outcome in self.found
+        )
+
     def _doubts(self, where: str) -> Iterator[str]:
         cases, figure = self._outcomes[where], self.study.rank_by
         ways = {outcome.scored: case for case, seeds in cases.items() for outcome in seeds.values()}
@@ -149,7 +158,9 @@ class FleetEnding:
             half = {f"{self.study.rank_by}_half": place.value.half}
             verdict = {"p": place.p, "level_with_best": _is_among_best(place)}
             terms = dict(zip(_TERMS, self._terms(where, place.name), strict=True))
-            return {"case": place.name, **means, **half, **verdict, **terms}
+            origins = next(iter(self._outcomes[where][place.name].values())).origins
+            figures = {"figures": {key: own for key, own in origins.items() if key != "text"}} if origins else {}
+            return {"case": place.name, **means, **half, **verdict, **terms, **figures}
 
         return [
             {"situation": where, "cases": [describe(where, place) for place in ranks]}
@@ -184,6 +195,8 @@ class FleetEnding:
     def summary(self) -> str:
         """Return the rankings as Markdown."""
         lines = [f"# {self.study.name}", "", self._note]
+        for text in self.origin_notes:
+            lines += ["", in_markdown(text)]
         for text in (*self.failed, *self.warnings):
             lines += ["", f"**Warning:** {in_markdown(text)}"]
         for where, ranks in self.ranking.items():
@@ -211,6 +224,7 @@ class FleetEnding:
                 for place, (case, *cells) in zip(ranks, rows, strict=True)
             ]
             parts += [f"<h2>{escape(where)}</h2>" if where else "", html_table(self._note, names, body)]
+        parts += (f'<p class="card note">{escape(text)}</p>' for text in self.origin_notes)
         return document(self.study.name, "".join(parts))
 
 

@@ -31,6 +31,7 @@ from gossamer.fleet._traces.rows import NOBODY as NOBODY  # Releases had it here
 from gossamer.fleet._trial.asking import Questions
 from gossamer.fleet._trial.before_lessons import weigh_lessons
 from gossamer.fleet._trial.following import Follower
+from gossamer.fleet._trial.measured import packet_losses, trial_origins
 from gossamer.fleet._trial.request import SURE as SURE
 from gossamer.fleet._trial.request import Tried, TryRequest
 from gossamer.fleet._trial.review_file import write_review
@@ -214,6 +215,7 @@ class Trying:
             strain,
             lessons,
             [*setup.obstacles, *self.misused_pins()],
+            origins=self._origins,
         )
 
 
@@ -277,6 +279,7 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
         air = _air_of(request, setup, key)
         air.radio = setup.radio
+        air.measured = fleet.own.trial.measured
         air.is_timed = is_timed(fleet, setup.app) and not (request.emulate or request.chip)
         if setup.ids:
             air.set_ids(setup.ids)

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple, Self
 from gossamer._system import system
 from gossamer._util.keys import keep_out_of_git
 from gossamer.errors import RunError
+from gossamer.experiment._measurements import FlashTimes, Measurements
 from gossamer.fleet._config.board import BoardKind
 from gossamer.fleet._esp_idf.app_options import option_flags
 from gossamer.fleet._esp_idf.board_files import pins_folder
@@ -161,6 +162,8 @@ class Air:
         self.products_per_ms: dict[int, int] = {}  # The training speed of timed boards that are no ESP32-S3.
         self.unheard: set[tuple[int, int]] = set()  # The pairs of a sender and a board that does not hear it.
         self.packet_loss = 0.0  # The probability that a board misses one ESP-NOW packet of another.
+        self.broadcast_loss: float | None = None  # The same for a broadcast, if it differs.
+        self.measured: Measurements | None = None  # It replaces the modelled times of the boards' flash and training.
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.after_step: Callable[[int], None] = lambda ms: None
@@ -207,7 +210,11 @@ class Air:
         board.unsent_inputs = list(board.inputs.values())
         start = board.starts << 16 | board.number
         cwd, folder = system.reach(board.folder)
-        command = [str(self._program), folder, str(start), str(self.ms), *self._options]
+        command = [str(self._program), folder, str(start), str(self.ms)]
+        if self.measured is not None:
+            training_permille = round(1000 * (self.measured.cycle_ratio("training") or 1))
+            command += map(str, ("measured", *FlashTimes.of(self.measured), training_permille))
+        command += self._options
         if self.is_timed:
             command.append("timed")
             if board.number in self.products_per_ms:
@@ -417,10 +424,12 @@ class Air:
             self._count_lost(sender, frame, lost / len(sent.copies))
 
     def _misses(self, number: int, sender: int, frame: bytes) -> bool:
-        if not self.packet_loss:
+        if not (self.packet_loss or self.broadcast_loss):
             return False
-        repeater = None if self._head_of(frame).src == sender else sender
-        return loses_packet(frame, number, self.packet_loss, repeater)
+        head, loss = self._head_of(frame), self.packet_loss
+        if self.broadcast_loss is not None and (is_data_broadcast(head) or head.type == MessageType.HELLO):
+            loss = self.broadcast_loss
+        return loses_packet(frame, number, loss, None if head.src == sender else sender)
 
     def _take_from_channel(self) -> None:
         if (radio := self._timed_radio) is None:
@@ -428,7 +437,7 @@ class Air:
         self._senders = radio.senders
         for arrival in radio.take_arrivals():
             number, sender, frame = arrival
-            if self.packet_loss and self._misses(number, sender, frame):
+            if self._misses(number, sender, frame):
                 continue
             self._hand(number, frame)
             if self._duplicated and arrival in self._duplicated:

@@ -22,13 +22,13 @@ uint32_t gs_crc32(uint32_t crc, const void *data, size_t len)
     return crc;
 }
 
-gs_receiver_t *gs_receiver_new(uint32_t mtu, uint32_t open_frames)
+gs_receiver_t *gs_receiver_new(uint32_t mtu, uint32_t open_frames, uint32_t erase_us, uint32_t page_us)
 {
     gs_receiver_t *receiver = calloc(1, sizeof *receiver + open_frames * (sizeof(gs_radio_place_t) + mtu));
     if (receiver) {
         gs_radio_init(&receiver->radio, receiver->places, (uint8_t *)(receiver->places + open_frames), mtu,
                       open_frames);
-        gs_timed_journal_open(&receiver->journal);
+        gs_timed_journal_open(&receiver->journal, (gs_flash_times_t){erase_us, page_us});
     }
     return receiver;
 }

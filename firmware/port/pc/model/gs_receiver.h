@@ -9,17 +9,24 @@
 #include "gs_flash.h"
 #include "gs_flash_times.h"
 
+/* The microseconds to erase a sector, and to program a page. */
+typedef struct {
+    uint32_t erase_us;
+    uint32_t page_us;
+} gs_flash_times_t;
+
 /* A part of a page takes its share of the page's time. */
-static inline uint32_t gs_program_us(uint32_t bytes)
+static inline uint32_t gs_program_us(uint32_t page_us, uint32_t bytes)
 {
-    return bytes * GS_PAGE_PROGRAM_US / GS_FLASH_PAGE_BYTES;
+    return bytes * page_us / GS_FLASH_PAGE_BYTES;
 }
 
 /* cffi: begin */
 typedef struct gs_receiver gs_receiver_t;
 
-/* Allocate a receiver that reassembles `open_frames` frames of up to `mtu` bytes at once. NULL: out of memory. */
-gs_receiver_t *gs_receiver_new(uint32_t mtu, uint32_t open_frames);
+/* Allocate a receiver that reassembles `open_frames` frames of up to `mtu` bytes at once, and whose flash has
+   these times. NULL: out of memory. */
+gs_receiver_t *gs_receiver_new(uint32_t mtu, uint32_t open_frames, uint32_t erase_us, uint32_t page_us);
 void gs_receiver_free(gs_receiver_t *receiver);
 
 /* The fragments that an inbox of GOSSAMER_INBOX = `frames` holds. */

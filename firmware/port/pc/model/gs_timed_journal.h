@@ -12,6 +12,7 @@
 
 typedef struct {
     gs_log_t log;
+    gs_flash_times_t times;
     uint32_t flash_us;
     uint8_t room[GS_PIECE_BYTES];
 } gs_timed_journal_t;
@@ -26,24 +27,27 @@ static inline gs_err_t gs_timed_journal_read(void *ctx, uint32_t offset, uint8_t
 
 static inline gs_err_t gs_timed_journal_erase(void *ctx, uint32_t offset)
 {
+    gs_timed_journal_t *journal = ctx;
     (void)offset;
-    ((gs_timed_journal_t *)ctx)->flash_us += GS_ERASE_US;
+    journal->flash_us += journal->times.erase_us;
     return GS_OK;
 }
 
 static inline gs_err_t gs_timed_journal_program(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
 {
+    gs_timed_journal_t *journal = ctx;
     (void)offset;
     (void)data;
-    ((gs_timed_journal_t *)ctx)->flash_us += gs_program_us((uint32_t)len);
+    journal->flash_us += gs_program_us(journal->times.page_us, (uint32_t)len);
     return GS_OK;
 }
 
-static inline void gs_timed_journal_open(gs_timed_journal_t *journal)
+static inline void gs_timed_journal_open(gs_timed_journal_t *journal, gs_flash_times_t times)
 {
     const gs_flash_driver_t flash = {journal, gs_timed_journal_read, gs_timed_journal_erase, gs_timed_journal_program,
                                      GS_TIMED_JOURNAL_SECTORS * GS_FLASH_SECTOR_BYTES};
     const gs_log_owner_t owner = {.room = journal->room, .room_bytes = sizeof journal->room};
+    journal->times = times;
     (void)gs_log_mount(&journal->log, &flash, &owner, NULL);
 }
 

@@ -11,6 +11,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._as_data.tables import read_fleet
 from gossamer.fleet._config.fleet import FleetLoader
 from gossamer.fleet._config.inputs import input_files
+from gossamer.fleet._config.trial import STORED_MEASUREMENTS
 
 _KEPT: Final = (
     *("classes", "front", "features", "ranges", "scaling", "traces", "labels", "background", "keep", "round_every_s"),
@@ -38,6 +39,9 @@ def copy_fleet(run: Recorded, project: Path) -> tuple[dict[str, Any], list[str]]
     if (backbone := fleet.own.front.file) is not None and (path.parent / backbone.name).is_file():
         _copy(backbone.path, project / backbone.path.name)
         options["front"] = options["front"] | {"file": backbone.path.name}
+    if fleet.measured_file:
+        _copy(path.parent / fleet.measured_file, project / STORED_MEASUREMENTS)
+        options["trial"] = options["trial"] | {"measured": STORED_MEASUREMENTS}
     left = [f"fleet.{key}" for key in written if key not in (*kept, "held_out")]
     left += [f"[{name}]" for name in ("link", "boards", "energy") if FleetLoader(path).written(()).get(name)]
     return options, [f"left behind from {path.name}: {', '.join(left)}"] if left else []

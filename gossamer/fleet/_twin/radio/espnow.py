@@ -19,6 +19,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer.experiment._measurements import Measurements
 from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, declared
 from gossamer.fleet._protocol.numbers import by_position
 from gossamer.fleet._twin.radio.medium import audiences_of
@@ -114,6 +115,7 @@ class RadioModel:
     `unheard` has the pairs of a sender and a board that does not hear it, and may change between steps. With
     `has_slices`, the fleet's frames are independent, so each frame of a SEGMENT counts as a message of its own.
     `ids` are the boards' numbers in frames, if those are not their positions. `seed` decides which packets collide.
+    The throughputs and the flash times of `measured` replace the modelled ones.
     """
 
     def __init__(
@@ -126,6 +128,7 @@ class RadioModel:
         has_slices: bool = False,
         ids: Sequence[int] = (),
         seed: int = 0,
+        measured: Measurements | None = None,
     ) -> None:
         self._head_of = by_position(ids, _head_of_slice if has_slices else Header.of)
         self.options = options
@@ -136,7 +139,15 @@ class RadioModel:
         library = receiver_library()[1]
         self._places_per_frame: int = library.gs_receiver_places(1, mtu_bytes)
         places = library.gs_receiver_places(options.inbox, mtu_bytes)
-        traffic = partial(Traffic, boards, mtu_bytes, head_of=self._head_of, seed=seed, has_journal=options.has_journal)
+        traffic = partial(
+            Traffic,
+            boards,
+            mtu_bytes,
+            head_of=self._head_of,
+            seed=seed,
+            has_journal=options.has_journal,
+            measured=measured,
+        )
         self._real = traffic(places, options.open_frames, reassembly)
         self._ideal = _Unlimited(self._real, traffic(math.inf, boards, _REASSEMBLY_MAX))
         self._under_way: dict[MessageName, list[bytes]] = {}  # The frames of messages that the radio does not spoil.

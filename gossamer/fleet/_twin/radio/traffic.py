@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from gossamer._network import Channel
 from gossamer.experiment import RadioSection
+from gossamer.experiment._measurements import FlashTimes, Measurements
 from gossamer.fleet._esp_idf.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES
 from gossamer.fleet._protocol.journal_sizes import PIECE_HEAD_BYTES
 from gossamer.fleet._twin.radio.medium import Medium, Turn
@@ -89,16 +90,16 @@ def members(boards: int) -> tuple[int, ...]:
 
 
 @cache
-def _channel(is_broadcast: bool) -> Channel:
+def _channel(is_broadcast: bool, kbps: float | None = None) -> Channel:
     channel = Channel.of(RadioSection(kind="esp_now"))
-    return channel.broadcast() if is_broadcast else channel
+    return (channel.broadcast() if is_broadcast else channel).at_kbps(kbps)
 
 
 @cache
-def _times_us(frame_bytes: int, is_broadcast: bool) -> tuple[tuple[int, int], ...]:
+def _times_us(frame_bytes: int, is_broadcast: bool, kbps: float | None) -> tuple[tuple[int, int], ...]:
     """Return how long each fragment of a frame takes the channel, and how long its signal lasts."""
     library = receiver_library()[1]
-    channel = _channel(is_broadcast)
+    channel = _channel(is_broadcast, kbps)
     fragments = range(library.gs_receiver_fragments(frame_bytes))
     sizes = (library.gs_receiver_data_bytes(frame_bytes, at) for at in fragments)
     return tuple((round(1e6 * channel.turn_s(size)), round(1e6 * channel.transmit_s(size))) for size in sizes)
@@ -160,11 +161,14 @@ class Traffic:
         head_of: Callable[[bytes], Header],
         seed: int,
         has_journal: bool,
+        measured: Measurements | None,
     ) -> None:
+        self._unicast_kbps = measured.unicast_kbps if measured else None
+        self._broadcast_kbps = measured.broadcast_kbps if measured else None
         self._has_journal = has_journal
         self._head_of = head_of
         ffi, self._lib = receiver_library()
-        receivers = [self._lib.gs_receiver_new(mtu_bytes, open_frames) for _ in range(boards)]
+        receivers = [self._lib.gs_receiver_new(mtu_bytes, open_frames, *FlashTimes.of(measured)) for _ in range(boards)]
         if not all(receivers):
             raise MemoryError
         self._boards = [
@@ -284,7 +288,8 @@ class Traffic:
             board.message.missed_at |= work.spoiled_at
             is_shared = is_data_broadcast(head)
             frame = _Frame(head, board.number, board.frames_sent, head.frame_bytes, work, board.message, is_shared)
-            times_us = _times_us(frame.size, is_shared or head.type == _HELLO)
+            is_broadcast = is_shared or head.type == _HELLO
+            times_us = _times_us(frame.size, is_broadcast, self._broadcast_kbps if is_broadcast else self._unicast_kbps)
             for at, (length_us, signal_us) in enumerate(times_us):
                 fragment = _Fragment(frame, at, at + 1 == len(times_us))
                 board.sending.append(Turn(fragment, board.number, length_us, signal_us, 1000 * work.ms, is_shared))

@@ -170,7 +170,7 @@ static gs_err_t erase_flash(void *ctx, uint32_t offset)
 
 static gs_err_t program_flash(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
 {
-    tell_busy(gs_program_us((uint32_t)len));
+    tell_busy(gs_program_us(GS_PAGE_PROGRAM_US, (uint32_t)len));
     return real_port.samples.program(ctx, offset, data, len);
 }
 
