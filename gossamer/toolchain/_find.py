@@ -166,8 +166,9 @@ def _renode_home() -> Path:
 def _renode_installer() -> str:
     """Return the one command that installs Renode here."""
     conda = next((name for name in ("micromamba", "mamba", "conda") if shutil.which(name)), None)
-    if conda is None:
-        return "pip install git+https://github.com/antmicro/renode-run"
+    if conda is None:  # It pins a version of typer that breaks our commands, so it needs an environment of its own.
+        installer = "uv tool" if shutil.which("uv") and not shutil.which("pipx") else "pipx"
+        return f"{installer} install git+https://github.com/antmicro/renode-run"
     return f"{conda} create -y -p {_renode_home()} -c conda-forge renode-cli"
 
 

@@ -23,6 +23,7 @@ from gossamer.native import FIRMWARE
 from gossamer.place import Row
 from gossamer.toolchain import Target, Toolchain, ToolchainError, esp32s3
 from gossamer.twin_emu import renode
+from gossamer.twin_emu.renode.monitor import RenodeProcess
 from gossamer.twin_emu.renode.opened import OpenedRenodePlace
 from gossamer.twin_emu.renode.place import RenodePlace
 from tests.conformance.test_equal import first_difference, run
@@ -130,7 +131,10 @@ def bare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_it_is_found_wherever_it_was_installed(
     bare: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(ToolchainError, match="Renode.*pip install.*renode-run$"):
+    with pytest.raises(ToolchainError, match="Renode.*pipx install.*renode-run$"):
+        toolchain.find_renode()
+    program(bare / "uv", "exit 1")
+    with pytest.raises(ToolchainError, match="Renode.*uv tool install.*renode-run$"):
         toolchain.find_renode()
     program(bare / "micromamba", "exit 1")
     assert main(["toolchain", "status"]) == 0
@@ -151,13 +155,26 @@ def test_it_is_found_wherever_it_was_installed(
     assert f"{own} 1.17.0\n" in capsys.readouterr().out
 
 
+@pytest.mark.parametrize(
+    ("status", "ending"), [(247, "was ended by SIGKILL"), (143, "was ended by SIGTERM"), (3, "ended with status 3")]
+)
+def test_a_signal_is_named_also_when_renode_run_passes_it_on(tmp_path: Path, status: int, ending: str) -> None:
+    folder = tmp_path / "own/files"
+    folder.mkdir(parents=True)
+    process = RenodeProcess([str(program(tmp_path / "renode-run", f"exit {status}")), "--"], folder, tmp_path / "log")
+    while process.ending() is None:
+        time.sleep(0.01)
+    process.close()
+    assert process.ending() == ending
+
+
 def test_an_older_one_is_refused_before_a_record_begins(
     bare: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     program(bare / "renode", "echo Renode, version 1.15.3.12345")
     small_job(tmp_path, emu={"machine": "renode"})
     assert main(["run", str(tmp_path / "small.toml"), "--on", "emu", "--out", str(tmp_path / "run")]) == 2
-    assert mentions(capsys.readouterr().err, "Renode 1.16", "1.15.3.12345", "pip install")
+    assert mentions(capsys.readouterr().err, "Renode 1.16", "1.15.3.12345", "pipx install")
     assert not (tmp_path / "run").exists()
 
 
@@ -172,7 +189,7 @@ def test_what_cannot_be_written_or_run_is_said(bare: Path, tmp_path: Path, capsy
     assert "greater than or equal to 1" in capsys.readouterr().err
     assert main([*words, "-o", str(tmp_path / "b"), "--run"]) == 2
     said = capsys.readouterr()
-    assert "Renode is not installed; pip install" in said.err and "nodes.resc" in said.out
+    assert "Renode is not installed; pipx install" in said.err and "nodes.resc" in said.out
 
 
 def test_without_a_terminal_its_input_stays_open(bare: Path, written: Path, capfd: pytest.CaptureFixture[str]) -> None:

@@ -25,6 +25,7 @@ _LEFT_OUT: Final = {
     "DOTNET_EnableDiagnostics": "0",
 }
 RESUME: Final = "--resume continues from the last committed round"
+_SIGNALS: Final = {number.value: number.name for number in signal.Signals}
 _END_S: Final = 5.0
 _POLL_S: Final = 0.01
 _LINES: Final = 3  # of its last words, in an error
@@ -82,8 +83,9 @@ class RenodeProcess:
         status = self._process.poll()
         if status is None:
             return None
-        number = -status if status < 0 else status - 128  # the shell's own end, or what it says of Renode's
-        return f"was ended by {signal.Signals(number).name}" if number > 0 else f"ended with status {status}"
+        # The shell itself was ended, or tells of Renode's end, or passes on the negative status of renode-run.
+        number = next((number for number in (-status, status - 128, 256 - status) if number in _SIGNALS), None)
+        return f"was ended by {_SIGNALS[number]}" if number else f"ended with status {status}"
 
     def close(self) -> None:
         """End it: nothing of it is needed any more."""
