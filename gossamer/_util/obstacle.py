@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 OF_EXPERIMENTS: Final = ("ram", "flash", "clock", "period", "radio", "battery", "firmware")
-OF_FLEETS: Final = ("ram", "flash", "stack", "pin")
+OF_FLEETS: Final = ("ram", "flash", "stack", "pin", "radio")
 
 
 @dataclass(frozen=True)

@@ -155,7 +155,7 @@ _ROWS: Final[tuple[tuple[str, Honoured | Limit, str], ...]] = (
     ("hil", _COORDINATOR, "on_loss patience_s broker shaping run return_s"),
     ("time", _FIRMWARE, "checkpoint_every"),
     ("time", _COORDINATOR, "round_every_s wait_messages wait_s"),  # The run's rounds are held to the period.
-    ("time", _ASSUMED, "slowest spread cycle_table"),
+    ("time", _ASSUMED, "slowest spread cycle_table measured"),
     ("time", _check_clock, "clock_mhz cycles_per_instruction"),
     ("radio", _COORDINATOR, "neighbours"),
     ("radio", _ASSUMED, "kind range_m sense_m retries"),

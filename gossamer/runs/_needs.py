@@ -9,7 +9,6 @@ from typing import Final
 from gossamer import native
 from gossamer._util.obstacle import Obstacle
 from gossamer.experiment import (
-    BLOCK_BYTES_WITH_WIFI,
     MAPPED_FLASH_BYTES,
     MODULES,
     Experiment,
@@ -19,6 +18,7 @@ from gossamer.experiment import (
     Profile,
     node_room_bytes,
 )
+from gossamer.experiment._room import wifi_block_bytes
 from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.job import Job
 from gossamer.runs._honoured import unhonoured_options, uses_access_point
@@ -36,15 +36,16 @@ def unmet_needs(job: Job) -> list[Obstacle]:
 
 def _room(experiment: Experiment) -> tuple[str, int]:
     """Return what connects the experiment's boards, and the internal RAM that it leaves for a node."""
-    radio, broker = experiment.radio, experiment.hil.broker
+    radio, broker, measured = experiment.radio, experiment.hil.broker, experiment.time.measured
     is_at_broker = uses_access_point(experiment)
     if radio.on and not is_at_broker:  # Any radio needs the Wi-Fi driver.
         inbox_bytes = NodeBuffers().inbox * max(experiment.link.mtu_bytes - _USUAL_MTU_BYTES, 0)
-        return "ESP-NOW" if radio.kind else "the radio", max(BLOCK_BYTES_WITH_WIFI - inbox_bytes, 1000)
+        return "ESP-NOW" if radio.kind else "the radio", max(wifi_block_bytes(measured) - inbox_bytes, 1000)
     link: NodeLink = "a serial line"
     if is_at_broker:
         link = "MQTT with TLS" if broker.startswith("mqtts:") else "MQTT"
-    return f"Wi-Fi and {link}" if is_at_broker else link, node_room_bytes(link, experiment.link.mtu_bytes)
+    room_bytes = node_room_bytes(link, experiment.link.mtu_bytes, measured=measured)
+    return f"Wi-Fi and {link}" if is_at_broker else link, room_bytes
 
 
 def _of_memory(job: Job) -> Iterator[Obstacle]:

@@ -5,11 +5,13 @@ import shutil
 from pathlib import Path
 from xml.etree import ElementTree
 
+import numpy as np
 import pytest
 
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import GossamerError
+from gossamer.place import STATES
 from gossamer.record import read_run
 from gossamer.runs._judging import boards
 from tests.messages import mentions
@@ -38,6 +40,8 @@ ESP_NOW = {"kind": "esp_now"}
 DPSGD = {"name": "dpsgd"}
 SLOWED = {"event": [{"at": "round 3", "do": "slow", "factor": 100.0, "nodes": [1]}]}
 FREE = {"pace": "free"}
+AWAY = {"absent": [{"node": 2, "leaves_s": 0.5, "returns_s": 20.0}]}
+LOSSY = {"loss": 0.1, "burst_frames": 3}
 
 
 @pytest.fixture(scope="module")
@@ -120,6 +124,20 @@ MISTAKES = {
         "period",
         ("is 1,", "time.wait_s"),
     ),
+    "a slowdown hides nothing": (
+        {
+            "time": {"round_every_s": 0.01},
+            "faults": {"event": [{"at": "round 0", "do": "slow", "factor": 1.1, "nodes": [1]}]},
+        },
+        "period",
+        ("0.01", "6 of 6 rounds"),
+    ),
+    "sleep": ({"energy": {"wait": "sleep"}}, "firmware", ("energy.wait", "no firmware", '"listen"')),
+    "rate": (
+        {"radio": ESP_NOW | {"rate_kbps": 300000, "throughput_kbps": 5000}},
+        "radio",
+        ("300,000", "1,000", "remove it"),
+    ),
     "many radios": (
         {"radio": None, "time": {"round_every_s": 0.02}, "train": {"local_steps": 1}},
         "radio",
@@ -165,6 +183,44 @@ def test_what_boards_can_do_is_green(new, capsys, edits):
     new(**edits)
     assert first_step() == 0
     assert "| --check-boards | passed |" in Path("summary.md").read_text()
+    assert mentions(capsys.readouterr().out, "checked: RAM, flash", "period", "radio", "batteries", "firmware lacks")
+
+
+@pytest.mark.parametrize(
+    ("options", "late"),
+    [
+        ({"churn": AWAY}, True),
+        ({"churn": {"up_s": 20.0, "down_s": 5.0}}, True),
+        ({"time": {"round_every_s": 2.0, "wait_messages": 1, "wait_s": 0.1}}, True),
+        ({"churn": AWAY, "time": {"round_every_s": 6.0}}, False),
+    ],
+)
+def test_a_minority_of_late_rounds_is_red_beside_absences_and_waiting(new, options, late):
+    time = {"round_every_s": 2.0, "checkpoint_every": 0} | options.get("time", {})
+    experiment = FREE | {"nodes": 5, "rounds": 20, "eval_every": 20}
+    new(experiment=experiment, radio=ESP_NOW, link=LOSSY, **(options | {"time": time}))
+    assert first_step() == (4 if late else 0)
+    run = read_run(Path("runs/sim"))
+    busy_s = np.diff(run.at_s, axis=0, prepend=0) - run.states_s[:, :, STATES.index("paused")]
+    assert (np.median(busy_s, axis=0) < 2).all() and busy_s.max() > time["round_every_s"]
+    assert [found.name for found in run.cost.obstacles] == ["period"] * late
+
+
+@pytest.mark.parametrize(
+    ("tables", "code"),
+    [
+        ({"churn": {"absent": [{"node": 1, "leaves_s": 0.5, "returns_s": 5.0}]}}, 0),
+        ({"faults": {"event": [{"at": "round 2", "do": "partition", "nodes": [1]}]}}, 0),
+        ({"link": {"loss": 0.03}}, 4),
+    ],
+)
+def test_waiting_is_excused_only_for_a_peer_that_is_scheduled_to_be_silent(new, tables, code):
+    time = {"round_every_s": 1.0, "wait_messages": 2, "wait_s": 1.5, "checkpoint_every": 0}
+    new(experiment=FREE | {"nodes": 5}, policy=DPSGD, radio=None, time=time, **tables)
+    edit_experiment(topology=None)
+    edit_experiment(topology={"kind": "ring"}, link={"bandwidth_kbps": [5000, 5000]})
+    assert first_step() == code
+    assert np.diff(read_run(Path("runs/sim")).at_s[:, 0]).max() > 1.5, "a neighbour of node 1 has waited in vain"
 
 
 def test_the_figures_are_those_of_the_other_commands_and_the_advice_helps(new, capsys):
@@ -236,7 +292,7 @@ def test_a_callback_that_overflows_its_stack_is_red_and_warns_in_older_workflows
     change("main/main.c", "#include", "#include <stdio.h>\n#include")
     assert first_step("scores") == 4
     for text in told(capsys, "runs/scores.xml"):
-        assert mentions(text, "stack: main.c:", "on_window", "33,", "4,096", "static", "--accept stack"), text
+        assert mentions(text, "stack: main.c:", "on_window", "34,", "4,096", "static", "--accept stack"), text
     result = gs.try_fleet("door.toml", seconds=1)
     assert mentions(capsys.readouterr().err, "warning: main.c:", "on_window", "4,096")
     assert not gs.judge(result, check_boards=True) and gs.judge(result, check_boards=True, accept=["stack"])
@@ -249,3 +305,31 @@ def test_a_sketch_that_overflows_its_stack_and_a_fleet_beyond_the_ram_are_red(ne
     assert mentions(told(capsys, "runs/scores.xml")[1], "mine.ino:2", "loop", "12,512", "8,192")
     assert first_step("scores", "--accept", "stack", "--set", "fleet.keep=8000") == 4
     assert mentions(told(capsys, "runs/scores.xml")[1], "ram: ", "180,000", "fleet.keep")
+
+
+def test_a_pin_that_only_the_run_reveals_is_red_and_warns_in_older_workflows(new, capsys):
+    new("sensor")
+    calls = "gpio_get_level(pin); gpio_pullup_en(pin + 1); gpio_intr_disable(pin + 2); gpio_set_level(pin - 22, 0);"
+    config = "gpio_config(&(gpio_config_t){.pin_bit_mask = 1ull << (pin + 6), .mode = GPIO_MODE_INPUT});"
+    start = "gossamer_start(&app);"
+    change("main/main.c", start, f"volatile int pin = 26; {calls} {config} gpio_reset_pin(pin + 9); {start}")
+    assert main(["fleet", "try", "door.toml", "--seconds", "1", "--check-boards", "--junit", "runs/scores.xml"]) == 4
+    for text in told(capsys, "runs/scores.xml"):
+        assert mentions(text, "pin: the application of board 0", "flash", "choose a free pin", "--accept pin"), text
+        assert set(re.findall(r"GPIO (\d+)", text)) == {"26", "27", "28", "32"}
+    result = gs.try_fleet(
+        "door.toml", seconds=1, set={"fleet.board": "xiao-esp32s3-sense", "fleet.device.check": False}
+    )
+    assert mentions(capsys.readouterr().err, "warning: the application", "GPIO 35", "PSRAM of xiao-esp32s3-sense")
+    assert not gs.judge(result, check_boards=True)
+    assert gs.judge(result, check_boards=True, accept=["pin"]).checks[1].passed
+
+
+def test_a_sketch_with_too_much_data_is_red_and_a_smaller_one_hears_what_was_checked(new, capsys):
+    new("arduino")
+    Path("mine.ino").write_text("float rows[12000][GOSSAMER_FEATURES];\nvoid loop() { rows[0][0] = 1; }\n")
+    assert first_step("scores") == 4
+    assert mentions(told(capsys, "runs/scores.xml")[1], "ram: mine.ino:1", "rows takes 192,000", "make it smaller")
+    change("mine.ino", "12000", "8000")
+    assert first_step("scores") == 0
+    assert "checked: RAM, flash, the application's stacks, its pins\n" in capsys.readouterr().out

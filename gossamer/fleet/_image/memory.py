@@ -24,7 +24,7 @@ from gossamer.experiment import (
     describe_untrained,
     fleet_room,
 )
-from gossamer.experiment._room import backbone_room_bytes
+from gossamer.experiment._room import backbone_room_bytes, camera_block_bytes
 from gossamer.experiment._rules_memory import rules_memory, temporaries_hint
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import enables_psram, is_at_broker
@@ -230,9 +230,12 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
         excess = None if uses_psram else ("ram", heap_bytes, room_bytes)
         what = f"{needs}, and with Wi-Fi only about {room_bytes:,} are free"
         return Finding(what, smaller, warns=True, lacks_ram=True, excess=excess)
-    if has_camera and heap_bytes > BLOCK_BYTES_WITH_CAMERA:
-        note += f"; beside a camera about {BLOCK_BYTES_WITH_CAMERA:,} are free, so the program must enable PSRAM"
-        return Finding(needs + note, excess=("ram", heap_bytes, BLOCK_BYTES_WITH_CAMERA))
-    if heap_bytes > (left_bytes := fleet_room("MQTT with TLS", fleet.rules.link.mtu_bytes).usual_bytes):
+    measured = fleet.own.trial.measured
+    if has_camera and heap_bytes > (left_bytes := camera_block_bytes(measured)):
+        note += f"; beside a camera about {left_bytes:,} are free, so the program must enable PSRAM"
+        return Finding(needs + note, excess=("ram", heap_bytes, left_bytes))
+    if heap_bytes > (
+        left_bytes := fleet_room("MQTT with TLS", fleet.rules.link.mtu_bytes, measured=measured).usual_bytes
+    ):
         note += f"; at a broker with TLS, only about {left_bytes:,} are free"
     return Finding(needs + note)

@@ -98,7 +98,8 @@ def judge_fleet(
     if strain is not None:
         checks += _check_strain(strain, thresholds)
     if thresholds.check_boards and obstacles is not None:
-        checks += board_checks(obstacles, thresholds.accept, OF_FLEETS)
+        checked = [name for name in OF_FLEETS if name != "radio" or fleet.own.trial.measured is not None]
+        checks += board_checks(obstacles, thresholds.accept, checked)
     if not fleet.own.features:
         checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))

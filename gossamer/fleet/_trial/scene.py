@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._util.obstacle import Obstacle
+from gossamer.experiment._room import wifi_block_bytes
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.board_notes import describe_boards
 from gossamer.fleet._firmware.application.checks import Application
@@ -73,7 +74,7 @@ def read_scene(
 
         for line in check_kept_scaling(fleet):
             say(line)
-    fit = check_fit(fleet, image, len(traces))
+    fit = check_fit(fleet, image, len(traces), wifi_block_bytes(fleet.own.trial.measured))
     say(fit.report())
     if request.accepted is not None:
         require_fit(fleet.name, fit.obstacles(), request.accepted)

@@ -19,7 +19,7 @@ _SUBJECTS: Final = {
     "flash": "flash",
     "clock": "the clock",
     "period": "the rounds' period",
-    "radio": "the radio's speed and load",
+    "radio": "the radio's speed",
     "battery": "batteries",
     "firmware": "settings that the firmware lacks",
     "stack": "the application's stacks",

@@ -133,6 +133,47 @@ def test_a_sketch_is_read_from_its_text(tmp_path):
 def test_the_sizes_are_those_of_the_firmware():
     port = FIRMWARE / "port/esp_idf"
     assert (
-        f"#define STACK_BYTES {stacks._SENSING_BYTES}u" in (port / "components/gossamer_fleet/src/gs_os_idf.c").read_text()
+        f"#define STACK_BYTES {stacks._SENSING_BYTES}u"
+        in (port / "components/gossamer_fleet/src/gs_os_idf.c").read_text()
     )
-    assert f"LEAST_STACK_BYTES {stacks._RESERVE_BYTES}u" in (port / "emulator/gossamer_emulator/gs_margins.c").read_text()
+    assert (
+        f"LEAST_STACK_BYTES {stacks._RESERVE_BYTES}u" in (port / "emulator/gossamer_emulator/gs_margins.c").read_text()
+    )
+
+
+PRINTING = """
+#include <stdio.h>
+#include "esp_log.h"
+enum { SMALL = 1024, MEDIUM };
+static const uint32_t usual = 2 * SMALL;
+static StackType_t own_stack[1200];
+static void helper(void *arg) { ESP_LOGW("tag", "%p", arg); }
+static void logs(void *arg) { helper(arg); }
+static void prints(void *arg) { printf("%p", arg); }
+static void formats(void *arg) { char text[24]; snprintf(text, sizeof text, "%p", arg); use(text); }
+static void roomy(void *arg) { printf("%p", arg); }
+static void quiet(void *arg) { ESP_ERROR_CHECK(arg != NULL); ESP_EARLY_LOGI("tag", "%p", arg); ESP_LOGD("tag", "x"); }
+void app_main(void)
+{
+    xTaskCreate(logs, "logs", configMINIMAL_STACK_SIZE, NULL, 1, NULL);
+    xTaskCreate(prints, "prints", MEDIUM, NULL, 1, NULL);
+    xTaskCreateStatic(formats, "formats", sizeof own_stack / sizeof(StackType_t), NULL, 1, own_stack, NULL);
+    xTaskCreate(roomy, "roomy", usual, NULL, 1, NULL);
+    xTaskCreate(quiet, "quiet", SMALL, NULL, 1, NULL);
+}
+"""
+
+
+def test_printing_and_logging_take_their_share_of_a_stack(tmp_path):
+    program = compiled(tmp_path, main=PRINTING)
+    assert found(program) == {"logs > helper > ESP_LOG": 1536, "prints > printf": 1025, "formats > snprintf": 1200}
+    assert found(program, LIBC_PICOLIBC="y") == {"prints > printf": 1025}
+    assert mentions(next(stacks.overflows(program, {})).message, "main.c:16", "1,400", "another task", "xTaskCreate")
+    assert "roomy > printf" in found(compiled(tmp_path, main=PRINTING.replace("2 * SMALL", "1800")))
+
+
+def test_a_sketch_prints_through_a_helper_in_another_file(tmp_path):
+    (tmp_path / "mine.ino").write_text('void run(void *) { show(); }\nvoid setup() { xTaskCreate(run, "", 1000); }\n')
+    (tmp_path / "show.cpp").write_text('void show() { Serial.printf("%f", 1.5); }\n')
+    (files,) = sketches_in(tmp_path)
+    assert found(read_sketch(files, {})) == {"run > show > vsnprintf": 1000}

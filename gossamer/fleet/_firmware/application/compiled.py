@@ -71,7 +71,9 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
 
 
 def _read(compiler: Compiler, flags: Sequence[str], sources: Sequence[Path]) -> Program:
-    program, codes, variables = Program([], []), [], []
+    program = Program([], [])
+    codes: list[str] = []
+    variables: list[Variable] = []
     for source in sources:
         outputs = _compile(compiler, [*flags, "-S", "-fstack-usage", "-o", "app.s"], source)
         program.functions.extend(_functions(outputs.get(".su", ""), outputs.get(".s", ""), source.name))

@@ -14,8 +14,9 @@ from typing import Final, NamedTuple
 from gossamer.fleet._firmware.application.program import TYPE_BYTES, Variable, arguments, number_of
 
 _WORD_BYTES: Final = 4
+_ATTRIBUTE: Final = re.compile(r"\b__attribute__\s*\(\((?:[^()]|\([^()]*\))*\)\)|\b(?:alignas|_Alignas)\s*\(\w+\)")
 _QUALIFIERS: Final = re.compile(
-    r"\b(?:public|private|protected)\s*:|\b__attribute__\s*\(\(.*?\)\)+|\balignas\s*\(\w+\)|\bstd\s*::"
+    r"\b(?:public|private|protected)\s*:|\bstd\s*::"
     r"|\b(?:static|volatile|inline|typedef|struct|class|union|enum|const|constexpr|PROGMEM|\w+_ATTR)\b"
 )
 _DECLARATION: Final = re.compile(
@@ -71,7 +72,7 @@ class _Reader:
         """Yield what a block declares, and the static variables of the functions in it."""
         head, first = "", start
         while mark := _MARK.search(code, start, end):
-            head += " ".join(code[start : mark.start()].split("\n"))
+            head += _ATTRIBUTE.sub(" ", code[start : mark.start()].replace("\n", " "))
             start = mark.end()
             if mark[0] == "{":
                 inside, start = start, _block_end(code, start, end)
@@ -82,7 +83,7 @@ class _Reader:
                     self._types[name] = _layout(record[1], [one.type for one in members if "static" not in one.words])
                     head = f"{head[: record.start()]} {name} "
                     continue
-                if not _NAMESPACE.search(head) and _INITIALIZED.fullmatch(head):
+                if not _NAMESPACE.search(head) and _awaits_values(head):
                     head += "{" + code[inside:start].replace("\n", " ")
                     continue
                 yield from self.read(code, inside, start - 1, only_static=not _NAMESPACE.search(head))
@@ -126,6 +127,12 @@ class _Reader:
         if values and len(texts) == 1 and not texts[0].strip():
             counts[0] = sum(map(bool, arguments(values + ")", 0)))
         return math.prod(counts)
+
+
+def _awaits_values(head: str) -> bool:
+    """Tell whether a brace after this text opens an initializer, and not the body of a function or a loop."""
+    plain = re.sub(r"\[[^\]]*\]|<[^<>]*>", lambda found: found[0][0] + found[0][-1], head)
+    return plain.count("(") == plain.count(")") and _INITIALIZED.fullmatch(plain) is not None
 
 
 def _block_end(code: str, start: int, end: int) -> int:

@@ -7,15 +7,14 @@ from operator import attrgetter
 from typing import Final
 
 from gossamer._util.obstacle import Obstacle
-from gossamer.experiment import BLOCK_BYTES_WITH_CAMERA, BLOCK_BYTES_WITH_WIFI
-from gossamer.experiment._room import backbone_room_bytes
+from gossamer.experiment._room import backbone_room_bytes, camera_block_bytes, wifi_block_bytes
 from gossamer.experiment._rules_memory import rules_memory
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import is_at_broker
 from gossamer.fleet._firmware.application.program import Program, Variable
 from gossamer.fleet._image.memory import board_sizes, check_backbone
 
-_STARTER_BYTES: Final = 10_000  # The free RAM was measured beside a starter's own data and task, which take less.
+_STARTER_BYTES: Final = 12_000  # The free RAM was measured beside the data and the task of `words`, which take this.
 _SKETCH_FLASH_BYTES: Final = (
     2_000_000  # Arduino's largest partition for 4 MB has 3 MiB, and our program takes the rest.
 )
@@ -37,8 +36,8 @@ def data_obstacles(fleet: Fleet, image: bytes, program: Program, settings: Mappi
         if entry.stack_bytes and entry.task == "own"
     ]
     if (own_bytes := _sum(inside)) > _STARTER_BYTES:
-        has_camera = fleet.own.front.picture is not None
-        free_bytes = (BLOCK_BYTES_WITH_CAMERA if has_camera else BLOCK_BYTES_WITH_WIFI) - arena_bytes
+        block_bytes = wifi_block_bytes if fleet.own.front.picture is None else camera_block_bytes
+        free_bytes = block_bytes(fleet.own.trial.measured) - arena_bytes
         free_bytes -= 0 if has_psram else _internal_heap_bytes(fleet, image)
         if own_bytes > (free_bytes := max(free_bytes, 0) + _STARTER_BYTES):
             fix = "make it smaller, make it const if it never changes, or allocate it in the PSRAM of a board with one"
