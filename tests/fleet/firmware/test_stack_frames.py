@@ -177,3 +177,5 @@ def test_a_sketch_prints_through_a_helper_in_another_file(tmp_path):
     (tmp_path / "show.cpp").write_text('void show() { Serial.printf("%f", 1.5); }\n')
     (files,) = sketches_in(tmp_path)
     assert found(read_sketch(files, {})) == {"run > show > vsnprintf": 1000}
+    (tmp_path / "mine.ino").write_text('void setup() { xTaskCreate([](void *) { for (;;) { show(); } }, "", 900); }')
+    assert found(read_sketch(files, {})) == {"lambda 1 > show > vsnprintf": 900}

@@ -179,5 +179,8 @@ void setup() {
   pinMode(LAMP, OUTPUT); pinMode(moving, OUTPUT); digitalWrite(97, 1); expander.pinMode(20, OUTPUT);
   tone(BELL, 27); attachInterrupt(digitalPinToInterrupt(button), isr, RISING);
   Wire.begin(32, 8); Wire.begin(20); Serial1.begin(27, SERIAL_8N1, 17, 30);
+  const int relays[] = {4, 28}, spare[] = {6, 19}, inputs[2] = {7, 23};
+  for (int relay : relays) pinMode(relay, OUTPUT);
+  digitalRead(spare[0]); digitalRead(inputs[moving]);
 }"""
-    assert sorted(pins(read(tmp_path, {"mine.ino": sketch}))) == [29, 30, 31, 32]
+    assert sorted(pins(read(tmp_path, {"mine.ino": sketch}))) == [23, 28, 29, 30, 31, 32]

@@ -66,7 +66,7 @@ class _Reader:
 
     def __init__(self, constants: Mapping[str, int]) -> None:
         self._constants = dict(constants)
-        self._types = {name: _Type(size, min(size, 8)) for name, size in TYPE_BYTES.items()}
+        self._types = {name: _Type(size, math.gcd(size, 8)) for name, size in TYPE_BYTES.items()}
 
     def read(self, code: str, start: int, end: int, *, only_static: bool = False) -> Iterator[_Declared]:
         """Yield what a block declares, and the static variables of the functions in it."""

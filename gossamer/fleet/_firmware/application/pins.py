@@ -31,6 +31,7 @@ _MEMBER: Final = re.compile(
     r"\s*=([^=,;}][^,;}]*)"
 )
 _PINS: Final = range(64)  # Other numbers stand for no pin, or for a virtual one such as Arduino's RGB_BUILTIN.
+_INDEXED: Final = re.compile(r"(\w+)\s*\[(.*)\]")
 _BITS: Final = re.compile(r"\bBIT(?:64)?\s*\(([^()]*)\)")
 
 
@@ -44,13 +45,26 @@ def constant_pins(code: str, file: str, constants: Mapping[str, int], *, is_sket
     for names, places in (_SKETCH_CALLS if is_sketch else _IDF_CALLS).items():
         for call in re.finditer(rf"(?<![\w.])(?<!->)({names})\s*\(", code):  # A method may be a port expander's.
             words = arguments(code, call.end())
-            pins = (number_of(words[at], constants) for at in places if at < len(words))
+            pins = (pin for at in places if at < len(words) for pin in _values(words[at], code, constants))
             yield from (PinUse(pin, place(call)) for pin in pins if pin is not None and pin in _PINS)
     for member in _MEMBER.finditer(code):
         value = number_of(_BITS.sub(r"(1 << (\1))", member[2]), constants)
         if value is not None:
             is_mask = member[1] == "pin_bit_mask"
             yield from (PinUse(pin, place(member)) for pin in _PINS if (value >> pin & 1 if is_mask else value == pin))
+
+
+def _values(argument: str, code: str, constants: Mapping[str, int]) -> list[int | None]:
+    """Return the value of an argument, or those of the constant array that it runs through."""
+    array, index = (indexed[1], indexed[2]) if (indexed := _INDEXED.fullmatch(argument)) else ("", "")
+    if argument.isidentifier() and argument not in constants:
+        loops = set(re.findall(rf"\bfor\s*\([^;:()]*\b{argument}\s*:\s*(\w+)\s*\)", code))
+        array = loops.pop() if len(loops) == 1 else ""
+    listed = re.search(rf"\b{array}\s*\[[^\]]*\]\s*=?\s*\{{", code) if array else None
+    if listed is None:
+        return [number_of(argument, constants)]
+    values = [number_of(text, constants) for text in arguments(code, listed.end())]
+    return values if (at := number_of(index, constants)) is None else values[at : at + 1]
 
 
 def pin_obstacles(fleet: Fleet, uses: Iterable[PinUse]) -> Iterator[Obstacle]:

@@ -18,6 +18,7 @@ TYPE_BYTES: Final = {  # On the chip.
         2: "short int16_t uint16_t",
         4: "int long signed unsigned float word size_t int32_t uint32_t intptr_t uintptr_t",
         8: "double int64_t uint64_t time_t",
+        12: "String",  # Arduino's, without its text.
     }.items()
     for name in names.split()
 }
@@ -152,11 +153,11 @@ def own_tasks(code: str, file: str, constants: Mapping[str, int]) -> Iterator[En
 
 
 def arguments(code: str, start: int) -> list[str]:
-    """Return the arguments of the call whose opening parenthesis ends at `start`."""
+    """Return the items of the call or the list whose opening bracket ends at `start`."""
     words: list[str] = []
     depth, first = 0, start
     for mark in re.compile(r"[(){},]").finditer(code, start):
-        if depth == 0 and mark[0] in ",)":
+        if depth == 0 and mark[0] in ",)}":
             words.append(code[first : mark.start()].strip())
             first = mark.end()
         depth += (mark[0] in "({") - (mark[0] in ")}")

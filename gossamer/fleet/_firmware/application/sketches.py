@@ -21,6 +21,7 @@ from gossamer.fleet._firmware.application.program import (
     Entry,
     Function,
     Program,
+    arguments,
     code_of,
     constants_in,
     number_of,
@@ -105,6 +106,7 @@ def read_sketch(files: list[Path], macros: Mapping[str, int]) -> Program:
     for file, code in codes.items():
         program.functions.extend(_functions(code, file, constants))
         program.entries.extend(own_tasks(code, file, constants))
+        _add_lambda_tasks(program, code, file, constants)
         program.pins.extend(constant_pins(code, file, constants, is_sketch=True))
         for name in ("setup", "loop"):
             stack_bytes = number_of(resized[1], constants) if resized else None
@@ -121,10 +123,21 @@ def _functions(code: str, file: str, constants: Mapping[str, int]) -> Iterator[F
             head = mark if mark[1] else None
         depth += -1 if mark[0] == "}" else 1
         if depth == 0 and head is not None:
-            body, line = code[head.end() - 1 : mark.end()], code.count("\n", 0, head.start()) + 1
-            body = re.sub(r"(?:\.|->)\s*printf\b", " vsnprintf", body)  # That is how Print::printf formats.
-            calls = tuple(sorted(set(re.findall(r"(?<![.>\w])(\w+)\s*\(", body))))
-            yield Function(head[1], file, line, _frame_bytes(body, constants), calls)
+            yield _function(head[1], file, code, head.start(), code[head.end() - 1 : mark.end()], constants)
+
+
+def _function(name: str, file: str, code: str, offset: int, body: str, constants: Mapping[str, int]) -> Function:
+    body = re.sub(r"(?:\.|->)\s*printf\b", " vsnprintf", body)  # That is how Print::printf formats.
+    calls = tuple(sorted(set(re.findall(r"(?<![.>\w])(\w+)\s*\(", body))))
+    return Function(name, file, code.count("\n", 0, offset) + 1, _frame_bytes(body, constants), calls)
+
+
+def _add_lambda_tasks(program: Program, code: str, file: str, constants: Mapping[str, int]) -> None:
+    for number, call in enumerate(re.finditer(r"\bxTaskCreate(?:PinnedToCore)?\s*\((?=\s*\[)", code), 1):
+        if len(words := arguments(code, call.end())) > 2 and "{" in words[0]:
+            name, body = f"lambda {number}", words[0][words[0].index("{") :]
+            program.functions.append(_function(name, file, code, call.start(), body, constants))
+            program.entries.append(Entry(name, file, "own", number_of(words[2], constants)))
 
 
 def _frame_bytes(body: str, constants: Mapping[str, int]) -> int:
