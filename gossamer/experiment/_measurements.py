@@ -104,7 +104,7 @@ class Measurements(Section):
 
 
 # An option that users write as the name of a file. After loading, it holds the contents.
-MeasuredOption = Annotated[Measurements, WithJsonSchema({"type": ["string", "object"]})]
+MeasuredOption = Annotated[Measurements, WithJsonSchema({"anyOf": [{"type": "string"}, {"type": "object"}]})]
 
 
 class FlashTimes(NamedTuple):

@@ -117,7 +117,7 @@ def origins_of(experiment: Setup) -> Origins | None:
     """Return the origins of an experiment's seconds, joules and checks; None without `time.measured`."""
     if (file := experiment.time.measured) is None:
         return None
-    needed, others = [*COMPUTING, *FLASH], ["currents"]
+    needed, others = [*COMPUTING, *(FLASH if experiment.time.checkpoint_interval else ())], ["currents"]
     options = dict.fromkeys(COMPUTING, "time.cycles_per_instruction") if states_speed(experiment) else {}
     if packets := packets_of(experiment):
         throughput, loss = f"{packets}_throughput", f"{packets}_loss"
@@ -140,7 +140,7 @@ def origins_of(experiment: Setup) -> Origins | None:
 
 def states_speed(experiment: Setup) -> bool:
     """Tell whether `time.cycles_per_instruction` decides the speed of the processor, instead of measurements."""
-    return experiment.experiment.pace == "free" and experiment.time.cycles_per_instruction != 1
+    return experiment.time.cycles_per_instruction != 1
 
 
 def cycle_ratios(experiment: Setup) -> dict[str, float]:

@@ -8,9 +8,8 @@
 
 #ifdef GS_PARTS /* a part of main.c */
 
-#define BLAME_US 100000u          /* A driver notices within this time after a pause that its buffer has overflowed. */
-#define WORK_US_MIN 2000u         /* A short piece of learning takes a millisecond or less, and as much rest. */
-#define S3_PRODUCTS_PER_MS 17000u /* about 7 cycles each at 240 MHz, for a task that rests as long as it works */
+#define BLAME_US 100000u  /* A driver notices within this time after a pause that its buffer has overflowed. */
+#define WORK_US_MIN 2000u /* A short piece of learning takes a millisecond or less, and as much rest. */
 
 static uint32_t speed;
 static uint64_t step_us;
@@ -27,7 +26,7 @@ static uint64_t radio_free_us;
 void gs_pauses_open(bool timed, gs_flash_times_t times, uint32_t training_permille)
 {
     is_timed = timed;
-    speed = 1000 * S3_PRODUCTS_PER_MS / training_permille;
+    speed = 1000 * GS_TRAINING_PRODUCTS_PER_MS / training_permille;
     gs_timed_journal_open(&journal, times);
 }
 

@@ -35,11 +35,11 @@ from gossamer.spec.constants import (
     BURST_STEPS_PER_AIR_S,
     BURST_TURNS_ENOUGH,
     BURST_TURNS_MIN,
+    TRAINING_PRODUCTS_PER_MS,
 )
 
 ADAPTIVE_MILESTONES: Final = (0.5, 0.75, 0.875)  # The third lets boards agree, even from a higher rate.
-# Boards measure how long a step takes. These are the twin's figures for an ESP32-S3 (firmware/port/pc/gs_pauses.c).
-_PRODUCTS_PER_MS: Final = 17_000
+# Boards measure how long a step takes. This is the twin's figure for an ESP32-S3 (firmware/port/pc/gs_pauses.c).
 _PIECE_MS: Final = 2  # A piece of work and its rest take at least this long, and hold as many steps as fit.
 _WHOLE: Final = 1024  # The unit of shares.
 _OTHER_MESSAGES: Final = 2  # Other policies than Gist get the time for so many different messages.
@@ -180,7 +180,7 @@ def effort(fleet: Fleet, air_ms: int, samples: int, teachers: int) -> Effort | N
     decay = min(BURST_DECAY_PERMILLE * fleet.rules.network.parameters / samples, BURST_DECAY_PERMILLE_MAX) / 1000
     if samples <= BURST_SAMPLES_PER_SPLIT:
         return Effort(least, 1.0, decay)
-    step_ms = _products_of_step(fleet) / _PRODUCTS_PER_MS
+    step_ms = _products_of_step(fleet) / TRAINING_PRODUCTS_PER_MS
     pieces = math.ceil(least / max(_PIECE_MS // step_ms, 1))
     measured_ms = int(pieces * max(step_ms, _PIECE_MS)) + 1
     fitting = least * (air_ms_of_round(fleet, air_ms, teachers) // 2) // (measured_ms + 1)

@@ -9,8 +9,7 @@
 #include "gs_own_rules.h"
 #include "gs_periodic.h"
 
-#define NETWORK_PRODUCTS_PER_MS 17000u /* that an ESP32-S3 trains, with its rests */
-#define NETWORK_PIECE_MS 2u            /* of work and of the rest behind it */
+#define NETWORK_PIECE_MS 2u /* of work and of the rest behind it */
 
 const gs_pacer_t *gs_pacer_of(const gs_config_t *config)
 {
@@ -321,7 +320,7 @@ uint64_t gs_network_products(const gs_model_t *model)
 static void take_steps(gs_fleet_t *fleet)
 {
     const uint64_t products = gs_network_products(&fleet->config->model) * fleet->config->batch;
-    const uint32_t speed = fleet->port.products_per_ms ? fleet->port.products_per_ms : NETWORK_PRODUCTS_PER_MS;
+    const uint32_t speed = fleet->port.products_per_ms ? fleet->port.products_per_ms : GS_TRAINING_PRODUCTS_PER_MS;
     const uint32_t most = fleet->config->bursts.rounds > 0 ? NETWORK_PIECE_MS * speed : 0;
     uint64_t done = 0;
     bool is_training;
