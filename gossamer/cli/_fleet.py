@@ -73,11 +73,11 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
         rows[number]["chip"] = asdict(margins)
     for row, draw in zip(rows, tried.draws, strict=True):
         row["energy"] = {"modelled": True, **vars(draw)}
-    basis = "predicted" if tried.origins and tried.origins.has_measurements else "modelled, not measured"
+    is_measured = tried.origins is not None and tried.origins.has_measurements
     _print_draws(tried.draws)
     found: dict[str, Any] = {
         "boards": rows,
-        "esp_now": tried.radio and _report_radio(tried.radio, basis),
+        "esp_now": tried.radio and _report_radio(tried.radio, is_measured=is_measured),
         "unknown_below": limits,
         "lessons": tried.lessons and tried.lessons.figures,
     }
@@ -104,12 +104,13 @@ def _row(trace: str, score: Score) -> dict[str, Any]:
     return row | {"faults": score.faults and vars(score.faults), "notices": score.notices and asdict(score.notices)}
 
 
-def _report_radio(radio: RadioReport, basis: str) -> dict[str, Any]:
+def _report_radio(radio: RadioReport, *, is_measured: bool = False) -> dict[str, Any]:
     """Print what the model of ESP-NOW found, and return it."""
     lost, is_on = sum(radio.lost.values()), radio.options.is_on
     if radio.messages:
         share = f" ({lost / radio.messages:.0%})" if lost else ""
         outcome = f"{lost} of {counted(radio.messages, 'message')}{share} {'were' if is_on else 'would be'} lost"
+        basis = "predicted" if is_measured else "modelled, not measured"
         print(f"ESP-NOW ({basis}): {outcome} in buffers; the channel is busy for {radio.air_s:.1f} s")
     for name, count in radio.lost.items():
         if count:
