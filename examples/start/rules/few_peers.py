@@ -1,19 +1,15 @@
 """How a node trains, what it sends, and to whom. Change it, and run the experiment again."""
 
-import numpy as np
-
 from gossamer.rules import Rules, f32, option, scratch, u16, u32
 
 
 class FewPeers(Rules):
     told = option(u32, 2, low=1)  # How many peers get the model in a round; the experiment can set it.
     mu = option(f32, 0.01, low=0.0)  # How strongly local steps are drawn back to the round's first weights.
-    max_gradient = option(f32, 1.0, low=1e-6)  # A longer gradient is clipped to this norm.
     chosen = scratch(u16, "told")
 
     def see_gradient(self):  # Called in every local step. The weights and the gradient are numpy arrays.
         self.gradient += self.mu * (self.w - self.start)
-        self.gradient *= min(1, self.max_gradient / np.linalg.norm(self.gradient))
 
     def share(self):  # Called in every round, after training. Received models are averaged.
         count = self.choose(self.told, self.chosen)  # Draw distinct peers, or all if there are fewer.
