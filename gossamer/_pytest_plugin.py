@@ -106,6 +106,7 @@ def gossamer_fleet(_gossamer_bench: Bench) -> Callable[..., RunningFleet]:
 def gossamer_run(_gossamer_bench: Bench) -> Callable[..., Run]:
     """Run an experiment with the arguments of `gossamer.run`, or with `on="docker"`.
 
-    A lost node fails the test, unless the further argument `max_lost` allows so many.
+    A lost node fails the test, unless the further argument `max_lost` allows so many. `max_restarts` limits
+    the restarts that no fault has scheduled.
     """
     return _gossamer_bench.run

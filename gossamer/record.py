@@ -281,6 +281,10 @@ class Recorder:
             self._info["warnings"] = list(dict.fromkeys(warnings))
             self._save_info()
 
+    def add_warning(self, warning: str) -> None:
+        """Keep one more, about the place."""
+        self.note_warnings([*self._info.get("warnings", ()), warning])
+
     def note_references(self, scores: Mapping[str, float]) -> None:
         """Add scores to `Run.references`. They reach the disk with the next change of the record."""
         self._info["references"] = stored_references(self._info.get("references")) | dict(scores)

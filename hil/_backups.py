@@ -61,7 +61,7 @@ class Borrowed:
 
 def backup_folder(mac: str) -> Path:
     """Return the folder that exists while a board's flash has not been restored."""
-    return _state_folder() / "backups" / mac.replace(":", "-")
+    return state_folder() / "backups" / mac.replace(":", "-")
 
 
 def sectors_of(at: int, size_bytes: int) -> Region:
@@ -174,7 +174,7 @@ def _holds_our_program(
 def _finish_older(port: Port, mac: str, told: Told) -> bool:
     """Do the same for a backup that is named by the port. Only a serial number shows that it is this board's."""
     name = "".join(letter if letter.isalnum() else "-" for letter in port.id)
-    for folder in (_state_folder() / purpose / name for purpose in _FOLDERS_BY_PORT):
+    for folder in (state_folder() / purpose / name for purpose in _FOLDERS_BY_PORT):
         parts = [(int(file.name, 16), file.read_bytes()) for file in sorted(folder.glob("[0-9a-f]" * 6))]
         if not parts:
             continue
@@ -201,7 +201,8 @@ def _by_sector(parts: Sequence[tuple[int, bytes]]) -> dict[int, list[bytes]]:
     return sectors
 
 
-def _state_folder() -> Path:
+def state_folder() -> Path:
+    """Return the user's folder for what is known about boards."""
     return Path(os.environ.get("XDG_STATE_HOME") or system.state_home()) / "gossamer"
 
 

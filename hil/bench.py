@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
+from typing import Final, Protocol
 
 from gossamer._system import system
 from gossamer.experiment import Profile
 from gossamer.link.lines import Stream
+
+# The USB vendors of the ports that ESP32-S3 boards have: Espressif, Silicon Labs, WCH, FTDI.
+VENDORS: Final = (0x303A, 0x10C4, 0x1A86, 0x0403)
 
 
 @dataclass(frozen=True)
@@ -21,6 +24,7 @@ class Port:
     serial: str = ""  # the USB device's serial number; of an ESP32-S3's own USB its MAC address
     location: str = ""  # where on the bus it is plugged in, such as 1-4.2
     mac: str = field(default="", compare=False)  # of the board behind it, as far as that is known
+    vendor: int | None = field(default=None, compare=False)  # the USB vendor id
 
     @property
     def id(self) -> str:
@@ -38,6 +42,11 @@ class Port:
         if self.mac and self.mac != as_mac(self.id):
             names.append(f"MAC {self.mac}")
         return f"{self.path} ({', '.join(names)})" if names else self.path
+
+
+def likeliest_first(ports: Iterable[Port]) -> list[Port]:
+    """Put Espressif's own USB first, and FTDI's adapters last, which are common in instruments and rare on boards."""
+    return sorted(ports, key=lambda port: (port.vendor != VENDORS[0], port.vendor == VENDORS[-1]))
 
 
 def as_mac(text: str) -> str:

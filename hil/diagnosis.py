@@ -19,6 +19,7 @@ class _Sign(NamedTuple):
     mend: str
 
 
+SILENT: Final = "nothing answers"
 _GONE: Final = _Sign(
     "(?i)no such file|disconnected|input/output error|device not configured|not there",
     "the port went away",
@@ -66,7 +67,7 @@ _SIGNS: Final = (
     ),
     _Sign(
         "(?i)no serial data received|failed to connect|timed? ?out",
-        "nothing answers",
+        SILENT,
         "is it an ESP32-S3 board, powered, with a cable that carries data? Hold BOOT, press RESET, flash again",
     ),
 )

@@ -46,6 +46,16 @@ class Locks:
             stack.callback(file.truncate, 0)
             self._held[port.id] = stack.pop_all()
 
+    def holds(self, port: Port) -> bool:
+        """Tell whether we have a board."""
+        return port.id in self._held
+
+    def give_back(self, port: Port) -> None:
+        """Give one board back, if we have it."""
+        if (lock := self._held.pop(port.id, None)) is not None:
+            with contextlib.suppress(OSError):
+                lock.close()
+
     def release(self) -> None:
         """Give all boards back."""
         for lock in self._held.values():

@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from math import inf
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Protocol, runtime_checkable
 
 from gossamer.errors import NodeLostError, RunError
-from gossamer.hil._pacing import board_patience, line_window_frames
-from gossamer.hil.bench import Bench, Contents, Port
-from gossamer.hil.hear import HELLO_S, hear
+from gossamer.hil._last_words import explain_loss
+from gossamer.hil._pacing import board_patience, line_window_frames, start_patience_s
+from gossamer.hil._power import PowerSwitch
+from gossamer.hil.bench import Bench, Contents, Port, likeliest_first
+from gossamer.hil.hear import HELLO_S, Voice, hear
 from gossamer.job import Job
+from gossamer.link.dialogue import NoHelloError
 from gossamer.link.lines import Line, NodeLog
 from gossamer.link.routed_place import RoutedPlace
 from gossamer.native import rules_sources
@@ -19,6 +26,19 @@ from gossamer.place import Row, Tell, tell_nobody
 
 TRIES: Final = 3  # of a question, within the patience: lines lose frames
 _LOOK_AGAIN_S: Final = 0.2  # for a port that is away
+_SWITCH_AFTER_S: Final = 5.0  # A port that a hub's reset has taken is back by then.
+_FAILED_STARTS_MAX: Final = 2
+
+
+@runtime_checkable
+class CabledBench(Protocol):
+    """What a bench of real boards can do besides (`hil.usb.UsbBench`)."""
+
+    def locate_unplugged(self, port: Port, asked: set[Port]) -> Port | None:
+        """Return the present port of a board that was unplugged."""
+
+    def give_back(self, port: Port) -> None:
+        """Unlock a port that is not needed."""
 
 
 class HilPlace(RoutedPlace):
@@ -26,7 +46,8 @@ class HilPlace(RoutedPlace):
     and does its part of the round anew: the run has the bits it would have had.
 
     `wanted` says which board is which node; the others are taken in the bench's order. `key` is one that boards have,
-    else each run makes its own. Raises RunError: too few boards.
+    else each run makes its own. `switches` cycle the power of nodes whose reset does not help.
+    Raises RunError: too few boards.
     """
 
     revives = True
@@ -40,9 +61,13 @@ class HilPlace(RoutedPlace):
         wanted: Mapping[int, str] | None = None,
         key: bytes | None = None,
         tell: Tell = tell_nobody,
+        *,
+        switches: Mapping[int, PowerSwitch] | None = None,
     ) -> None:
-        options = job.experiment.hil
-        super().__init__(job, run_dir, options, board_patience(job, TRIES), tell)
+        options, patience = job.experiment.hil, board_patience(job, TRIES)
+        if bench.lasting:  # An emulated board starts only as fast as the PC lets it.
+            patience = replace(patience, start_s=start_patience_s(options.patience_s))
+        super().__init__(job, run_dir, options, patience, tell)
         self.window_frames = line_window_frames(int(job.config["mtu"]))
         self._bench = bench
         self._closing.callback(bench.close)
@@ -50,6 +75,11 @@ class HilPlace(RoutedPlace):
         self._given_key = key
         self._ports: dict[int, Port] = {}
         self._return_s = options.return_s
+        self._switches = dict(switches or {})
+        self._opened: dict[int, tuple[Board, NodeLog]] = {}  # By node, of its last line.
+        self._explained_lines: dict[int, int] = {}  # How much of that log an earlier loss has used.
+        self._losses: dict[int, NodeLostError] = {}  # The last one of each node, with what its board said.
+        self._failed_starts: Counter[int] = Counter()  # In a row.
 
     @property
     def facts(self) -> dict[str, Any]:
@@ -83,9 +113,18 @@ class HilPlace(RoutedPlace):
 
     def _heard(self) -> dict[int, Port]:
         """Reset the boards, and let them say which node each is. Raises RunError."""
-        ports = self._bench.ports()
-        voices = hear(self._bench, ports, HELLO_S, reset=True, key=self._key if self._job.config["auth"] else None)
-        found = {voice.node: voice.port for voice in voices if voice.node is not None}
+        key = self._key if self._job.config["auth"] else None
+        names = [name for node, name in self._wanted.items() if node < self._nodes]
+        waiting = sorted(likeliest_first(self._bench.ports()), key=lambda port: not any(map(port.is_called, names)))
+        voices: list[Voice] = []
+        found: dict[int, Port] = {}
+        while waiting and (count := len(set(range(self._nodes)) - found.keys())):  # The others are left alone.
+            voices += hear(self._bench, waiting[:count], HELLO_S, reset=True, key=key)
+            found = {voice.node: voice.port for voice in voices if voice.node is not None and voice.node < self._nodes}
+            del waiting[:count]
+        if isinstance(self._bench, CabledBench):
+            for port in {voice.port for voice in voices} - set(found.values()):
+                self._bench.give_back(port)
         missing = [str(node) for node in range(self._nodes) if node not in found]
         if missing:
             there = ", ".join(f"{voice.port}: {voice.error or 'no HELLO of this run'}" for voice in voices)
@@ -93,14 +132,20 @@ class HilPlace(RoutedPlace):
             raise RunError(what, "boards", "flash them: leave out --no-flash")
         return {node: found[node] for node in range(self._nodes)}
 
+    def start(self, committed: int) -> int:
+        """Start the nodes. Raises RunError, which quotes a board that fails."""
+        with self._quoting():
+            return super().start(committed)
+
     def open_line(self, node: int, log: NodeLog) -> Line:
         """Reset a board and open its line; wait for a board that is away. Raises NodeLostError."""
         port = self._ports[node]
+        asked: set[Port] = set()
         deadline_s = time.monotonic() + self._return_s
+        switch_at_s = time.monotonic() + min(_SWITCH_AFTER_S, self._return_s / 2) if node in self._switches else inf
         while True:
-            here = next((now for now in self._bench.ports() if now.is_called(port.id)), None)
             why: str = f"no port of board {port.id} was found"
-            if here is not None:
+            if (here := self._locate(node, asked)) is not None:
                 self._ports[node] = port = here
                 try:
                     stream = self._bench.open(here, reset=True)
@@ -109,20 +154,73 @@ class HilPlace(RoutedPlace):
                 except RunError as error:
                     why = f"{here.path}: {error.what}"
                 else:
-                    return Line(node, stream, Board(port), log, int(self._job.config["mtu"]))
+                    self._opened[node], self._explained_lines[node] = (Board(port), log), 0
+                    return Line(node, stream, self._opened[node][0], log, int(self._job.config["mtu"]))
+            elif time.monotonic() >= switch_at_s:
+                self._cycle_power(node)
+                switch_at_s, deadline_s = inf, time.monotonic() + self._return_s
             if time.monotonic() > deadline_s:
                 mend = "plug it in again, try another cable or hub; --resume continues from the last committed round"
-                raise NodeLostError([node], f"{why}, for {self._return_s:g} s", f"node {node}, board {port.id}", mend)
+                what = f"{why}, for {self._return_s:g} s"
+                what += f"; before that, {self._losses[node].what}" if node in self._losses else ""
+                raise NodeLostError([node], what, f"node {node}, board {port.id}", mend)
             time.sleep(_LOOK_AGAIN_S)
 
-    def _revive(self, node: int, error: NodeLostError, times: int) -> bool:
-        """Name the board, too."""
+    def _locate(self, node: int, asked: set[Port]) -> Port | None:
+        port = self._ports[node]
+        if isinstance(self._bench, CabledBench) and node in self._opened and self._opened[node][0].has_vanished:
+            return self._bench.locate_unplugged(port, asked)
+        return next((now for now in self._bench.ports() if now.is_called(port.id)), None)
+
+    def _cycle_power(self, node: int) -> None:
+        """Run a node's power command. Raises NodeLostError if that fails."""
+        try:
+            self._switches[node].cycle(f"node {node}", self._say, lambda: self._locate(node, set()))
+        except RunError as error:
+            raise NodeLostError([node], error.what, error.where, error.mend) from error
+
+    def _on_lost(self, error: NodeLostError) -> None:
+        for node in error.nodes:
+            self._failed_starts[node] = self._failed_starts[node] + 1 if isinstance(error, NoHelloError) else 0
+            self._losses[node] = self._explained(node, error)
+            super()._on_lost(self._losses[node])
+
+    def _explained(self, node: int, error: NodeLostError) -> NodeLostError:
+        """Add what the board has said since its last loss."""
+        if node not in self._opened:
+            return NodeLostError([node], error.what, error.where, error.mend)
+        if self._coordinator is None or node not in self._coordinator.returned:
+            self.cut(node)  # This completes the log.
+        lines = self._opened[node][1].words()
+        lines, self._explained_lines[node] = lines[self._explained_lines[node] :], len(lines)
+        return explain_loss(node, error, lines)
+
+    @contextmanager
+    def _quoting(self) -> Iterator[None]:
+        """Explain the losses that end a run at once, as all do when nodes run freely."""
+        try:
+            yield
+        except NodeLostError as error:
+            if self._losses or len(error.nodes) == 0:
+                raise
+            first = self._explained(error.nodes[0], error)
+            raise NodeLostError(error.nodes, first.what, first.where, first.mend) from error
+
+    def _start_again(self, node: int, error: NodeLostError, times: int) -> None:
+        """Name the board, too. If it did not start, switch its power; give up if that has happened twice."""
+        error = self._losses.get(node, error)
         where = f"{error.where}, board {self._ports[node]}"
-        return super()._revive(node, NodeLostError([node], error.what, where, error.mend), times)
+        if self._failed_starts[node] >= _FAILED_STARTS_MAX:
+            where = f"node {node}, board {self._ports[node]}"
+            raise NodeLostError([node], f"it has failed to start twice: {error.what}", where, error.mend)
+        if self._failed_starts[node] and node in self._switches:
+            self._cycle_power(node)
+        super()._start_again(node, NodeLostError([node], error.what, where, error.mend), times)
 
     def round(self, r: int) -> list[Row]:
         """Run one round; boards keep it themselves."""
-        rows = super().round(r)
+        with self._quoting():
+            rows = super().round(r)
         if self._bench.lasting:
             self.keep()
         elif self._schedule.every > 1 and self._has_new_checkpoints:  # An emulator that is killed loses its flash.
@@ -147,9 +245,11 @@ class Board:
 
     def __init__(self, port: Port) -> None:
         self._port = port
+        self.has_vanished = False
 
     def ending(self) -> str | None:
         """Say what became of its line."""
+        self.has_vanished = True
         return f"vanished from {self._port}"
 
     def end(self) -> None:

@@ -6,7 +6,7 @@ import contextlib
 import errno
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from gossamer._system import IS_LINUX, IS_WINDOWS, system
@@ -15,7 +15,6 @@ from gossamer.link.lines import Stream
 
 _READ_BYTES: Final = 1 << 12
 _POLL_S: Final = 0.02
-_RESET_S: Final = 0.1  # as long as EN is held low
 _LOADED_S: Final = 0.1  # more than passes between fork and exec
 _NO_CONTROL_LINES: Final = (errno.ENOTTY, errno.EINVAL, errno.ENOTSUP)  # of a pty
 _GONE: Final = (errno.EIO, errno.ENXIO, errno.ENODEV, errno.EBADF)
@@ -30,16 +29,21 @@ class SerialStream:
     def __init__(self, path: str, baud: int) -> None:
         try:
             import serial
+            from esp_pylib import serial_reset
         except ImportError as missing:
-            raise RunError("pyserial is not installed", path, 'pip install "gossamer-twin[hil]"') from missing
+            package = "esp-pylib" if "esp_pylib" in str(missing) else "pyserial"
+            raise RunError(f"{package} is not installed", path, 'pip install "gossamer-twin[hil]"') from missing
         self.path = path
+        # A CP2102C asserts RTS while it receives. Only with DTR asserted is that no reset.
+        self._has_flow_control = serial_reset.uses_hardware_flow_control(_usb_ids(path))
         port = serial.Serial()
         port.port, port.baudrate, port.timeout, port.exclusive = path, baud, 0, True
         # Linux raises RTS and DTR. RTS goes first: without DTR it is the reset. `dsrdtr` leaves DTR to us.
         port.rts, port.dsrdtr = False, True
         try:
             port.open()
-            self._set_line(port, "dtr", False)
+            with _if_it_has_control_lines():
+                port.dtr = self._has_flow_control
         except system.PORT_ERRORS as error:
             port.close()
             code = system.port_errno(error)
@@ -85,25 +89,17 @@ class SerialStream:
 
     def reset(self) -> bool:
         """Let the board start anew by its control lines (EN at RTS, IO0 at DTR); return whether the port has some."""
-        if not self._set_rts(True):
-            return False
-        time.sleep(_RESET_S)
-        return self._set_rts(False)
+        from esp_pylib.serial_reset import hard_reset
 
-    def _set_rts(self, up: bool) -> bool:
-        """Set RTS, and write DTR again, since Windows' usbser.sys passes RTS on only then."""
-        return self._set_line(self._port, "rts", up) and self._set_line(self._port, "dtr", False)
-
-    @staticmethod
-    def _set_line(port: Any, line: str, up: bool) -> bool:
-        """Set a control line; return whether there is one."""
-        try:
-            setattr(port, line, up)
-        except OSError as error:
-            if error.errno in _NO_CONTROL_LINES:
-                return False
-            raise
-        return True
+        with _if_it_has_control_lines():
+            try:
+                hard_reset(self._port, flow_control=self._has_flow_control)
+            except OSError:
+                raise
+            except system.PORT_ERRORS as error:
+                raise OSError(*error.args) from error
+            return True
+        return False
 
     def discard(self) -> None:
         """Forget what came and was not read. Raises OSError: the port is gone."""
@@ -156,6 +152,25 @@ def in_use(where: str, user: str) -> RunError:
         return RunError(f"another program has it open: {user}", where, "close that program, or let it finish")
     mend = f"find it with: fuser {where}" if IS_LINUX else "close that program, such as a serial monitor"
     return RunError("another program has it open", where, mend)
+
+
+@contextlib.contextmanager
+def _if_it_has_control_lines() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if error.errno not in _NO_CONTROL_LINES:
+            raise
+
+
+def _usb_ids(path: str) -> tuple[int | None, int | None]:
+    from serial.tools import list_ports
+
+    with contextlib.suppress(TypeError):  # pyserial 3.5 raises it if a USB device goes away during the listing.
+        for info in list_ports.comports():
+            if system.real_port(info.device) == system.real_port(path):
+                return info.vid, info.pid
+    return None, None
 
 
 def _as_connection(error: OSError) -> OSError:

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from gossamer._system import system
 from gossamer.errors import RunError
-from gossamer.hil.bench import Contents, Port, as_mac
+from gossamer.hil.bench import VENDORS, Contents, Port, as_mac, likeliest_first
 from gossamer.hil.flash import FLASH_BAUD, RETURN_S, Told, ask_chip, flash_boards, side_by_side
 from gossamer.hil.locks import Locks
 from gossamer.hil.stream import SerialStream
@@ -20,8 +20,6 @@ from gossamer.toolchain import EsptoolError
 _LOOK_AGAIN_S: Final = 0.05
 _LISTINGS: Final = 10
 BAUD: Final = 115200  # as the chip's ROM leaves its UART; USB has no rate
-# Makers of what ESP32-S3 boards have between USB and UART: Espressif, Silicon Labs, WCH, FTDI.
-_MAKERS: Final = (0x303A, 0x10C4, 0x1A86, 0x0403)
 _NOBODYS: Final = "0001"  # the serial number of a CP2102 that was never given one
 _LAST: Final = "~"  # behind all MAC addresses: what did not answer may be no board
 _asked: Final[dict[Port, str]] = {}  # MAC addresses, for the life of this process
@@ -29,6 +27,8 @@ _asked: Final[dict[Port, str]] = {}  # MAC addresses, for the life of this proce
 
 class UsbBench:
     """Offer the boards on USB and those `wanted` by name (`find_ports`), or those at `paths` alone.
+
+    A board that was at one of `paths` stays on the bench when it comes back under another name.
 
     They are locked for us until `close`. With `flashes` False they are taken as they are.
     """
@@ -53,10 +53,56 @@ class UsbBench:
         self._told = told
         self.ticks_mhz = float(clock_mhz)
         self._locks = locks or Locks()
+        self._named: set[str] = set()  # The ids of the boards that were found at `paths`.
+        self._first_ids: set[str] | None = None  # Of all ports, when a board was first taken.
+
+    @property
+    def has_named_ports(self) -> bool:
+        """Whether the bench is limited to `paths`."""
+        return bool(self._paths)
 
     def ports(self) -> Sequence[Port]:
         """List the ports that are there now."""
-        return find_ports(self._paths, self._wanted)
+        found = find_ports(self._paths, self._wanted)
+        if not self._paths:
+            return found
+        renamed = self._named - {port.id for port in found}
+        self._named.update(port.id for port in found)
+        return found + ([port for port in find_ports((), renamed) if port.id in renamed] if renamed else [])
+
+    def locate(self, port: Port) -> Port | None:
+        """Return a board's port under its present name, if it is there."""
+        return next((now for now in self.ports() if now.is_called(port.id)), None)
+
+    def locate_unplugged(self, port: Port, asked: set[Port]) -> Port | None:
+        """Do the same for a board that was unplugged. One without a serial number is known only by its MAC address.
+
+        That is asked at our own sockets and at new ones, except those in `asked`, to which they are added.
+        """
+        if port.serial or not port.mac:
+            return self.locate(port)
+        candidates = [now for now in find_ports((), [port.id]) if not now.serial and now not in asked]
+        for now in sorted(candidates, key=lambda now: now.id != port.id):
+            if not self._locks.holds(now) and now.id in (self._first_ids or ()):
+                continue
+            with contextlib.suppress(RunError, EsptoolError):
+                if now.id != port.id:  # Its own socket is asked again: another program may still be probing it.
+                    asked.add(now)
+                self.take(now)
+                _asked[now] = ask_chip(now)[1]
+                asked.add(now)
+                if _asked[now] == port.mac:
+                    return _with_mac(now)
+        return None
+
+    def note_mac(self, port: Port, mac: str) -> None:
+        """Remember which board is at a port, and lock it by that, too: it may have a second cable. Raises RunError."""
+        _asked[port] = mac
+        self._locks.take(Port(port.path, mac.upper()))  # This is the serial number of the chip's own USB.
+
+    def give_back(self, port: Port) -> None:
+        """Unlock a port that is not needed."""
+        self._locks.give_back(port)
 
     def flash(self, contents: Mapping[Port, Contents]) -> None:
         """Write the program, the experiment and the identity to each board's flash.
@@ -69,6 +115,8 @@ class UsbBench:
 
     def take(self, port: Port) -> None:
         """Lock a board for us until `close`. Raises RunError, which says who has it."""
+        if self._first_ids is None:
+            self._first_ids = {other.id for other in find_ports()}
         self._locks.take(port)
 
     def open(self, port: Port, *, reset: bool) -> SerialStream:
@@ -113,10 +161,6 @@ def tell_apart(wanted: Collection[str], paths: Sequence[str] = ()) -> None:
     """
     ports = find_ports(paths, wanted)
     strangers = [port for port in ports if not port.mac]
-    if not {name for name in wanted if as_mac(name)} - {port.mac for port in ports}:
-        strangers = [port for port in strangers if not port.serial]
-        if paths or len(strangers) < 2:
-            return
 
     def note(port: Port) -> None:
         try:
@@ -124,7 +168,14 @@ def tell_apart(wanted: Collection[str], paths: Sequence[str] = ()) -> None:
         except (RunError, EsptoolError):
             _asked[port] = ""
 
-    side_by_side(note, strangers)
+    if missing := {name for name in wanted if as_mac(name)} - {port.mac for port in ports}:
+        waiting = likeliest_first(strangers)
+        while missing and waiting:  # The other adapters are left alone once all are found.
+            batch, waiting = waiting[: len(missing)], waiting[len(missing) :]
+            side_by_side(note, batch)
+            missing -= {_asked[port] for port in batch}
+    elif not paths and len(unnumbered := [port for port in strangers if not port.serial]) > 1:
+        side_by_side(note, unnumbered)
 
 
 def ask(port: Port) -> tuple[str, str]:
@@ -148,7 +199,8 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
     known = {}
     for info in infos:
         own = info.serial_number if sharing[info.serial_number] == 1 and info.serial_number != _NOBODYS else None
-        known[system.real_port(info.device)] = _with_mac(Port(info.device, own or "", info.location or ""))
+        port = Port(info.device, own or "", info.location or "", vendor=info.vid)
+        known[system.real_port(info.device)] = _with_mac(port)
 
     def named(names: Iterable[str]) -> list[Port]:
         there = {system.real_port(name): name for name in names if system.port_exists(name)}  # each once
@@ -156,7 +208,7 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
 
     if paths := list(paths):
         return named(paths)
-    boards = {info.device for info in infos if info.vid in _MAKERS}
+    boards = {info.device for info in infos if info.vid in VENDORS}
     found = [port for port in known.values() if port.path in boards or any(map(port.is_called, wanted))]
     found += [port for port in named(filter(system.is_port_name, wanted)) if port not in found]
     return sorted(found, key=lambda port: (port.serial, port.mac or _LAST, port.location, port.path))
@@ -177,4 +229,4 @@ def _list_ports() -> list[Any]:
 
 
 def _with_mac(port: Port) -> Port:
-    return replace(port, mac=as_mac(port.serial) or _asked.get(port, ""))
+    return replace(port, mac=_asked.get(port) or as_mac(port.serial))

@@ -91,7 +91,15 @@ class Bench:
         self._clocks.append(clock)
         return RunningFleet(clock, self._locate)
 
-    def run(self, experiment: Any, on: str | None = None, *, max_lost: int | None = None, **options: Any) -> Run:
+    def run(
+        self,
+        experiment: Any,
+        on: str | None = None,
+        *,
+        max_lost: int | None = None,
+        max_restarts: int | None = None,
+        **options: Any,
+    ) -> Run:
         """Call `gossamer.run`. Raises GossamerError, and AssertionError if a node is lost without permission."""
         __tracebackhide__ = True
         place: Any = on or self._test.config.getoption("gossamer_run_on")
@@ -109,8 +117,9 @@ class Bench:
             )
         except GossamerError as error:
             raise error.with_traceback(None) from None
-        if not (verdict := _api.judge(run, max_lost=max_lost)):
-            raise AssertionError("; ".join(verdict.failures).replace("--max-lost ", "max_lost="))
+        if not (verdict := _api.judge(run, max_lost=max_lost, max_restarts=max_restarts)):
+            failures = "; ".join(verdict.failures)
+            raise AssertionError(failures.replace("--max-lost ", "max_lost=").replace("--max-restarts", "max_restarts"))
         return run
 
     def close(self) -> None:

@@ -18,7 +18,7 @@ from gossamer.hil import Bench, Port
 from gossamer.hil.hear import Voice, hear, listen
 from gossamer.link.lines import Stream
 from gossamer.native import rules_sources
-from gossamer.runs.bench import BenchRequest, known_boards, missing_ports, prepare_wired
+from gossamer.runs.bench import BenchRequest, known_boards, missing_ports, power_switches, prepare_wired
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, SPEC_VERSION_PLAIN, WIRE_VERSION
 
@@ -111,7 +111,9 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
         raise RunError("flash writes the program only for boards on serial lines", "hil.backend", mend)
     check_profiles(job)
     with TerminalDialog(agrees=request.agrees) as dialog:
-        bench, wanted, key = prepare_wired(job, request.ports, known_boards(request, nodes), dialog, print_board)
+        switches = power_switches(request, lambda text: dialog.say(f"warning: {text}"))
+        wanted = known_boards(request, nodes)
+        bench, wanted, key = prepare_wired(job, request.ports, wanted, dialog, print_board, switches=switches)
     with contextlib.closing(bench):
         ports = assign(bench.ports(), wanted, nodes)
         rules = rules_sources(job)

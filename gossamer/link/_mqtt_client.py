@@ -7,6 +7,7 @@ import queue
 import secrets
 import socket
 import ssl
+import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -28,6 +29,8 @@ _REACH_MEND: Final = (
     "start it, or name another; a Mosquitto without a `listener` in its file accepts only local clients"
 )
 _OTHER_HOST: Final = (62, 64)  # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
+_BAD_LOGIN: Final = (134, 135)  # MQTT's reason codes. Others, such as "server unavailable", may pass.
+_LOGIN_MEND: Final = f"check the user in the broker's address and the password in {PASSWORD_VARIABLE}"
 _ACL_MEND: Final = "its ACL must allow these topics"
 
 
@@ -37,6 +40,7 @@ class Client:
     What goes wrong in paho's thread is raised here, by `take`. Raises RunError: no connection, refused, or the broker
     does not give back messages of `probe_bytes` on our topics. `wait_s` is for a broker that is about to start.
     A `standing` client is for what outlasts it: it takes retained messages, and waits for ever for a lost broker.
+    No client waits for a broker that has come back and refuses its login, or whose certificate it does not trust.
     """
 
     def __init__(
@@ -66,12 +70,14 @@ class Client:
         self._granted: dict[int | None, bool] = {}  # by the subscription's message
         self._last: Any = None
         self._refused: str | None = None
+        self._fatal: RunError | None = None  # Why connecting again is of no use.
         # Brokers need not take more than 23 letters and digits (MQTT 3.1.1, 3.1.3.1).
         name = f"gs{''.join(filter(str.isalnum, end))[:11]}{secrets.token_hex(5)}"
         self._mqtt = client = mqtt.Client(CallbackAPIVersion.VERSION2, client_id=name, protocol=mqtt.MQTTv311)
         client.on_socket_open = _send_without_delay
         client.on_connect = self._connected
         client.on_disconnect = self._disconnected
+        client.on_connect_fail = client.on_log = self._note_tls_error
         client.on_subscribe = self._subscribed
         client.on_message = self._arrived
         client.reconnect_delay_set(1, 2)
@@ -113,6 +119,8 @@ class Client:
         """Queue a message in paho, which drops it while 65,535 are unacknowledged. With other codes, it is kept."""
         end_s = time.monotonic() + _BROKER_PATIENCE_S
         while (queued := self._mqtt.publish(topic, payload, _QOS, retain)).rc == self._queue_full:
+            if self._fatal is not None:
+                raise self._fatal
             if time.monotonic() > end_s:
                 what = f"the broker has not taken the queued messages for {_BROKER_PATIENCE_S:g} s"
                 raise RunError(what, str(self.address), "check its load and its connection")
@@ -181,16 +189,16 @@ class Client:
             try:
                 self._mqtt.connect(self.address.host, self.address.port, _KEEPALIVE_S)
                 break
-            except ssl.SSLCertVerificationError as error:
-                raise _untrusted(error, where) from error
             except OSError as error:
+                if (refusal := _tls_refusal(error, where)) is not None:
+                    raise refusal from error
                 if time.monotonic() > end_s:
                     raise RunError(f"the broker cannot be reached: {error}", where, mend) from error
                 time.sleep(POLL_S)
         self._mqtt.loop_start()
         end_s = time.monotonic() + _CONNECT_S
         is_plain = not self.address.tls
-        while not self.connections and self._refused is None and time.monotonic() < end_s:
+        while not (self.connections or self._refused or self._fatal) and time.monotonic() < end_s:
             if is_plain and self.away_since_s is not None:  # It hung up without an answer.
                 is_plain = False
                 if _speaks_tls(self.address):
@@ -199,8 +207,9 @@ class Client:
             time.sleep(0.01)
         if not self.connections:
             self.close()
-            if self._refused:
-                mend = f"check the user in the broker's address and the password in {PASSWORD_VARIABLE}"
+            if self._fatal is not None:
+                raise self._fatal
+            mend = _LOGIN_MEND if self._refused else mend
             raise RunError(f"the broker refuses the connection: {self._refused or 'it does not answer'}", where, mend)
 
     def _probe(self, len_bytes: int) -> None:
@@ -221,6 +230,8 @@ class Client:
         )
 
     def _check(self) -> None:
+        if self._fatal is not None:
+            raise self._fatal
         since_s = self.away_since_s
         if not self._standing and since_s is not None and time.monotonic() - since_s > _BROKER_PATIENCE_S:
             what = f"the broker has been unreachable for {_BROKER_PATIENCE_S:g} s"
@@ -231,7 +242,10 @@ class Client:
     def _connected(self, client: Any, userdata: Any, flags: Any, reason: Any, properties: Any) -> None:
         if reason.is_failure:
             self._refused = str(reason)
+            if reason.value in _BAD_LOGIN:
+                self._fatal = RunError(f"the broker refuses the connection: {reason}", str(self.address), _LOGIN_MEND)
             return
+        client.on_log = None  # It would slow down every message.
         for topic in self._topics:
             client.subscribe(topic, _QOS)
         self.connections += 1
@@ -239,9 +253,14 @@ class Client:
         self.on_arrival()
 
     def _disconnected(self, client: Any, userdata: Any, flags: Any, reason: Any, properties: Any) -> None:
+        client.on_log = self._note_tls_error
         if self.away_since_s is None:
             self.away_since_s = time.monotonic()
         self.on_arrival()
+
+    def _note_tls_error(self, *_: object) -> None:
+        """Paho passes no exception on, but calls this while it handles one."""
+        self._fatal = self._fatal or _tls_refusal(sys.exception(), str(self.address))
 
     def _subscribed(self, client: Any, userdata: Any, asked: int, reasons: Any, properties: Any) -> None:
         self._granted[asked] = not any(reason.is_failure for reason in reasons)
@@ -253,6 +272,16 @@ class Client:
         except Exception as error:  # an exception would end paho's thread, silently
             self._inbox.put(error)
         self.on_arrival()
+
+
+def _tls_refusal(error: BaseException | None, where: str) -> RunError | None:
+    """Explain an error if either side has refused the other's certificate."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return _untrusted(error, where)
+    if isinstance(error, ssl.SSLError) and "ALERT_CERTIFICATE_REQUIRED" in (getattr(error, "reason", None) or ""):
+        what = "the broker refuses the connection: it requires a client certificate"
+        return RunError(what, where, "use a listener that takes passwords; Gossamer sends no certificate")
+    return None
 
 
 def _untrusted(error: ssl.SSLCertVerificationError, where: str) -> RunError:

@@ -88,11 +88,17 @@ class Patience:
     A question is put `tries` times, `timeout_s` apart; every answer of any node begins the time anew, so that a slow
     crowd is not taken for a silent one. A message without an answer (WELCOME, PEERS, STOP) is sent `tries` times at
     once. A node that sends data is not silent, and neither is one in the first `work_s` of a step of a round.
+    With `start_s`, a node that has been started gets only so long for its HELLO.
     """
 
     timeout_s: float = 120.0
     tries: int = 1  # more for transports that lose frames
     work_s: float = 0.0
+    start_s: float | None = None
+
+
+class NoHelloError(NodeLostError):
+    """Report nodes that were started and have not announced themselves."""
 
 
 class Dialogue:
@@ -363,7 +369,7 @@ class Dialogue:
         answers: dict[int, Answer] = {}
         in_round = answer in _OF_A_ROUND
         began_s = self._clock_s()
-        timeout_s = self._patience.timeout_s
+        timeout_s = self._patience_for(answer).timeout_s
         work_s = self._patience.work_s if is_work and in_round else 0.0
         deadline_s, quiet_s = began_s + work_s + timeout_s, began_s + _QUIET_S
         repeats: dict[int, list[float]] = {}  # by node: when the question was put again
@@ -424,7 +430,8 @@ class Dialogue:
 
         Unless the deadline `is_due`, the transport has said that nothing will come, so that all nodes are silent.
         """
-        now_s, timeout_s = self._clock_s(), self._patience.timeout_s
+        patience = self._patience_for(answer)
+        now_s, timeout_s = self._clock_s(), patience.timeout_s
         deadline_s = now_s + timeout_s
         again, lost = [], []
         for node in sorted(waiting):
@@ -433,7 +440,7 @@ class Dialogue:
             due_s = max([heard_s, *times_s]) + timeout_s
             if is_due and due_s > now_s:
                 deadline_s = min(deadline_s, due_s)
-            elif len(times_s) + 1 < self._patience.tries:
+            elif len(times_s) + 1 < patience.tries:
                 times_s.append(now_s)
                 again.append(node)
             else:
@@ -444,6 +451,10 @@ class Dialogue:
         self.asked_twice.update(again)
         put(again)
         return deadline_s
+
+    def _patience_for(self, answer: MessageType) -> Patience:
+        start_s = self._patience.start_s
+        return Patience(start_s) if answer is MessageType.HELLO and start_s is not None else self._patience
 
     def _say_waiting(self, answer: MessageType, waiting: Sequence[int], waited_s: float) -> None:
         named = ", ".join(map(str, waiting[:_NAMED])) + (", ..." if len(waiting) > _NAMED else "")
@@ -544,14 +555,14 @@ class Dialogue:
         self.lose(NodeLostError([node], error.what, error.where, error.mend))
 
     def _silence(self, answer: MessageType, silent: Sequence[int], work_s: float) -> NodeLostError:
-        patience = self._patience
+        patience = self._patience_for(answer)
         waited = f"{patience.timeout_s:g} s" + (f", asked {patience.tries} times" if patience.tries > 1 else "")
         if work_s >= 1:
             waited += f", beyond {work_s:.0f} s for computing"
         heard = {node: f"{_name(type_)} of round {round_}" for node, (type_, round_) in self._heard.items()}
         last = "; ".join(f"node {node}: {heard.get(node, 'nothing, ever')}" for node in silent[:_NAMED])
         noise = ", ".join(f"{count} {reason}" for reason, count in sorted(self.dropped.items()))
-        return NodeLostError(
+        return (NoHelloError if answer is MessageType.HELLO else NodeLostError)(
             silent,
             f"no {answer.name} within {waited}; {len(silent)} of {self._settings.nodes} nodes are silent; last heard "
             f"of {last}" + ("; ..." if len(silent) > _NAMED else "") + f"; frames dropped: {noise or 'none'}",

@@ -385,12 +385,8 @@ class LinePlace(ABC):
 
     def _revive(self, node: int, error: NodeLostError, times: int) -> bool:
         """Start a node anew that a round lost so many times; return whether it runs, or raise the error."""
-        assert self._coordinator is not None
         try:
-            if times > REVIVALS_MAX:
-                raise failed_too_often(node, error, times)
-            if node not in self._coordinator.returned:
-                self._start(node)
+            self._start_again(node, error, times)
         except NodeLostError as last:
             if not self.tolerant:
                 raise
@@ -398,6 +394,14 @@ class LinePlace(ABC):
             return False
         self._tell("back", nodes=[node])
         return True
+
+    def _start_again(self, node: int, error: NodeLostError, times: int) -> None:
+        """Start a lost node unless it has restarted by itself. Raises NodeLostError to give it up."""
+        assert self._coordinator is not None
+        if times > REVIVALS_MAX:
+            raise failed_too_often(node, error, times)
+        if node not in self._coordinator.returned:
+            self._start(node)
 
     def _say(self, text: str) -> None:
         self._tell("progress", why=text)

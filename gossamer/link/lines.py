@@ -8,6 +8,7 @@ import re
 import selectors
 import socket
 import time
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -19,6 +20,8 @@ from gossamer.spec.wire import CobsStream, cobs_encode
 
 _READ_BYTES: Final = 1 << 16
 _NOISE_BYTES_MAX: Final = 1 << 20  # of what one node says besides frames, in its log
+_TAIL_BYTES: Final = 1 << 16  # of what it says after that
+_TEXT: Final = re.compile(rb"\xff?[\t\n\r\x1b\x20-\x7e]+")
 _STAMPED: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}\+00:00) (.*)")
 _LOG_LINES: Final = 5  # of a dead node's words, in the error
 
@@ -92,6 +95,13 @@ def parse_stamped(line: str) -> tuple[str, str]:
     return (found[1], found[2]) if found else ("", line)
 
 
+def _move_to_file(text: bytearray, path: Path) -> None:
+    if text:
+        with contextlib.suppress(OSError):
+            append_bytes(path, bytes(text))
+        text.clear()
+
+
 class NodeLog:
     """Keep what a node says to people: from here on, behind the words of older bodies in the same file."""
 
@@ -99,6 +109,8 @@ class NodeLog:
         self.path = path
         self._from = path.stat().st_size if path.exists() else 0
         self._noise_bytes = 0
+        self._tail = bytearray()  # The end of a flood, which `flush` writes.
+        weakref.finalize(self, _move_to_file, self._tail, path)
         self.on_words: Callable[[str], None] = lambda words: None  # is given a copy of what `note` keeps
 
     @classmethod
@@ -107,20 +119,30 @@ class NodeLog:
         return cls(folder / f"node-{node:05}.log")
 
     def note(self, garbage: bytes) -> None:
-        """Keep what came over the line and is no frame: a boot log, or words of the node. A flood is cut off."""
-        if self._noise_bytes > _NOISE_BYTES_MAX:
-            return
+        """Keep what came over the line and is no frame: a boot log, or words of the node. A flood loses its middle."""
         words = garbage.strip(b"\xff\r\n").decode("utf-8", "replace")
-        self.on_words(words)
-        text = stamped(words)
-        self._noise_bytes += len(text)
-        if self._noise_bytes > _NOISE_BYTES_MAX:
-            text = text[:_NOISE_BYTES_MAX].rstrip("\n") + "\n" + stamped("(further output of this kind is omitted)")
-        with contextlib.suppress(OSError):
-            append_bytes(self.path, text.encode())
+        text = stamped(words).encode()
+        if (room_bytes := _NOISE_BYTES_MAX - self._noise_bytes) >= 0:
+            self.on_words(words)
+            self._noise_bytes += len(text)
+            if len(text) <= room_bytes:
+                _move_to_file(bytearray(text), self.path)
+                return
+            cut = text.rfind(b"\n", 0, room_bytes) + 1
+            omission = stamped("(further output of this kind is omitted, except for its end)").encode()
+            _move_to_file(bytearray(text[:cut] + omission), self.path)
+            text = text[cut:]
+        self._tail += text
+        if len(self._tail) > _TAIL_BYTES:
+            del self._tail[: self._tail.find(b"\n", -_TAIL_BYTES, -1) + 1 or -_TAIL_BYTES]
+
+    def flush(self) -> None:
+        """Write the end of a flood."""
+        _move_to_file(self._tail, self.path)
 
     def words(self) -> list[str]:
         """Return the lines of this body, without their times."""
+        self.flush()
         with contextlib.suppress(OSError), self.path.open("rb") as log:
             log.seek(self._from)
             lines = log.read().decode("utf-8", "replace").strip().splitlines()
@@ -166,6 +188,7 @@ class Line:
     def death(self) -> NodeLostError:
         """Describe how the node ended."""
         how = self.body.ending() or "closed its line"
+        self.finish_log()
         said = self.log.words()[-_LOG_LINES:]
         return NodeLostError(
             [self.node],
@@ -173,8 +196,15 @@ class Line:
             mend=f"see {self.log.path}; --resume continues from the last committed round",
         )
 
+    def finish_log(self) -> None:
+        """Write the node's last text, which no delimiter may have followed. Half a frame is no text."""
+        self.frames.on_garbage = lambda rest: self.log.note(rest) if _TEXT.fullmatch(rest) else None
+        self.frames.feed(b"\0")
+        self.log.flush()
+
     def hang_up(self) -> None:
         """Close the line and ask the node to end."""
+        self.finish_log()
         self.stream.close()
         self.body.end()
 

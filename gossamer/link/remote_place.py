@@ -83,6 +83,8 @@ class RemotePlace(RoutedPlace):
         if self._has_gateway:
             self._mqtt.watch_gateway()
             logs = [NodeLog.of(self._folder / "nodes", node) for node in range(self._nodes)]
+            for log in logs:
+                self._closing.callback(log.flush)
             self._mqtt.keep_logs(lambda node, text: logs[node].note(text.encode(errors="replace")))
         self._mqtt.announce()
         self._closing.callback(self._mqtt.announce)

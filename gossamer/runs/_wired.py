@@ -1,43 +1,50 @@
-"""Check the boards on serial lines, and open the bench that flashes them with one of the two firmwares."""
+"""Check the boards on serial lines, and open the bench that flashes them with one of the two firmwares.
+
+The chosen boards stay locked until their bench is closed, so that no other job takes them in between.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import closing
+from contextlib import ExitStack
 
 from gossamer.hil import Contents, Port
-from gossamer.hil._idf.nodes import fleet_concerns, plan_nodes, write_nodes
+from gossamer.hil._choosing import Choice
+from gossamer.hil._idf.nodes import concerns_of, plan_nodes, read_boards, write_nodes
 from gossamer.hil.flash import Told
 from gossamer.hil.networked import IDF_CLOCK_MHZ
-from gossamer.hil.place import assign
 from gossamer.hil.usb import UsbBench
 from gossamer.job import Job
 from gossamer.runs._dialog import TerminalDialog
 
 
 def bare_bench(
-    job: Job, paths: Sequence[str], wanted: Mapping[int, str], dialog: TerminalDialog, told: Told
-) -> UsbBench:
-    """Return the bench for the bare-metal firmware, after naming any boards of a fleet. Raises RunError."""
-    bench = UsbBench(paths, list(wanted.values()), told=told, clock_mhz=job.experiment.hil.clock_mhz)
-    with closing(bench):  # This only releases the boards; flashing takes them again.
-        concerns = fleet_concerns(bench, assign(bench.ports(), wanted, job.experiment.experiment.nodes).values())
-    if concerns and dialog.can_ask:
-        dialog.confirm(concerns)
-    else:  # Scripts for released versions borrow such boards without --yes.
-        for concern in concerns:
-            dialog.say(f"warning: {concern}")
-    return bench
+    job: Job, paths: Sequence[str], choice: Choice, dialog: TerminalDialog, told: Told
+) -> tuple[UsbBench, dict[int, str]]:
+    """Return the bench for the bare-metal firmware, and which board is which node. Raises RunError."""
+    bench = UsbBench(paths, list(choice.wanted.values()), told=told, clock_mhz=job.experiment.hil.clock_mhz)
+    with ExitStack() as on_error:
+        on_error.callback(bench.close)
+        boards = read_boards(job, bench, choice, dialog)
+        if (concerns := concerns_of(boards)) and dialog.can_ask:
+            dialog.confirm(concerns)
+        else:  # Scripts for released versions borrow such boards without --yes.
+            for concern in concerns:
+                dialog.say(f"warning: {concern}")
+        on_error.pop_all()
+    return bench, {node: board.port.id for node, board in enumerate(boards)}
 
 
 class IdfBench(UsbBench):
     """Boards that get the ESP-IDF node. Creating it reads them and builds their programs. Raises RunError, OSError."""
 
-    def __init__(self, job: Job, paths: Sequence[str], wanted: Mapping[int, str], dialog: TerminalDialog) -> None:
-        super().__init__(paths, list(wanted.values()), clock_mhz=IDF_CLOCK_MHZ)
+    def __init__(self, job: Job, paths: Sequence[str], choice: Choice, dialog: TerminalDialog) -> None:
+        super().__init__(paths, list(choice.wanted.values()), clock_mhz=IDF_CLOCK_MHZ)
         self._dialog = dialog
-        with closing(self):
-            self._nodes = plan_nodes(job, self, wanted, dialog, uses_wifi=False)
+        with ExitStack() as on_error:
+            on_error.callback(self.close)
+            self._nodes = plan_nodes(job, self, choice, dialog, uses_wifi=False)
+            on_error.pop_all()
 
     @property
     def assignment(self) -> dict[int, str]:

@@ -71,6 +71,31 @@ _CLUSTER: Final = """\
       - run: gossamer emu clean --images
         if: ${{{{ always() && steps.nodes.outcome != 'skipped' }}}}"""
 
+_BOARDS: Final = """\
+# This runs the experiment on the boards of your own runner; Gossamer's docs/start/ci.md explains the setup.
+name: Boards
+on: workflow_dispatch # Never add pull_request: the code of any fork would run on your machine.
+
+permissions:
+  contents: read
+
+jobs:
+  boards:
+    runs-on: [self-hosted, linux]
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - run: python3 -m venv .venv && echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
+      - run: pip install -r requirements.txt "gossamer-twin[hil]"
+      - run: gossamer toolchain install
+      - run: exec gossamer run {file} --on hil --max-restarts 0 --out runs/boards --junit runs/boards.xml
+      - uses: actions/upload-artifact@v4
+        if: ${{{{ !cancelled() }}}}
+        with:
+          name: boards
+          path: runs
+"""
+
 
 def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: bool = True) -> None:
     """Write the workflow and what it installs. Only a fleet has `thresholds`, for `fleet try`. Raises OSError."""
@@ -90,6 +115,8 @@ def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: b
         CONSTRAINTS: constraints([package, "pytest"]),
         "pytest.ini": _PYTEST_INI,
     }
+    if thresholds is None:
+        files[".github/workflows/boards.yml"] = _BOARDS.format(file=file)
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text, "utf-8", newline="\n")

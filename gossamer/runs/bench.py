@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from gossamer._results.recorded import is_run, read_info
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
 from gossamer.experiment import VIRTUAL_CHECKED, Experiment
@@ -16,6 +19,7 @@ from gossamer.job import Job
 from gossamer.place import Place, Tell
 
 if TYPE_CHECKING:
+    from gossamer.hil._power import PowerSwitch
     from gossamer.runs._dialog import TerminalDialog
     from gossamer.toolchain import Image
 
@@ -117,33 +121,46 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
         if job.reading >= VIRTUAL_CHECKED:  # Earlier versions began such runs, which can still be finished.
             check_fits(job)
         return HilPlace(job, folder, VirtualBench(request.virtual, folder / "state" / "boards"), tell=tell)
-    wanted = wanted_boards(request)
+    wanted, switches = wanted_boards(request), power_switches(request, lambda text: dialog.say(f"warning: {text}"))
     if request.flash:
         with dialog:
-            bench, wanted, key = prepare_wired(job, request.ports, wanted, dialog, told)
+            earlier = _earlier_boards(folder)
+            bench, wanted, key = prepare_wired(
+                job, request.ports, wanted, dialog, told, earlier=earlier, switches=switches
+            )
     else:
         from gossamer.hil.usb import UsbBench
 
         key = kept_key(job.image)
         clock_mhz = job.experiment.hil.clock_mhz
         bench = UsbBench(request.ports, list(wanted.values()), flashes=False, told=told, clock_mhz=clock_mhz)
-    return HilPlace(job, folder, bench, wanted, key, tell)
+    return HilPlace(job, folder, bench, wanted, key, tell, switches=switches)
 
 
 def prepare_wired(
-    job: Job, paths: Sequence[str], wanted: Mapping[int, str], dialog: TerminalDialog, told: Callable[[Port, str], None]
+    job: Job,
+    paths: Sequence[str],
+    wanted: Mapping[int, str],
+    dialog: TerminalDialog,
+    told: Callable[[Port, str], None],
+    *,
+    earlier: Mapping[int, str] | None = None,
+    switches: Mapping[int, PowerSwitch] | None = None,
 ) -> tuple[Bench, Mapping[int, str], bytes]:
     """Choose the firmware for boards on serial lines. Raises GossamerError, OSError.
 
     Returns the bench that flashes it, which board is which node, and the run's key. Nothing is written yet.
+    The `earlier` boards of a run are preferred, and `switches` are for boards that do not answer.
     """
     from gossamer._util.keys import new_key
+    from gossamer.hil._choosing import Choice
     from gossamer.runs._wired import IdfBench, bare_bench
 
+    choice = Choice(wanted, earlier or {}, switches or {})
     if _fits_bare_metal(job):
-        return bare_bench(job, paths, wanted, dialog, told), wanted, new_key(job.image)
+        return *bare_bench(job, paths, choice, dialog, told), new_key(job.image)
     dialog.say("the nodes need more memory than the bare-metal firmware has, so they run on ESP-IDF")
-    bench = IdfBench(job, paths, wanted, dialog)
+    bench = IdfBench(job, paths, choice, dialog)
     return bench, bench.assignment, new_key(job.image)
 
 
@@ -164,6 +181,7 @@ def _fits_bare_metal(job: Job) -> bool:
 
 def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, dialog: TerminalDialog) -> Place:
     """Flash the boards if --wifi is given and all are plugged in. Otherwise they must be at the broker already."""
+    from gossamer.hil._choosing import Choice
     from gossamer.hil._idf.wireless import WirelessBench
     from gossamer.hil.place import assign
     from gossamer.hil.usb import find_ports
@@ -180,7 +198,8 @@ def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, di
         assign(find_ports(request.ports, wanted.values()), wanted, nodes)
     except RunError as shortage:
         return bench.place(bench.find(shortage), folder, tell)
-    return bench.place(bench.flash(request.wifi, request.ports, wanted), folder, tell)
+    choice = Choice(wanted, switches=power_switches(request, lambda text: dialog.say(f"warning: {text}")))
+    return bench.place(bench.flash(request.wifi, request.ports, choice), folder, tell)
 
 
 def _key_of_flashed(job: Job) -> bytes:
@@ -204,13 +223,34 @@ def wanted_boards(request: BenchRequest) -> Mapping[int, str]:
     """Return which board is which node, as far as a file says so."""
     from gossamer.hil.desk import read_desk
 
-    if request.desk is not None:
-        return read_desk(request.desk)
-    return read_desk(DESK) if DESK.exists() and not request.ports else {}
+    path = _desk_file(request)
+    return {} if path is None else read_desk(path)
+
+
+def power_switches(request: BenchRequest, warn: Callable[[str], None]) -> Mapping[int, PowerSwitch]:
+    """Return the commands of the same file that switch the power of nodes."""
+    from gossamer.hil.desk import read_switches
+
+    path = _desk_file(request)
+    return {} if path is None else read_switches(path, warn)
+
+
+def _desk_file(request: BenchRequest) -> Path | None:
+    return request.desk or (DESK if DESK.exists() and not request.ports else None)
+
+
+def _earlier_boards(folder: Path) -> dict[int, str]:
+    """Return the boards on which the run in a folder has been, which hold its checkpoints."""
+    boards = read_info(folder).get("facts", {}).get("boards", ()) if is_run(folder) else ()
+    return dict(enumerate(map(str, boards)))
 
 
 def known_boards(request: BenchRequest, nodes: int) -> Mapping[int, str]:
-    """Return the same, after boards were asked for their MAC addresses where that tells them apart."""
+    """Return the same, after boards were asked for their MAC addresses if the file names any.
+
+    A named board that is missing has its power cycled, if the file says how.
+    """
+    from gossamer.hil._choosing import Choice, switch_on_missing
     from gossamer.hil.bench import as_mac
     from gossamer.hil.usb import tell_apart
 
@@ -218,8 +258,12 @@ def known_boards(request: BenchRequest, nodes: int) -> Mapping[int, str]:
     for path in missing_ports(request.ports):
         raise RunError("does not exist", path, "list the boards with: gossamer board list")
     names = [name for node, name in wanted.items() if node < nodes]
-    if request.flash and (len(names) < nodes or any(map(as_mac, names))):
+    if request.flash and any(map(as_mac, names)):
         tell_apart(names, request.ports)
+    if request.flash and (switches := power_switches(request, lambda text: None)):  # Opening the boards warns.
+        switch_on_missing(Choice(wanted, switches=switches), nodes, partial(print, file=sys.stderr, flush=True))
+        if any(map(as_mac, names)):
+            tell_apart(names, request.ports)
     return wanted
 
 

@@ -269,7 +269,9 @@ def _teller(recorder: Recorder, watcher: Watcher) -> Tell:
 
     def tell(kind: str, **details: Any) -> None:
         if kind == "progress":
-            watcher.say(details["why"])
+            watcher.say(why := details["why"])
+            if why.startswith("warning: "):
+                recorder.add_warning(why.removeprefix("warning: "))
             return
         recorder.event(kind, **details)
         watcher.say(in_words(recorder.committed, kind, details))

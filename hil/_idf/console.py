@@ -11,6 +11,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.hil import Port, restart_chip
+from gossamer.hil._last_words import CRASH, plain
 from gossamer.hil.usb import UsbBench
 
 START_S: float = 30.0  # for a board to say that it runs; the trial of a release comes first
@@ -27,16 +28,9 @@ _NOT_JOINED: Final = {
     r"broker: cannot be reached": "check that the broker runs and listens on the network, and its address in --broker",
 }
 REFUSAL: Final = re.compile(r"^E \(\d+\) gossamer: (?!broker)(.*)")
-CRASH: Final = re.compile(r"Guru Meditation|abort\(\)|assert failed|\*\*\*ERROR\*\*\* A stack overflow|Brownout")
 IN_LOADER: Final = "waiting for download"  # The ROM prints this.
 LOGGED: Final = re.compile(r"([IWE]) \(\d+\) (?:(?:gossamer|controls): )?")
-_NOT_TEXT: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ufffd]")
 _POLL_S: Final = 0.02
-
-
-def plain(line: str) -> str:
-    """Return a line without colours and noise."""
-    return _NOT_TEXT.sub("", line).strip()
 
 
 def lines_after_restart(bench: UsbBench, port: Port, is_over: Callable[[], bool]) -> Iterator[str]:

@@ -25,6 +25,7 @@ _PROGRAM_MAGIC: Final = 0xABCD5432
 _IDENTITY: Final = struct.Struct("<4sI4x32s4sII65s")  # `pack_identity`, followed by `OwnerKey.record`
 _TICKET: Final = struct.Struct("<4s4xI12x32s")  # of `OwnerKey.ticket`: the magic, the number and the image's hash
 _TAG: Final = struct.Struct("<4sI16s")  # the magic, the number and the fingerprint; their CRC follows
+_BARE_ENTRIES: Final = range(0x40374000, 0x40374400)  # Our program starts there; others have their vectors there.
 HEAD_BYTES: Final = 256  # that are read of a partition
 _STORES: Final = ("samples", "checkpoints", "journal")
 _NAMESPACE: Final = b"gossamer\0"  # the fleet's namespace in NVS
@@ -118,6 +119,14 @@ class Board:
     def runs_experiment(self) -> bool:
         """Tell whether its identity is that of an experiment's node, which says nothing about its samples."""
         return self.was_lent and self.identity is not None and not self.identity.owner
+
+    @property
+    def has_node_program(self) -> bool:
+        """Tell whether its program is an experiment's node. An identity may have outlasted the upload of another."""
+        if self.table:
+            return "identity" in self.table
+        (entry,) = struct.unpack_from("<I", self.heads["bootloader"], 4)
+        return self.runs_experiment and entry in _BARE_ENTRIES
 
     @property
     def is_erased(self) -> bool:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.hil import Port
+from gossamer.hil._backups import backup_folder
+from gossamer.hil._choosing import Choice, choose_boards
 from gossamer.hil._idf.console import await_broker
 from gossamer.hil._idf.contents import Board, read_board
 from gossamer.hil._idf.dialog import Dialog
@@ -19,9 +20,8 @@ from gossamer.hil._idf.network import Network
 from gossamer.hil._idf.node_program import Connection, NodeVariant, variant_for
 from gossamer.hil._idf.program import Parts, Program, erased
 from gossamer.hil.bench import as_mac
-from gossamer.hil.flash import for_each, side_by_side, write_in_order
+from gossamer.hil.flash import for_each, write_in_order
 from gossamer.hil.hear import hear
-from gossamer.hil.place import assign
 from gossamer.hil.usb import UsbBench
 from gossamer.job import Job
 from gossamer.toolchain import pack_identity
@@ -55,17 +55,17 @@ class NodeBoard:
 
 
 def plan_nodes(
-    job: Job, bench: UsbBench, wanted: Mapping[int, str], dialog: Dialog, *, uses_wifi: bool, uses_tls: bool = False
+    job: Job, bench: UsbBench, choice: Choice, dialog: Dialog, *, uses_wifi: bool, uses_tls: bool = False
 ) -> list[NodeBoard]:
     """Read the boards, ask for the owner's consent, and build their programs. Raises RunError, OSError."""
     idf = find_idf()
-    boards = _read_boards(bench, wanted, job.experiment.experiment.nodes)
+    boards = read_boards(job, bench, choice, dialog)
     variants = []
     for node, board in enumerate(boards):
         dialog.say(f"node {node}  {board}")
         cable: Connection = "USB" if as_mac(board.port.serial) == board.mac else "UART"
         variants.append(variant_for(job, node, board, "Wi-Fi" if uses_wifi else cable, dialog.say, uses_tls=uses_tls))
-    if concerns := [concern for board in boards if (concern := _concern(board))]:
+    if concerns := concerns_of(boards):
         dialog.confirm(concerns)
     if idf.needs_download:
         dialog.say("Docker first downloads Espressif's image, which has several gigabytes")
@@ -112,43 +112,31 @@ def write_nodes(
     for_each(install, waiting)
 
 
-def fleet_concerns(bench: UsbBench, ports: Collection[Port]) -> list[str]:
-    """Name the boards that belong to a fleet. One that cannot be read is left for the flashing to report."""
-
-    def read(port: Port) -> str | None:
-        with suppress(RunError):
-            bench.take(port)
-            return _fleet_concern(read_board(port))
-        return None
-
-    return [concern for concern in side_by_side(read, ports) if concern]
+def read_boards(job: Job, bench: UsbBench, choice: Choice, dialog: Dialog) -> list[Board]:
+    """Lock and read the board of each node. Raises RunError."""
+    chosen = choose_boards(bench, choice, job.experiment.experiment.nodes, read_board, dialog.say)
+    return [replace(board, port=port) for port, board in chosen]
 
 
-def _read_boards(bench: UsbBench, wanted: Mapping[int, str], nodes: int) -> list[Board]:
-    """Return the board of each node. Reading may reveal that two ports lead to one board, and then another is read."""
-    boards: dict[Port, Board] = {}
-    ports = bench.ports()
-
-    def read(port: Port) -> None:
-        bench.take(port)
-        boards[port] = read_board(port)
-
-    while True:
-        known = [replace(port, mac=boards[port].mac) if port in boards else port for port in ports]
-        chosen = assign(known, wanted, nodes).values()
-        if not (unread := [port for port in chosen if port not in boards]):
-            return [boards[port] for port in chosen]
-        for_each(read, unread)
+def concerns_of(boards: Sequence[Board]) -> list[str]:
+    """Return what the owner must agree to before the boards become nodes."""
+    return [concern for board in boards if (concern := _concern(board))]
 
 
 def _concern(board: Board) -> str | None:
-    """Return what the owner must agree to; an empty board and an experiment's node need no consent."""
-    is_node = board.runs_experiment or "identity" in board.table
-    if board.has_other_firmware and not is_node:
-        return f"{board} holds other firmware, which will be overwritten"
+    """An empty board and an experiment's node need no consent."""
+    if backup_folder(board.mac).is_dir():
+        hint = "`gossamer board list --check` restores it"
+        return f"{board} has not got its program back from an interrupted command, and will lose it ({hint})"
+    if board.has_other_firmware and not board.has_node_program:
+        return f"{board} holds other firmware, which will be overwritten (unplug it, or choose boards with --port)"
     if board.runs_experiment and not board.table and board.tag is not None and board.stores["samples"].in_use:
         return f"{board} still holds its samples as board {board.tag.number} of a fleet, and will lose them"
-    return _fleet_concern(board)
+    if concern := _fleet_concern(board):
+        return concern
+    if board.table and board.program and not board.program.startswith("gossamer_"):
+        return f"{board} holds {board.program}, which will be overwritten (unplug it, or choose boards with --port)"
+    return None
 
 
 def _fleet_concern(board: Board) -> str | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -16,6 +16,7 @@ from gossamer._util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Add
 from gossamer._util.keys import fingerprint_of, given_key, is_key_given, kept_key, new_key
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, ranges
+from gossamer.hil._choosing import Choice
 from gossamer.hil._idf.dialog import Dialog
 from gossamer.hil._idf.network import (
     EACH_BOARD,
@@ -68,7 +69,7 @@ class WirelessBench:
         self._ask = cache(dialog.ask_secret)  # This machine and the boards may share a login.
         self._address = self._login()
 
-    def flash(self, wifi: str, paths: Sequence[str], wanted: Mapping[int, str]) -> bytes:
+    def flash(self, wifi: str, paths: Sequence[str], choice: Choice) -> bytes:
         """Flash a board for each node, and return their key once all wait at the broker. Raises RunError, OSError."""
         job, dialog = self._job, self._dialog
         check_address(self._address, job.experiment.link.mtu_bytes)
@@ -76,8 +77,8 @@ class WirelessBench:
         network = changed_network(None, wifi, self._broker, None, "unnamed", self._ask)
         assert network is not None
         network = network.with_logins(range(job.experiment.experiment.nodes), self._ask)
-        with closing(UsbBench(paths, list(wanted.values()))) as bench:
-            nodes = plan_nodes(job, bench, wanted, dialog, uses_wifi=True, uses_tls=parse_broker(self._broker).tls)
+        with closing(UsbBench(paths, list(choice.wanted.values()))) as bench:
+            nodes = plan_nodes(job, bench, choice, dialog, uses_wifi=True, uses_tls=parse_broker(self._broker).tls)
             key = given_key() if is_key_given() else new_key(job.image)
             write_nodes(nodes, bench, job.image, key, replace(network, run=self._run_name(key)), dialog)
         self._await_nodes(key, "check that the broker's access list lets boards publish and subscribe")

@@ -12,7 +12,7 @@ _OTHERS: Final = "Options"
 _PURPOSES: Final = {
     "Results": "--out --json --junit --live --track --references --figures",
     "Thresholds": "--min-accuracy --target --stop-at-target --equal-to "
-    "--max-bytes --max-seconds --max-joules --max-lost --check-boards --accept",
+    "--max-bytes --max-seconds --max-joules --max-lost --max-restarts --check-boards --accept",
     "Boards (--on hil)": "--port --boards --virtual --no-flash --wifi --broker --yes",
 }
 

@@ -40,6 +40,9 @@ MaxLost = Annotated[
     int | None,
     _limit('Exit with code 3 if more nodes than this are lost [default: 0, or all if you set on_loss = "continue"].'),
 ]
+MaxRestarts = Annotated[
+    int | None, _limit("Exit with code 3 if nodes restart more often than this without a scheduled fault.")
+]
 EqualTo = Annotated[
     Path | None,
     typer.Option(

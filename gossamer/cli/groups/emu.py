@@ -14,6 +14,7 @@ from gossamer.cli.groups._thresholds import (
     MaxBytes,
     MaxJoules,
     MaxLost,
+    MaxRestarts,
     MaxSeconds,
     MinAccuracy,
     StopAtTarget,
@@ -100,6 +101,7 @@ def emu_coordinator(
         str | None,
         typer.Option(metavar="DIGEST", help="Refuse to run unless Gossamer's code has this digest. Manifests set it."),
     ] = None,
+    max_restarts: MaxRestarts = None,
 ) -> None:
     """Run an experiment on remote nodes.
 
@@ -110,7 +112,9 @@ def emu_coordinator(
     from gossamer.cli._verdicts import judging
 
     with judging("emu coordinator", experiment, json_, junit) as results:
-        thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
+        thresholds = run_thresholds(
+            min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost, max_restarts
+        )
         check_thresholds(thresholds, experiment, set_ or [])
         ending = coordinate(experiment, set_ or [], out, stop_score(thresholds, stop_at_target), code)
         results.append(judged(ending.read(), thresholds, ending.may_lose))
@@ -151,6 +155,7 @@ def emu_manifest(
     no_batch: Annotated[
         bool, typer.Option("--no-batch", help="Use MQTT topics per node, for tools that read the frames.")
     ] = False,
+    max_restarts: MaxRestarts = None,
 ) -> None:
     """Write the files that run an experiment on a cluster.
 
@@ -159,7 +164,7 @@ def emu_manifest(
     from gossamer.cli._emu import write_manifest
     from gossamer.cli._run import check_thresholds, run_thresholds, stop_score
 
-    thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, None, max_lost)
+    thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, None, max_lost, max_restarts)
     check_thresholds(thresholds, experiment, set_ or [])
     flags = thresholds.flags()
     if stop_score(thresholds, stop_at_target) is not None:

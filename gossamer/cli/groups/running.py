@@ -32,6 +32,7 @@ from gossamer.cli.groups._thresholds import (
     MaxBytes,
     MaxJoules,
     MaxLost,
+    MaxRestarts,
     MaxSeconds,
     MinAccuracy,
     StopAtTarget,
@@ -238,6 +239,7 @@ def run(
     figures: Figures = False,
     check_boards: CheckBoards = False,
     accept: Accept = None,
+    max_restarts: MaxRestarts = None,
 ) -> None:
     """Run an experiment and record the results.
 
@@ -272,7 +274,7 @@ def run(
         raise typer.BadParameter(f"{experiment} is a run folder, which is only judged: {mend}")
     with judging("run", experiment, json_, junit) as results:
         thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
-        thresholds = replace(thresholds, **of_boards(check_boards, accept))
+        thresholds = replace(thresholds, max_restarts=max_restarts, **of_boards(check_boards, accept))
         thresholds.check_accepted(OF_EXPERIMENTS)
         if figures:
             check_matplotlib()
@@ -415,7 +417,11 @@ def build(
 def calibrate(
     experiment: Annotated[
         Path | None,
-        typer.Argument(metavar="EXPERIMENT.toml", help="The experiment file. Omit it with --fit.", show_default=False),
+        typer.Argument(
+            metavar="EXPERIMENT.toml",
+            help="The experiment file. Omit it with --fit, or to measure the boards themselves.",
+            show_default=False,
+        ),
     ] = None,
     set_: Overrides = None,
     predict: Annotated[
@@ -430,7 +436,7 @@ def calibrate(
             "--out",
             "-o",
             metavar="FILE",
-            help="With --fit: the output file [default: cost-table.json].",
+            help="Without an experiment: the output file [default: measured.toml, or cost-table.json with --fit].",
             show_default=False,
         ),
     ] = None,
@@ -444,7 +450,11 @@ def calibrate(
     port: Ports = None,
     boards: Desk = None,
     clock_mhz: Annotated[
-        float, typer.Option(min=1.0, help="CPU frequency, used to convert cycles to milliseconds.")
+        float,
+        typer.Option(
+            min=1.0,
+            help="CPU frequency, used to convert cycles to milliseconds. Without an experiment, the boards run at it.",
+        ),
     ] = 240.0,
     cycles_per_instruction: Annotated[
         float, typer.Option(min=0.01, help="Assumed cycles per instruction. It has not been measured on a board.")
@@ -455,10 +465,14 @@ def calibrate(
             "--cycles", help="Run the tuned training code on the cycle model, and compare the clock's table with it."
         ),
     ] = False,
-) -> None:
-    """Predict and measure the cost of each phase of a round.
+    json_: Json = False,
+) -> int:
+    """Measure boards for the twin, or predict and measure each phase of an experiment's round.
 
-    The emulator measures instructions, and boards measure clock cycles.
+    With --on hil and no experiment, this measures the processor, flash, radio and heap of all connected boards, and
+    restores their flash. Name the file that it writes as time.measured.
+
+    With an experiment, the emulator measures instructions, and boards measure clock cycles.
     """
     from gossamer.cli import _calibrate
 
@@ -469,15 +483,28 @@ def calibrate(
         raise typer.BadParameter("--predict and --fit need no boards: leave out --on hil")
     if cycles and (bench is not None or predict or fit or table is not None):
         raise typer.BadParameter("--cycles cannot be combined with --predict, --fit, --table or --on hil")
+    if experiment is None and bench is not None:
+        from gossamer.cli._measure import measure
+
+        if set_ or table is not None or boards is not None or (rounds, cycles_per_instruction) != (2, 1.0):
+            raise typer.BadParameter(
+                "--set, --table, --boards, --rounds and --cycles-per-instruction need an experiment"
+            )
+        if clock_mhz not in (160, 240):
+            raise typer.BadParameter("--clock-mhz is 160 or 240 for boards")
+        return 0 if measure(bench, int(clock_mhz), out or Path("measured.toml"), as_json=json_) else 1
+    if json_:
+        raise typer.BadParameter("--json is for measuring boards: give --on hil, without an experiment")
     if out is not None and not fit:
-        raise typer.BadParameter("--out is where --fit writes: add --fit, or leave it out")
+        raise typer.BadParameter("--out is where --fit writes, or --on hil without an experiment: leave it out")
     if fit == (experiment is not None):
-        raise typer.BadParameter("name an experiment's .toml, or give --fit")
+        raise typer.BadParameter("name an experiment's .toml, give --on hil to measure boards, or give --fit")
     if experiment is None:
         _calibrate.fit_table(out or Path("cost-table.json"))
-        return
+        return 0
     request = _calibrate.Request(experiment, tuple(set_ or ()), table, rounds, clock_mhz, cycles_per_instruction, bench)
     if cycles:
         _calibrate.show_cycles(request)
-        return
-    _calibrate.show(request, measure=not predict)
+    else:
+        _calibrate.show(request, measure=not predict)
+    return 0

@@ -13,7 +13,6 @@ from gossamer.fleet._config.config import class_crc
 from gossamer.fleet._twin.log_lines import name_ordinals
 from gossamer.hil import Port, restart_chip
 from gossamer.hil._idf.console import (
-    CRASH,
     IN_LOADER,
     JOIN_S,
     JOINED,
@@ -23,6 +22,7 @@ from gossamer.hil._idf.console import (
     advice_on_joining,
     lines_after_restart,
 )
+from gossamer.hil._last_words import CRASH
 from gossamer.hil.usb import UsbBench
 
 RUNS: Final = re.compile(r"gossamer: board (\d+) runs")

@@ -16,7 +16,7 @@ from gossamer.fleet._folder.register import Register
 from gossamer.fleet._hardware.console import RUNS, for_owner
 from gossamer.fleet._twin.log_lines import in_plain_words
 from gossamer.hil import Port
-from gossamer.hil._idf.console import plain
+from gossamer.hil._last_words import plain
 from gossamer.link.lines import Stream
 
 _LINE_BYTES_MAX: Final = 4096

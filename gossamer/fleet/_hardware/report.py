@@ -11,8 +11,9 @@ from typing import Final
 
 import gossamer
 from gossamer.errors import RunError
-from gossamer.hil._idf.console import lines_after_restart, plain
+from gossamer.hil._idf.console import lines_after_restart
 from gossamer.hil._idf.contents import Board, connected, read_board
+from gossamer.hil._last_words import plain
 from gossamer.hil.usb import UsbBench
 
 _NVS_ENTRY_BYTES: Final = 32

@@ -8,6 +8,7 @@ from typing import Final
 
 from gossamer._results.comparison import compare, mean
 from gossamer._results.recorded import corrections_between
+from gossamer._results.restarts import describe_restarts, unscheduled_restarts
 from gossamer._util.obstacle import OF_EXPERIMENTS
 from gossamer._util.text import counted
 from gossamer.errors import RunError
@@ -31,7 +32,9 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, jo
     if run.of_fleet:
         mend = "give the thresholds to `gossamer fleet try`"
         raise RunError("is the record of a fleet, whose scores need its traces", str(run.folder), mend)
-    thresholds.check_among((*FIGURE_THRESHOLDS, "equal_to", "max_lost", "check_boards", "accept"), "a run")
+    thresholds.check_among(
+        (*FIGURE_THRESHOLDS, "equal_to", "max_lost", "max_restarts", "check_boards", "accept"), "a run"
+    )
     thresholds.check_accepted(OF_EXPERIMENTS)
     thresholds.check_metric(run.metric)
     thresholds.check_reference(run.folder)
@@ -45,6 +48,7 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, jo
     checks = [
         Check("finished", True, f"the run finished after {counted(run.rounds, 'round')}", exit_code=UNFINISHED_EXIT),
         check_nodes(run, thresholds.max_lost, may_lose),
+        *_check_restarts(run, thresholds.max_restarts),
         *check_against_simulator(run),
         *check_figures(_figures(run, thresholds.score), thresholds),
         *of_boards,
@@ -80,7 +84,8 @@ def check_nodes(run: Run, max_lost: int | None = None, may_lose: bool | None = N
     limit = max_lost if max_lost is not None else run.nodes if may_lose else 0
     passed = len(lost) <= limit
     if not lost:
-        return Check("nodes", passed, "no node was lost", 0, limit, LOST_EXIT)
+        message = "no node missed a round" if unscheduled_restarts(read_events(run.folder)) else "no node was lost"
+        return Check("nodes", passed, message, 0, limit, LOST_EXIT)
     gone = run.info["facts"].get("lost", ())
     parts = [f"ended without {_nodes(gone)}"] if gone else []
     if returned := [node for node in lost if node not in gone]:
@@ -92,6 +97,17 @@ def check_nodes(run: Run, max_lost: int | None = None, may_lose: bool | None = N
         if run.place == "emu" and run.experiment.emu.can_revive and run.experiment.emu.backend != "remote":
             message += ', and emu.on_loss = "revive" brings such nodes back'
     return Check("nodes", passed, message, len(lost), limit, LOST_EXIT)
+
+
+def _check_restarts(run: Run, limit: int | None) -> list[Check]:
+    """Return a check if there is a limit, or if nodes restarted."""
+    restarts = unscheduled_restarts(read_events(run.folder))
+    message = describe_restarts(restarts) if restarts else "no unscheduled restart"
+    if limit is None:
+        return [Check("restarts", True, f"{message}; --max-restarts sets a limit", len(restarts))] if restarts else []
+    passed = len(restarts) <= limit
+    message += f"; --max-restarts allows {limit}"
+    return [Check("--max-restarts", passed, message, len(restarts), limit, LOST_EXIT)]
 
 
 def check_against_simulator(run: Run) -> list[Check]:

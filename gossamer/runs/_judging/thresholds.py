@@ -23,6 +23,7 @@ class Thresholds:
     max_joules: float | None = None
     equal_to: Run | None = None
     max_lost: int | None = None
+    max_restarts: int | None = None
     min_found: float | None = None
     max_false_alarms: float | None = None  # Per board and hour.
     max_channel_load: float | None = None

@@ -20,7 +20,7 @@ class Check:
     """One requirement, and whether a result met it."""
 
     name: str
-    """The threshold's flag, or `finished` or `nodes`. In a study, the case's name comes first."""
+    """The threshold's flag, or `finished`, `nodes` or `restarts`. In a study, the case's name comes first."""
     passed: bool
     """Whether the requirement is met. It is not if there was nothing to measure."""
     message: str

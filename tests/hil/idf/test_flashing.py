@@ -18,6 +18,7 @@ import gossamer
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.hil import Port
+from gossamer.hil._choosing import Choice
 from gossamer.hil._idf import nodes
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.node_program import variant_for
@@ -139,12 +140,12 @@ def test_the_bare_firmware_asks_about_a_fleets_board_where_it_can(desk: Desk, mo
     said: list[str] = []
     monkeypatch.setattr(nodes, "read_board", cache(nodes.read_board))
     with desk.plugged(in_a_fleet(desk.chip(1)), desk.chip(2)):
-        bare_bench(job, (), {}, TerminalDialog(show=said.append), print)
+        bare_bench(job, (), Choice(), TerminalDialog(show=said.append), print)[0].close()
         assert len(said) == 1 and mentions(said[0], "warning", "board 7 of a fleet")
         monkeypatch.setattr(TerminalDialog, "can_ask", True)
         monkeypatch.setattr("sys.stdin", io.StringIO("n\n"))
         with pytest.raises(RunError, match="nothing was written"):
-            bare_bench(job, (), {}, TerminalDialog(), print)
+            bare_bench(job, (), Choice(), TerminalDialog(), print)
 
 
 @long

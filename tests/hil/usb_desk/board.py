@@ -101,7 +101,7 @@ class Board(Loader):
     _say = print
 
     def set_lines(self, lines):
-        """RTS alone holds the chip in reset, and DTR alone selects the loader. The chip's own USB latches the latter."""
+        """RTS alone holds the chip in reset, and DTR alone selects the loader. The chip's own USB latches that."""
         was_held, self.lines = self.lines == RTS, lines
         if self.is_hung:
             return

@@ -1,0 +1,129 @@
+"""Which ports become nodes, and what boards.toml may say about their power."""
+
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from gossamer.errors import ExperimentError, RunError
+from gossamer.hil import Port
+from gossamer.hil._choosing import Choice, choose_boards, free_boards
+from gossamer.hil._power import PowerSwitch
+from gossamer.hil.desk import read_desk, read_switches
+from gossamer.hil.locks import Locks
+from gossamer.hil.usb import UsbBench
+from tests.messages import mentions
+
+
+@pytest.fixture
+def desk(usb_desk, monkeypatch):
+    desk = usb_desk(firmware=lambda board: None)
+    desk.attach(monkeypatch)
+    monkeypatch.setattr("gossamer.hil.usb._asked", {})
+    return desk
+
+
+def choose(desk, nodes, **choice):
+    """Return the numbers of the chosen boards, those of the ports that were asked, and the notes."""
+    asked, said = [], []
+
+    def read(port):
+        (number,) = [number for number, board in enumerate(desk.boards) if str(board.path) == port.path]
+        asked.append(number)
+        if not desk.boards[number].is_chip:
+            raise RunError("nothing answers", str(port))
+        return SimpleNamespace(mac=desk.boards[number].mac, number=number)
+
+    bench = UsbBench()
+    try:
+        chosen = choose_boards(bench, Choice(**choice), nodes, read, said.append)
+    finally:
+        bench.close()
+    return [reading.number for _, reading in chosen], sorted(asked), "\n".join(said)
+
+
+def test_the_likeliest_ports_are_asked_and_nodes_keep_the_order_of_serial_numbers(desk):
+    for kind, serial in ("ftdi", "0A"), ("cp2102n", "0B"), ("cp2102n", "0C"), ("jtag", None):
+        board = desk.add(kind)
+        board.serial = serial or board.serial
+        board.plug()
+    assert choose(desk, 1)[:2] == ([3], [3])
+    assert choose(desk, 2)[:2] == ([1, 3], [1, 3])
+    assert choose(desk, 4)[0] == [0, 1, 2, 3]
+    assert choose(desk, 2, wanted={1: "0A"}, earlier={0: "0C", 1: "0B"})[0] == [2, 0]
+    assert choose(desk, 2, wanted={1: "0C"}, earlier={0: "0C"})[0] == [3, 2]
+
+
+def test_a_silent_adapter_is_passed_over_and_asked_last_from_then_on(desk):
+    for is_chip in False, True, True:
+        desk.add("cp2102n", is_chip=is_chip).plug()
+    chosen, asked, said = choose(desk, 2)
+    assert (chosen, asked) == ([1, 2], [0, 1, 2]) and mentions(said, "bridge00", "not used", "nothing answers")
+    assert choose(desk, 2) == ([1, 2], [1, 2], "")
+    with pytest.raises(RunError, match=r"(?s)3 boards are needed.*bridge00.*nothing answers"):
+        choose(desk, 3)
+    with pytest.raises(RunError, match=r"^[^\n]*bridge00[^\n]*nothing answers$"):
+        choose(desk, 1, wanted={0: "bridge00"})
+    desk.boards[0].is_chip = True
+    assert choose(desk, 3)[0] == [0, 1, 2] and choose(desk, 1)[0] == [0]
+
+
+def test_a_board_with_two_cables_is_one_board_for_all_jobs(desk):
+    own, bridge, other = desk.add("jtag").plug(), desk.add("cp2102n").plug(), desk.add("ftdi").plug()
+    bridge.mac = own.mac
+    assert choose(desk, 2)[0] == [0, 2]
+    job = Locks()
+    job.take(Port("", own.serial))
+    chosen, asked, said = choose(desk, 1)
+    job.release()
+    assert (chosen, asked) == ([2], [1, 2]) and said.count("in use by") == 2 and other.opens == 0
+
+
+def test_a_wanted_board_that_does_not_answer_has_its_power_switched_once(desk):
+    desk.add("cp2102n", is_chip=False).plug()
+    switch = PowerSwitch((sys.executable, "-c", "open('calls', 'a').write('x')"), Path.cwd())
+    with pytest.raises(RunError, match="nothing answers"):
+        choose(desk, 1, wanted={0: "bridge00"}, switches={0: switch})
+    assert Path("calls").read_text() == "x"
+
+
+def test_the_real_esptool_finds_the_free_boards_of_the_right_chip(desk):
+    good, _ = desk.add("ch340").plug(), desk.add("jtag", chip_id=5).plug()
+    said, bench = [], UsbBench()
+    (port,) = free_boards(bench, said.append)
+    bench.close()
+    assert port.mac == good.mac and mentions(said[0], "not used", "ESP32-C3")
+
+
+@pytest.mark.parametrize("power", ['["hub", "-p", "a b", "$HOME"]', "\"hub -p 'a b' $HOME\""])
+def test_a_power_command_is_a_list_or_a_string(tmp_path, power):
+    (file := tmp_path / "boards.toml").write_text(f'[[board]]\nnode = 1\nserial = "A"\npower = {power}\n')
+    assert read_desk(file) == {1: "A"}
+    assert read_switches(file, pytest.fail) == {1: PowerSwitch(("hub", "-p", "a b", "$HOME"), tmp_path)}
+
+
+@pytest.mark.parametrize("power", ['"off && on"', '"off; on"', '"it\'s"', "[]", '[""]', '["a", 1]', "true"])
+def test_what_is_no_single_command_is_refused(tmp_path, power):
+    (file := tmp_path / "boards.toml").write_text(f'[[board]]\nnode = 0\nserial = "A"\npower = {power}\n')
+    with pytest.raises(ExperimentError, match=r"board.0.power.*no shell"):
+        read_desk(file)
+
+
+def test_power_commands_below_a_run_folder_are_ignored_also_through_a_link(tmp_path):
+    (tmp_path / "run/state").mkdir(parents=True)
+    (tmp_path / "run/run.json").write_text("{}")
+    (file := tmp_path / "run/state/boards.toml").write_text('[[board]]\nnode = 0\nserial = "A"\npower = "on"\n')
+    (tmp_path / "boards.toml").symlink_to(file)
+    for path in file, tmp_path / "boards.toml":
+        said = []
+        assert read_switches(path, said.append) == {} and mentions(said[0], "run folder")
+
+
+@pytest.mark.parametrize(
+    ("command", "words"),
+    [(("no-such-hub",), "cannot be run"), ((sys.executable, "-c", "exit('no such port')"), "status 1: no such port")],
+)
+def test_a_failing_power_command_is_quoted(tmp_path, command, words):
+    with pytest.raises(RunError, match=words):
+        PowerSwitch(command, tmp_path).cycle("node 0", print, lambda: True)
