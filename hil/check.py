@@ -19,13 +19,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._util.flash_chip import SECTOR_BYTES
+from gossamer._util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
 from gossamer._util.selftest import GROUPS, judge
 from gossamer.errors import RunError
-from gossamer.hil._backups import borrowed
+from gossamer.hil._backups import Borrowed, borrowed
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
-from gossamer.hil.flash import Told
+from gossamer.hil.flash import Told, side_by_side
 from gossamer.hil.stream import SerialStream, gather
 from gossamer.link.lines import Stream
 from gossamer.toolchain import Image, esp32s3
@@ -36,6 +36,7 @@ LINE_BYTES: Final = 1 << 16
 ANSWER_BYTES: Final = 192
 _ANSWERS: Final = 20
 _FLASH_BYTES: Final = 4 * 4096  # that its speed is measured with
+_FLASH_PASSES: Final = 4
 _SCRATCH_BYTES: Final = 16 * 4096
 _READ_BYTES: Final = 1 << 16
 _GREETED: Final = b"kHz measured\n"
@@ -96,15 +97,41 @@ def check_board(bench: Bench, port: Port, told: Told, folder: Path | None = None
     with tempfile.TemporaryDirectory(prefix="gossamer-check-") as made:
         programs = write_programs(Path(made))
         with borrowed([port], programs.regions, told) as (lent,):
-            board = Subject(
-                str(port),
-                load=lambda program: lent.write([(0, program.read_bytes())]),
-                start=lambda: bench.open(port, reset=True),
-                told=lambda text: told(port, text),
-            )
-            return examine(
-                board, programs, [("chip", lent.chip), ("flash chip", lent.flash_chip), ("port", _kind(port))]
-            )
+            return examine(_subject(bench, lent), programs, _facts(lent))
+
+
+def _check_boards(bench: Bench, ports: Sequence[Port], told: Told) -> list[Findings]:
+    """Check boards side by side. One that cannot be flashed has a fault. Raises RunError for a backup that fails."""
+    with tempfile.TemporaryDirectory(prefix="gossamer-check-") as made:
+        programs = write_programs(Path(made))
+        with borrowed(ports, programs.regions, told) as boards:
+            by_port = {lent.port: lent for lent in boards}
+
+            def check(port: Port) -> Findings:
+                lent = by_port[port]
+                try:
+                    return examine(_subject(bench, lent), programs, _facts(lent))
+                except RunError as error:
+                    return Findings([*_facts(lent), ("flashing", f"FAULT: {error.what}; {error.mend}")], 1)
+
+            return side_by_side(check, ports)
+
+
+def _subject(bench: Bench, lent: Borrowed) -> Subject:
+    def start() -> Stream:
+        lent.check_interrupt()
+        return bench.open(lent.port, reset=True)
+
+    return Subject(
+        str(lent.port),
+        load=lambda program: lent.write([(0, program.read_bytes())]),
+        start=start,
+        told=functools.partial(lent.told, lent.port),
+    )
+
+
+def _facts(lent: Borrowed) -> list[tuple[str, str]]:
+    return [("chip", lent.chip), ("flash chip", lent.flash_chip), ("port", _kind(lent.port))]
 
 
 def write_programs(folder: Path) -> Programs:
@@ -245,15 +272,28 @@ def _measure(found: Findings, board: Subject) -> None:
 
 
 def _flash(talk: Talk) -> str:
-    erased, written, read, verdict = talk.ask(b"f", "flash", _LONG_S)
-    if verdict != "right":
+    erase_us, program_us, read_us = _flash_times_us(talk)
+    written, read = (_rate(time_us / 1000, PAGE_BYTES) for time_us in (program_us, read_us))
+    modelled = f"{SECTOR_ERASE_US / 1000:.0f} ms and {_rate(PAGE_PROGRAM_US / 1000, PAGE_BYTES)}"
+    return f"{erase_us / 1000:.0f} ms to erase a sector, {written} written, {read} read (modelled: {modelled})"
+
+
+def _flash_times_us(talk: Talk) -> tuple[float, float, float]:
+    """Return the mean times to erase a sector, and to program and to read a page. Raises RunError."""
+    if not talk.khz:
+        raise RunError("its clock could not be measured", "flash")
+    answers = [talk.ask(b"f", "flash", _LONG_S) for _ in range(1 + _FLASH_PASSES)]
+    if any(len(words) != 4 or not "".join(words[:3]).isdecimal() for words in answers):
+        raise RunError("data from the board arrives corrupted", "flash")
+    if any(words[3] != "right" for words in answers):
         raise RunError("the data read back differs from what was written", "flash")
-    ms = [int(cycles) / talk.khz for cycles in (erased, written, read)]
-    sectors = _FLASH_BYTES // SECTOR_BYTES
-    return f"{ms[0] / sectors:.0f} ms to erase a sector, {_rate(ms[1])} written, {_rate(ms[2])} read"
+    # The first pass only fills the sectors, since some chips erase a blank one faster.
+    erased, written, read = (sum(int(words[at]) for words in answers[1:]) * 1000 / talk.khz for at in range(3))
+    sectors, pages = (_FLASH_PASSES * _FLASH_BYTES // size_bytes for size_bytes in (SECTOR_BYTES, PAGE_BYTES))
+    return erased / sectors, written / pages, read / pages
 
 
-def _rate(time_ms: float, size_bytes: int = _FLASH_BYTES) -> str:
+def _rate(time_ms: float, size_bytes: int) -> str:
     return f"{size_bytes / max(time_ms, 1e-3):,.0f} KB/s"
 
 

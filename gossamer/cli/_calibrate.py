@@ -19,7 +19,10 @@ from gossamer.runs.bench import BenchRequest
 from gossamer.spec.constants import PHASES
 from gossamer.timing import STANDARD, Table, board_costs, board_table, cycle_table_of, memory_wait_s
 
-_HINT: Final = "pass the ratio in the last line to --cycles-per-instruction"
+_HINT: Final = (
+    "ratio: ticks / cycles. The ticks of share and evaluate include waits for the serial line and the flash. "
+    "To correct the twin, repeat the command without an experiment"
+)
 _TOLERANCE: Final = 0.1  # The relative error of a whole round that a current table can have.
 _INTERNAL_BYTES: Final = 270 * 1024  # About what a bare-metal node has free.
 _SMALL: Final = 1000  # instructions: of less no ratio is told
@@ -108,18 +111,20 @@ def _rows(predicted: Means, measured: Means | None) -> Iterator[tuple[str, float
     yield "in all", float(predicted.sum()), None if measured is None else float(measured.sum())
 
 
-def _show_boards(job: Job, request: BenchRequest, numbers: range, predicted: Means) -> None:
-    """Print what boards take of their clock, and for how many instructions of an emulated node."""
+def _show_boards(job: Job, request: BenchRequest, numbers: range, instructions: Means) -> None:
+    """Print the ticks that boards count, beside the cycles that the twin's clock predicts for their tuned code."""
     ticks, facts = _calibrating.on_boards(job, numbers, request)
-    print(f"{'phase':<10}{'instructions':>15}{'ticks':>15}{'ms':>12}{'ticks each':>12}")
-    for name, expected, found in _rows(predicted, ticks):
+    cycles = _calibrating.predicted_cycles(job, numbers, facts["ticks_mhz"])
+    are_cycles = facts["ticks_unit"] == "processor cycles"
+    print(f"{'phase':<10}{'instructions':>15}{'cycles':>15}{'ticks':>15}{'ms':>12}{'ratio':>8}")
+    for (name, expected, found), (_, untuned, _) in zip(_rows(cycles, ticks), _rows(instructions, None), strict=True):
         assert found is not None
-        time_ms = found / facts["ticks_mhz"] / 1000
-        print(f"{name:<10}{expected:>15,.0f}{found:>15,.0f}{time_ms:>12.2f}{_ratio(found, expected):>12}")
+        time_ms, ratio = found / facts["ticks_mhz"] / 1000, _ratio(found, expected) if are_cycles and expected else "-"
+        print(f"{name:<10}{untuned:>15,.0f}{expected:>15,.0f}{found:>15,.0f}{time_ms:>12.2f}{ratio:>8}")
     print(
-        "instructions: predicted per round of an emulated node, averaged over all nodes and rounds 1 to "
-        f"{numbers[-1]}; ticks: {facts['ticks_unit']}, as counted by the boards; "
-        f"{_HINT if facts['ticks_unit'] == 'processor cycles' else 'which say nothing about a real board'}"
+        "instructions of an emulated node and cycles of a board: predicted per round, averaged over all nodes and "
+        f"rounds 1 to {numbers[-1]}; ticks: {facts['ticks_unit']}, as counted by the boards; "
+        f"{_HINT if are_cycles else 'they say nothing about a real board'}"
     )
 
 

@@ -5,17 +5,18 @@ from __future__ import annotations
 import contextlib
 import platform
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gossamer import __version__
 from gossamer._system import IS_WINDOWS
+from gossamer.cli._judge import aside, print_object
+from gossamer.cli._printing import note
 from gossamer.errors import RunError, need_linux
 from gossamer.hil.bench import Port
 from gossamer.hil.check import Findings
-from gossamer.hil.check import check_board as check
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, WIRE_VERSION
 
@@ -48,39 +49,46 @@ def run_program(bench: UsbBench, port: Port, program: Path, end: bytes, timeout_
             return stream.gather(timeout_s, lambda said: end in said, prompt=b"\n")
 
 
-def check_board(paths: Sequence[str]) -> bool:
-    """Measure the one board that is there, or the one named, and print what was found; return whether all is well."""
+def check_boards(paths: Sequence[str], *, as_json: bool) -> bool:
+    """Check the boards that are named, or else all that are free; print the findings, and tell whether all is well."""
+    from gossamer.hil._choosing import free_boards
+    from gossamer.hil.check import _check_boards
     from gossamer.hil.usb import UsbBench
 
+    if IS_WINDOWS:  # which cannot wait for a port
+        need_linux("testing a board", RunError)
     with contextlib.closing(UsbBench(paths)) as bench:
-        ports = bench.ports()
-        if len(ports) != 1:
-            there = ", ".join(map(str, ports)) or "none"
-            raise RunError(
-                f"only one board can be checked at a time; found: {there}", "--check", "name its port: --port PATH"
-            )
-        found = check(bench, ports[0], print_board)
-    _report(found)
-    print(
-        "The board's flash was restored. Please submit this report with the name that is printed on the board "
+        ports = free_boards(bench, note)
+        found = dict(zip((port.path for port in ports), _check_boards(bench, ports, print_board), strict=True))
+    ending = (
+        "Each board's flash was restored. Please submit this report with the name that is printed on the board "
         "(docs/hardware/boards.md)."
     )
-    return not found.faults
+    return _report(found, ending, is_emulated=False, as_json=as_json)
 
 
-def check_emulated() -> bool:
+def check_emulated(*, as_json: bool) -> bool:
     """Do the same with the chip of Espressif's esp-emu."""
     from gossamer.twin_emu import check_chip
 
     need_linux("the emulator")
     found = check_chip(lambda text: print(f"emulated chip: {text}", file=sys.stderr, flush=True))
-    _report(found)
-    print("Speeds are those of the emulator, and say nothing about a real board.")
-    return not found.faults
+    ending = "Speeds are those of the emulator, and say nothing about a real board."
+    return _report({"esp-emu": found}, ending, is_emulated=True, as_json=as_json)
 
 
-def _report(found: Findings) -> None:
+def _report(boards: Mapping[str, Findings], ending: str, *, is_emulated: bool, as_json: bool) -> bool:
     versions = f"gossamer {__version__}, spec {SPEC_VERSION}, wire {WIRE_VERSION}; {platform.platform()}"
-    print(f"\nreport of {datetime.now(UTC):%Y-%m-%d}: {versions}")
-    for what, words in found.lines:
-        print(f"{what:<22} {words}")
+    with aside(as_json):
+        print(f"\nreport of {datetime.now(UTC):%Y-%m-%d}: {versions}")
+        for path, found in boards.items():
+            if len(boards) > 1:
+                print(f"\n{path}")
+            for what, words in found.lines:
+                print(f"{what:<22} {words}")
+        print(ending)
+    passed = not any(found.faults for found in boards.values())
+    if as_json:
+        rows = [{"port": path, "faults": it.faults, "findings": dict(it.lines)} for path, it in boards.items()]
+        print_object({"gossamer": __version__, "emulated": is_emulated, "passed": passed, "boards": rows})
+    return passed

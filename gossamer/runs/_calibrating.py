@@ -19,7 +19,8 @@ from gossamer.runs.bench import BenchRequest, check_bench, open_hil
 from gossamer.runs.jobs import prepare
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Sample, Table, fit, predict, round_work
+from gossamer.timing import Sample, Table, fit, memory_wait_s, predict, round_work
+from gossamer.timing._measured import modelled_cycles
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
 
 _ROUNDS: Final = 3  # of the calibration set; the first is not measured
@@ -44,6 +45,12 @@ def rounds_to_measure(job: Job, most: int, where: str) -> range:
 def predicted(job: Job, rounds: range, table: Table) -> Means:
     """Return the instructions of each phase according to a cost table."""
     return _mean(job, rounds, np.array([predict(job, number, table) for number in rounds]))
+
+
+def predicted_cycles(job: Job, rounds: range, clock_mhz: float) -> Means:
+    """Return the cycles of each phase on a board, with its waits for PSRAM."""
+    cycles = [modelled_cycles(job, number) + memory_wait_s(job, number) * clock_mhz * 1e6 for number in rounds]
+    return _mean(job, rounds, np.array(cycles))
 
 
 def emulated(job: Job, rounds: range) -> Means:

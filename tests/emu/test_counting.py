@@ -134,10 +134,10 @@ def test_boards_are_measured_by_their_clock(capsys: pytest.CaptureFixture[str]) 
     lines = capsys.readouterr().out.splitlines()
     rows = {line[:10].strip(): line[10:].split() for line in lines[1:9]}
     for name in ("train", "validate", "evaluate", "in all"):
-        instructions, ticks, time_ms, each = (float(value.replace(",", "")) for value in rows[name])
-        assert instructions > 10000 and ticks > 0
+        instructions, cycles, ticks, time_ms = (float(value.replace(",", "")) for value in rows[name][:4])
+        assert instructions > 10000 and cycles > 10000 and ticks > 0
         assert time_ms == pytest.approx(ticks * 25e-6, abs=0.006)
-        assert each == pytest.approx(ticks / instructions, abs=1e-3)
+        assert rows[name][4] == "-", "the emulator's time is no count of cycles"
     assert "25 ns of emulator time" in lines[9]
 
 

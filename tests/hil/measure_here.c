@@ -1,8 +1,11 @@
-/* firmware/selftest/measure.c on this machine: its line is an open socket, its flash a file that stays when it is killed. */
+/* firmware/selftest/measure.c on this machine: its line is an open socket, its flash a file that stays when it is killed.
+
+   With GS_FLASH_US, "ERASE,PROGRAM", its clock advances only by those times, and counts GS_MHZ cycles in each. */
 #define _DEFAULT_SOURCE // clock_gettime, usleep
 
 #include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
@@ -19,11 +22,22 @@ static int line;
 static uint8_t *flash;
 static uint8_t said[4096];
 static size_t said_len;
+static unsigned erase_us = 2000, program_us = 50, own_mhz;
+static uint32_t own_cycles;
+
+static void spend(unsigned time_us)
+{
+    own_cycles += time_us * own_mhz;
+    usleep(own_mhz ? 0 : time_us);
+}
 
 void gs_board_init(void)
 {
     line = atoi(getenv("GS_LINE"));
     flash = mmap(NULL, BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, open(getenv("GS_FLASH"), O_RDWR), 0);
+    if (getenv("GS_FLASH_US") && sscanf(getenv("GS_FLASH_US"), "%u,%u", &erase_us, &program_us) == 2) {
+        own_mhz = (unsigned)atoi(getenv("GS_MHZ"));
+    }
 }
 
 void gs_board_put(uint8_t byte)
@@ -64,6 +78,9 @@ void gs_board_wait(void)
 /* 160 MHz, or what the test says. */
 uint32_t gs_board_cycles(void)
 {
+    if (own_mhz) {
+        return own_cycles;
+    }
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint32_t)(((uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec) * 160 / 1000);
@@ -92,8 +109,10 @@ gs_err_t gs_spi_flash_read(uint32_t offset, uint8_t *data, size_t len)
 
 gs_err_t gs_spi_flash_erase(uint32_t offset)
 {
-    memset(place(offset), 0xFF, GS_FLASH_SECTOR_BYTES);
-    usleep(2000);
+    uint8_t erased[GS_FLASH_SECTOR_BYTES];
+    memset(erased, 0xFF, sizeof erased);
+    spend(memcmp(place(offset), erased, sizeof erased) ? erase_us : erase_us / 10); /* as some chips do */
+    memcpy(place(offset), erased, sizeof erased);
     return GS_OK;
 }
 
@@ -102,6 +121,6 @@ gs_err_t gs_spi_flash_program(uint32_t offset, const uint8_t *data, size_t len)
     for (size_t i = 0; i < len; ++i) {
         place(offset)[i] &= data[i];
     }
-    usleep(50);
+    spend(program_us);
     return GS_OK;
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import re
 import socket
@@ -15,6 +16,7 @@ from gossamer.errors import RunError
 from gossamer.hil.check import Findings, Subject, Talk, _measure
 from gossamer.toolchain import ToolchainError, find, find_emulator
 from tests.hil.usb_desk import Desk
+from tests.hil.usb_desk.programs import Text, usual_firmware
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -48,6 +50,28 @@ def test_a_board_is_measured_and_left_as_it_was(
     assert re.match(r"192 bytes after [\d.]+ ms", rows["answers"])
     assert re.match(r"[\d,]+ KB/s", rows["from the board"]) and re.match(r"[\d,]+ KB/s", rows["to the board"])
     assert mentions(rows["checkpoints"], "3 resets", "survived")
+
+
+def test_several_boards_are_checked_and_reported_as_json(capsys, monkeypatch):
+    def miscalculating(board):
+        program = usual_firmware(board)
+        return Text(board, b"selftest ends\n") if isinstance(program, Text) else program
+
+    monkeypatch.setattr("gossamer.hil.check.CUTS", 1)
+    with Desk(2, firmware=lambda board: usual_firmware(board, (140_000, 400))) as desk:
+        desk.attach(monkeypatch)
+        desk.boards[1].firmware = miscalculating
+        before = [bytes(board.flash[:]) for board in desk.boards]
+        assert main(["board", "list", "--check", "--json"]) == 1
+        assert [board.flash[:] for board in desk.boards] == before
+        paths = [str(board.path) for board in desk.boards]
+    out, err = capsys.readouterr()
+    report = json.loads(out)
+    assert [(board["port"], board["faults"]) for board in report["boards"]] == [(paths[0], 0), (paths[1], 2)]
+    assert not report["passed"] and not report["emulated"] and f"\n{paths[1]}\nchip" in err
+    good, bad = (board["findings"] for board in report["boards"])
+    assert good["flash"].startswith("140 ms to erase a sector, 640 KB/s written") and "modelled: 70 ms" in good["flash"]
+    assert bad["arithmetic, 160 MHz"].startswith("FAULT")
 
 
 def test_a_program_that_fails_or_is_silent_is_a_finding_and_spoils_no_other(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -65,7 +65,7 @@ class Bench:
         written = toolchain.run_image(self._for_emulator(toolchain.Target.QEMU), timeout_s=_EMULATED_S, counted=True)
         return self.read(written, "emulator", INSTRUCTIONS_A_CYCLE)
 
-    def for_board(self) -> Image:
+    def for_board(self, clock_mhz: int = CLOCK_MHZ) -> Image:
         """Link the program for the chip's ROM to load. Raises RunError if it does not fit into the internal RAM."""
         sizes = self._modelled
         code_bytes = -(-(sizes.text_bytes + _BOARD_CODE_BYTES) // 1024) * 1024
@@ -84,29 +84,21 @@ class Bench:
             self._folder / "bench.elf",
             target=toolchain.Target.ESP32S3,
             include=[BARE, _BOARD, self._folder],
-            symbols={"gs_clock_mhz": CLOCK_MHZ},
+            symbols={"gs_clock_mhz": clock_mhz},
         )
 
     def read(self, written: bytes, where: str, scale: float = 1.0) -> Measurement:
         """Read the first complete report among what a machine wrote. Raises RunError."""
         text = written.replace(b"\0", b"").partition(END)[0].decode("latin-1").rpartition("bench begins")[2]
-
-        def rows(name: str) -> list[list[int]]:
-            found = re.findall(rf"^{name}((?: [0-9a-f]{{8}})+)\r?$", text, re.MULTILINE)
-            return [[int(word, 16) for word in row.split()] for row in found]
-
-        for cause, address in (row for row in rows("fault") if len(row) == 2):
-            raise RunError(f"the program faulted with cause {cause} at {address:#x}", where, "please report this")
-        timed, marks, outputs = rows("probes"), rows("marks"), rows("outputs")
+        timed, marks, outputs = (reported_rows(text, name, where) for name in ("probes", "marks", "outputs"))
         expected = [len(probes.PROBES), *[len(self.program.calls) + 1] * self._count, *[1] * self._count]
         if END not in written or [len(row) for row in (*timed, *marks, *outputs)] != expected:
             raise RunError("its report is incomplete", where, "try again, or use another cable or port of the board")
-        clock = re.search(r"(\d+) kHz measured", text)
         return Measurement(
             [cycles * scale / probes.REPEATS for cycles in timed[0]],
             [round((end - begin) % (1 << 32) * scale) for begin, end in pairwise(marks[-1])],
             [row[0] for row in outputs],
-            int(clock[1]) if clock else None,
+            reported_khz(text),
         )
 
     def _for_emulator(self, target: toolchain.Target) -> Image:
@@ -118,6 +110,24 @@ class Bench:
         numbers["MEMORY_BYTES"] = probes.MEMORY_BYTES
         text = "".join(f"#define BENCH_{name} {number}\n" for name, number in numbers.items())
         (self._folder / "bench.h").write_text(text, "utf-8", newline="\n")
+
+
+def reported_rows(text: str, name: str, where: str) -> list[list[int]]:
+    """Return the words of the lines with a name (gs_report.h). Raises RunError if the program reported a fault."""
+
+    def rows(wanted: str) -> list[list[int]]:
+        found = re.findall(rf"^{wanted}((?: [0-9a-f]{{8}})+)\r?$", text, re.MULTILINE)
+        return [[int(word, 16) for word in row.split()] for row in found]
+
+    for cause, address in (row for row in rows("fault") if len(row) == 2):
+        raise RunError(f"the program faulted with cause {cause} at {address:#x}", where, "please report this")
+    return rows(name)
+
+
+def reported_khz(text: str) -> int | None:
+    """Return the clock frequency that a board has measured against its crystal."""
+    clock = re.search(r"(\d+) kHz measured", text)
+    return int(clock[1]) if clock else None
 
 
 @dataclass(frozen=True, eq=False)

@@ -7,6 +7,7 @@
 #include "gs_board.h"
 #include "gs_crc.h"
 #include "gs_registers.h"
+#include "gs_report.h"
 #include "job.h"
 
 /* The model stores the cycle counter here before each layer and after the last. */
@@ -19,36 +20,10 @@ static _Alignas(16) int8_t in[JOB_IN_BYTES];
 static _Alignas(16) int8_t out[JOB_OUT_BYTES];
 static _Alignas(16) uint8_t arena[JOB_ARENA_BYTES];
 
-static void say(const char *text)
-{
-    while (*text != '\0') {
-        gs_board_put((uint8_t)*text++);
-    }
-}
-
-static void end_line(void)
-{
-    gs_board_put('\n');
-    gs_board_put(0); /* so that USB sends it */
-}
-
-static void say_words(const char *name, const uint32_t *words, uint32_t count)
-{
-    say(name);
-    for (uint32_t i = 0; i < count; ++i) {
-        gs_board_put(' ');
-        for (int shift = 28; shift >= 0; shift -= 4) {
-            gs_board_put((uint8_t) "0123456789abcdef"[words[i] >> shift & 15]);
-        }
-    }
-    end_line();
-}
-
 _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
 {
-    say_words("\nfault", (const uint32_t[]){trap->cause, trap->pc}, 2);
-    say("bench ends");
-    end_line();
+    gs_report_words("\nfault", (const uint32_t[]){trap->cause, trap->pc}, 2);
+    gs_report_line("bench ends");
     gs_board_stop();
 }
 
@@ -61,7 +36,7 @@ static void run_probes(void)
         cycles[i] = gs_bench_probes[i](memory);
     }
     gs_open_interrupts(before);
-    say_words("probes", cycles, BENCH_PROBES);
+    gs_report_words("probes", cycles, BENCH_PROBES);
 }
 
 static void run_model(const int8_t *input)
@@ -73,8 +48,8 @@ static void run_model(const int8_t *input)
     JOB_INVOKE(in, out, arena);
     gs_open_interrupts(before);
     const uint32_t crc = gs_crc32(0, (const uint8_t *)out, sizeof out);
-    say_words("marks", gs_bench_marks, BENCH_MARKS);
-    say_words("outputs", &crc, 1);
+    gs_report_words("marks", gs_bench_marks, BENCH_MARKS);
+    gs_report_words("outputs", &crc, 1);
 }
 
 int main(void)
@@ -83,17 +58,14 @@ int main(void)
 #if BENCH_ON_BOARD
     gs_board_wait(); /* at most a second, in which the PC shows which line it listens on */
 #endif
-    say("\nbench begins");
-    end_line();
+    gs_report_line("\nbench begins");
 #if BENCH_ON_BOARD
-    gs_board_describe(say);
-    end_line();
+    gs_board_describe(gs_report_line);
 #endif
     run_probes();
     for (uint32_t i = 0; i < JOB_COUNT; ++i) {
         run_model(job_inputs[i]);
     }
-    say("bench ends");
-    end_line();
+    gs_report_line("bench ends");
     return 0;
 }

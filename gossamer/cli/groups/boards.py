@@ -20,7 +20,7 @@ def boards_(
     ] = False,
     seconds: Annotated[float, typer.Option(min=0.1, max=3600, help="How long to listen to the boards.")] = 3.0,
     check: Annotated[
-        bool, typer.Option("--check", help="Measure one board, print a report to share, and restore the board.")
+        bool, typer.Option("--check", help="Test the boards, print a report to share, and restore their flash.")
     ] = False,
     json_: Json = False,
     machine: Annotated[
@@ -49,9 +49,9 @@ def boards_(
         check_modules(port or [], module)
         return 0
     if check:
-        from gossamer.cli._check_board import check_board, check_emulated
+        from gossamer.cli._check_board import check_boards, check_emulated
 
-        is_well = check_emulated() if machine else check_board(port or [])
+        is_well = check_emulated(as_json=json_) if machine else check_boards(port or [], as_json=json_)
         return 0 if is_well else 1
     from gossamer.cli._hil import list_boards
     from gossamer.cli._judge import aside, print_object

@@ -103,14 +103,18 @@ FLEET_FOLDERS: Final = tuple(
 )
 
 
-def build(folder: Path, changes: Mapping[str, str], app: Path | None = None, *flags: str) -> Path:
+def build(
+    folder: Path, changes: Mapping[str, str], app: Path | None = None, *flags: str, main: Path | None = None
+) -> Path:
     """Compile the port and the stubs under sanitizers, and link them with the core; returns the program.
 
-    With `app`, a .c file, the program is a board of a fleet. `flags` may name further .c files.
+    With `app`, a .c file, the program is a board of a fleet. `main` replaces the node's own main.c.
+    `flags` may name further .c files.
     The objects are cached, so a file that does not include the configuration is compiled once for all of them.
     """
     core = shared_object("idf-core", core_sources())
     files = [*sources(), *sorted(STUBS.glob("*.c"))]
+    files = [main if main and path.name == "main.c" else path for path in files]
     files += [Path(flag) for flag in flags if flag.endswith(".c")]
     _, *words = command(folder, changes, "cc", *CHECKED)
     if app is not None:

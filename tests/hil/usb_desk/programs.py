@@ -80,8 +80,11 @@ class Process:
             self.connection = None
 
 
-def usual_firmware(board):
-    """Run this machine's build of the program in a board's flash; None for one that is not Gossamer's."""
+def usual_firmware(board, flash_us=None):
+    """Run this machine's build of the program in a board's flash; None for one that is not Gossamer's.
+
+    `flash_us` has the times to erase a sector and to program a page, on a clock that counts nothing else.
+    """
     head = board.flash[: 1 << 18]
     magic, node, image_bytes, key = struct.unpack_from("<4sII32s", board.flash, IDENTITY_AT)
     if not head.startswith(b"\xe9"):
@@ -91,6 +94,8 @@ def usual_firmware(board):
     if mhz := _clock_of_measure(head):
         words = f"ESP32-S3, MAC {board.mac.replace(':', '')}, {mhz}001 kHz measured"
         environment = {"GS_LINE": "{line}", "GS_FLASH": board.flash_file, "GS_WORDS": words}
+        if flash_us:
+            environment |= {"GS_FLASH_US": "{},{}".format(*flash_us), "GS_MHZ": mhz}
         return Process(board, [_built(board.desk.folder, build_measure)], environment)
     if magic != b"GSID" or b"kHz measured" not in head:
         return None

@@ -1,6 +1,9 @@
 /* ESP-NOW: the air is a folder, STUB_AIR, with a datagram socket for every radio. Whoever is broadcast to loses every
    seventh message; whoever is spoken to by address gets all, as a real radio repeats them. Only radios on the same channel
-   hear each other. */
+   hear each other.
+
+   STUB_UNICAST and STUB_BROADCAST, each "BYTES_PER_SECOND,LOSS_PERCENT", describe another radio, whose messages take
+   their time on the clock of stub_spend_ns. */
 #include <dirent.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -157,6 +160,30 @@ esp_err_t esp_now_del_peer(const uint8_t *peer_addr)
     return ESP_OK;
 }
 
+typedef struct {
+    unsigned bytes_per_s; /* 0 for the usual radio */
+    unsigned loss_percent;
+} quality_t;
+
+static quality_t quality(bool is_broadcast)
+{
+    const char *text = getenv(is_broadcast ? "STUB_BROADCAST" : "STUB_UNICAST");
+    quality_t found = {0};
+    if (text && sscanf(text, "%u,%u", &found.bytes_per_s, &found.loss_percent) != 2) {
+        stub_fail(text);
+    }
+    return found;
+}
+
+/* Losses are spread evenly, so that a few hundred messages show their share. */
+static bool is_lost(bool is_broadcast)
+{
+    static unsigned owed_percent[2];
+    const unsigned sum = owed_percent[is_broadcast] + quality(is_broadcast).loss_percent;
+    owed_percent[is_broadcast] = sum % 100;
+    return sum >= 100;
+}
+
 static void put(const struct sockaddr_un *address, const in_the_air_t *message, size_t len)
 {
     (void)sendto(radio, message, HEAD_BYTES + len, 0, (const struct sockaddr *)address, sizeof *address);
@@ -172,7 +199,7 @@ static void put_to_all(const in_the_air_t *message, size_t len)
         struct sockaddr_un address = {.sun_family = AF_UNIX};
         (void)snprintf(address.sun_path, sizeof address.sun_path, "%s/%.12s", folder, entry->d_name);
         if (strlen(entry->d_name) == 12 && strcmp(address.sun_path, mine.sun_path) != 0 &&
-            ++broadcasts % LOST_EVERY != 0) {
+            (quality(true).bytes_per_s || ++broadcasts % LOST_EVERY != 0)) {
             put(&address, message, len);
         }
     }
@@ -213,9 +240,13 @@ esp_err_t esp_now_send(const uint8_t *peer_addr, const uint8_t *data, size_t len
     memcpy(message.dst, peer_addr, 6);
     message.channel = present_channel();
     memcpy(message.data, data, len);
-    if (memcmp(peer_addr, everybody, 6) == 0) {
+    const bool is_broadcast = memcmp(peer_addr, everybody, 6) == 0;
+    const unsigned bytes_per_s = quality(is_broadcast).bytes_per_s;
+    stub_spend_ns(bytes_per_s ? (int64_t)len * 1000000000 / bytes_per_s : 0);
+    const bool arrives = !is_lost(is_broadcast);
+    if (arrives && is_broadcast) {
         put_to_all(&message, len);
-    } else {
+    } else if (arrives) {
         struct sockaddr_un address;
         name(peer_addr, &address);
         put(&address, &message, len);

@@ -243,8 +243,18 @@ EventBits_t xEventGroupWaitBits(EventGroupHandle_t xEventGroup, const EventBits_
     return bits;
 }
 
+static _Atomic int64_t spent_ns;
+
+void stub_spend_ns(int64_t time_ns)
+{
+    spent_ns += time_ns;
+}
+
 int64_t esp_timer_get_time(void)
 {
+    if (getenv("STUB_OWN_CLOCK")) {
+        return spent_ns / 1000;
+    }
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;

@@ -18,6 +18,9 @@ bool stub_start_radio(void);
 void stub_stop_radio(void);
 bool stub_has_radio(void);
 
+/* Let time pass. With STUB_OWN_CLOCK, esp_timer counts only this, so the load of this machine does not show. */
+void stub_spend_ns(int64_t time_ns);
+
 /* Note that the application uses the ADC from now on. */
 void stub_use_converter(void);
 
