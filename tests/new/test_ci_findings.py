@@ -173,6 +173,11 @@ VALID = {
         "time": {"round_every_s": 0.3},
         "churn": {"absent": [{"node": 1, "leaves_s": 0.5, "returns_s": 3.0}]},
     },
+    "an absence in the last round": {
+        "experiment": FREE,
+        "time": {"round_every_s": 5.0},
+        "churn": {"absent": [{"node": 1, "leaves_s": 24.0, "returns_s": 60.0}]},
+    },
     "one empty battery": {"energy": {"battery_mah": [0.008] + [100.0] * 15}},
     "a warning": {"link": {"loss": 1.0}},
 }

@@ -126,7 +126,7 @@ def test_without_a_compiler_a_sketch_is_read_as_it_is_written(tmp_path, monkeypa
 
 
 @pytest.mark.long
-def test_data_is_held_to_what_the_fleet_leaves(tmp_path):
+def test_data_is_held_to_what_the_fleet_leaves(tmp_path, monkeypatch):
     def found(*data, entries=(), more="", is_sketch=False, **settings):
         fleet = read(tmp_path, {}, more).fleet
         program = Program([], list(entries), list(data), is_sketch=is_sketch)
@@ -145,6 +145,8 @@ def test_data_is_held_to_what_the_fleet_leaves(tmp_path):
     table = Variable("table", "a.c", 500_000, is_constant=True)
     assert found(table) == [("flash", 500_000, 425_000)]
     assert found(table._replace(size_bytes=425_000)) == found(table, is_sketch=True) == []
+    monkeypatch.setattr("gossamer.fleet._firmware.application.static_data.check_backbone", lambda _: (100, 425_000))
+    assert found(full, table) == [("ram", free, free - 100), ("flash", 500_000, 0)]
 
 
 def test_the_pins_of_an_application_are_read_from_calls_and_from_settings(tmp_path):
