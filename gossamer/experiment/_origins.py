@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import counted
 from gossamer.experiment._measured_radio import has_measured_loss, packets_of
 from gossamer.experiment._measurements import Measurements
@@ -99,6 +100,11 @@ class Origins:
 
 def _listed(names: Iterable[str]) -> str:
     return ", ".join(FIGURES[name][0] if name in FIGURES else name.replace("_", " ") for name in names)
+
+
+def emulated_obstacles(file: Measurements | None, option: str) -> list[Obstacle]:
+    """Return what keeps `--check-boards` from counting as evidence if the option's figures come from an emulator."""
+    return [Obstacle("ram", f"{option}: {EMULATED_WARNING}")] if file is not None and file.is_emulated else []
 
 
 def describe_origins(cases: Iterable[tuple[str, Origins | str | None]]) -> list[str]:

@@ -17,7 +17,7 @@ from gossamer._util.quantities import duration
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import COSTS_CORRECTED, READING, Experiment, drains, ranges
-from gossamer.experiment._origins import Origins, origins_of
+from gossamer.experiment._origins import Origins, emulated_obstacles, origins_of
 from gossamer.timing._accounts import Accounts, RoundsUntil
 from gossamer.timing._billing import affordable_joules, bill
 from gossamer.timing._clock import Clock, Rounds, checkpoint_sectors
@@ -204,6 +204,7 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
             *clock.network.obstacles(),
             *transmitter_obstacles(experiment, rounds.airtime_s),
             *battery_obstacles(experiment, empty),
+            *emulated_obstacles(experiment.time.measured, "time.measured"),
         ),
         origins=origins_of(experiment),
     )

@@ -13,6 +13,7 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
+from gossamer.experiment._origins import describe_origins
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing import Timeline, Workload, cycle_table_of, predict, table_warnings
 from tests.messages import mentions
@@ -180,6 +181,8 @@ def test_without_a_file_nothing_mentions_one(tmp_path, capsys):
     assert removed.dumps() == plain.dumps() and "measured" not in plain.dumps() + str(plain.identity())
     found, said = run_json(capsys, file, "--set=time.measured=none")
     assert "figures" not in found and "modelled, not measured:" in said and "measured on" not in said
+    assert describe_origins([("a", None), ("b", None)]) == []
+    assert describe_origins([("a", "x"), ("b", "x")]) == ["Figures: x."]
 
 
 def test_the_image_does_not_depend_on_the_file(tmp_path):
@@ -233,7 +236,8 @@ def test_every_report_says_what_is_measured(tmp_path, capsys):
 
 def test_the_figures_of_an_emulator_never_pass_for_measurements(tmp_path, capsys):
     write_measured(tmp_path, **PLANTED, source="emulator")
-    found, said = run_json(capsys, radio_pair(tmp_path), f"--set={MEASURED}")
+    found, said = run_json(capsys, radio_pair(tmp_path), f"--set={MEASURED}", "--check-boards")
+    assert found["exit_code"] == 0 and mentions(found["not_evidence"], "time.measured", "emulated boards")
     assert found["figures"]["measured"] == [] and "training" in found["figures"]["emulated"]
     assert mentions(found["warnings"], "time.measured", "emulated boards", "measure real boards")
     for text in said, (tmp_path / "run/report.html").read_text("utf-8"):

@@ -81,6 +81,7 @@ def test_a_file_from_notepad_is_read(tmp_path):
         ({"heap_program_bytes": None}, ("heap_program_bytes: is missing",)),
         ({"heap_block_bytes": 240_001}, ("more than heap_free_bytes",)),
         ({"heap_program_bytes": 290_000}, ("exceed the chip's RAM",)),
+        ({"heap_free_bytes": 512 * 1024}, ("exceed the chip's RAM",)),
         (dict.fromkeys(ALL), ("has no figures",)),
     ],
 )

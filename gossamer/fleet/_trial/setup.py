@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from gossamer._util.obstacle import Obstacle
 from gossamer.errors import RunError, need_linux
-from gossamer.experiment._origins import EMULATED_WARNING
+from gossamer.experiment._origins import emulated_obstacles
 from gossamer.fleet._broker.questions import Teacher
 from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.front import front_sources
@@ -100,9 +100,8 @@ def prepare(request: TryRequest, say: Callable[[str], None]) -> Setup:
     unheard = unheard_pairs(fleet, len(traces), say)
     ids = derived_ids(len(traces)) if derives_numbers(fleet, app) else ()
     radio = model_radio(fleet, app, len(traces), unheard, ids)
-    if fleet.own.trial.measured is not None and fleet.own.trial.measured.is_emulated:
-        say(f"warning: fleet.trial.measured: {EMULATED_WARNING}")
-    for obstacle in slow_radio_obstacles(fleet, radio, len(traces)):
+    emulated = emulated_obstacles(fleet.own.trial.measured, "fleet.trial.measured")
+    for obstacle in *emulated, *slow_radio_obstacles(fleet, radio, len(traces)):
         say(f"warning: {obstacle.message}")
         obstacles.append(obstacle)
     teacher, lines = load_teacher(request.teacher, fleet, image, radio_options(fleet, app))

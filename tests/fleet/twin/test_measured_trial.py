@@ -209,4 +209,5 @@ def test_a_trial_checks_the_measured_heap_and_marks_an_emulator(file, capfd):
     assert code == 4 and mentions(found["unmet"], "ram", "10,000")
     code, found, said = tried(file, capfd, *words, "--accept=ram")
     assert code == 0 and (found["figures"]["measured"], found["figures"]["emulated"]) == ([], ["free_heap"])
+    assert mentions(found["not_evidence"], "fleet.trial.measured", "emulated boards")
     assert mentions(said, "warning", "emulated boards") and "measured on" not in said and "predicted" not in said
