@@ -11,13 +11,14 @@ import pytest
 from gossamer import __version__
 from gossamer.cli import main
 from gossamer.experiment._measurements import read_measurements
+from gossamer.runs._measuring import Survey, _merged
 from gossamer.toolchain import ToolchainError, find, find_emulator
 from tests.fleet.flashing import STATIC_BYTES, install_idf
-from tests.hil.measured_boards import Hardware, firmware, radio_program
+from tests.hil.measured_boards import Hardware, cycle_model_output, firmware, radio_program
 from tests.hil.usb_desk import Desk
 from tests.messages import mentions
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.realtime]
 
 pytest.importorskip("serial")
 pytest.importorskip("esptool", reason="esptool is not installed")
@@ -169,3 +170,46 @@ def test_mistakes_are_refused_before_a_board_is_touched(desk, tmp_path, capsys, 
     assert main([*COMMAND, *options]) == 2
     assert text in capsys.readouterr().err
     assert board.opens == 0 and (tmp_path / "mine.toml").read_text() == "[experiment]\n"
+
+
+def test_wrong_outputs_and_a_failed_build_are_faults(desk, tmp_path, capsys, monkeypatch):
+    rounds, inference = cycle_model_output()
+    wrong = re.sub(rb"outputs \w{8}", b"outputs 00000000", inference)
+    monkeypatch.setattr("tests.hil.measured_boards.cycle_model_output", lambda: (rounds, wrong))
+    monkeypatch.setenv("IDF_SAYS", "main.c:1: error: no such header")
+    connect(desk, Hardware())
+    connect(desk, Hardware())
+    assert main(COMMAND) == 1
+    out = capsys.readouterr().out
+    assert out.count("outputs are wrong") == 2 and mentions(out, "the radio and the heap failed", "no such header")
+    file = read_measurements(tmp_path / "measured.toml")
+    assert (file.int8_inference_cycles, file.unicast_kbps) == (None, None) and file.training_cycles
+
+
+def test_no_file_is_written_if_nothing_was_measured(tmp_path, capsys, monkeypatch):
+    survey = Survey({"sector_erase_us": 70_000}, {"a": {"sector_erase_us": 3.0}, "b": {}}, faults=["b: it is silent"])
+    monkeypatch.setattr("gossamer.cli._measure.measure_boards", lambda *_: survey)
+    assert main([*COMMAND, "-o", str(tmp_path / "m.toml")]) != 0
+    assert mentions(capsys.readouterr().err, "a: sector_erase_us is 3", "b: it is silent", "Nothing was measured")
+    assert not (tmp_path / "m.toml").exists()
+
+
+def test_the_file_counts_only_boards_with_figures_and_drops_a_whole_heap(tmp_path, capsys, monkeypatch):
+    predicted = {"unicast_kbps": 200, "heap_free_bytes": 200_000, "heap_block_bytes": 160_000}
+    boards = {
+        "a": {"unicast_kbps": 100.04, "heap_free_bytes": 220_000, "heap_block_bytes": 170_000},
+        "b": {"unicast_kbps": 120.44, "heap_free_bytes": 100_000, "heap_block_bytes": 170_000},
+        "c": {},
+    }
+    survey = Survey(predicted, boards, heap_program_bytes=100_000)
+    monkeypatch.setattr("gossamer.cli._measure.measure_boards", lambda *_: survey)
+    assert main([*COMMAND, "-o", str(tmp_path / "m.toml")]) == 1
+    file, out = read_measurements(tmp_path / "m.toml"), capsys.readouterr().out
+    assert (file.boards, file.unicast_kbps, file.heap_free_bytes) == (2, 110.2, 220_000)
+    assert table_of(out)["ESP-NOW to one peer, kbit/s"] == ["200.0", "110.2", "0.55", "18.5%"]
+    assert table_of(out)["heap beside Wi-Fi, bytes"] == ["200,000", "220,000", "1.10", "-"] and "warning" not in out
+
+
+def test_regions_that_overlap_are_backed_up_once():
+    regions = [(0x300000, 0x1000), (0, 0x9000), (0, 0x2000), (0x8000, 0x2000), (0xA000, 0x1000), (0xC000, 0x1000)]
+    assert _merged(regions) == [(0, 0xB000), (0xC000, 0x1000), (0x300000, 0x1000)]

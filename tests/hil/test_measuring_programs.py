@@ -24,7 +24,7 @@ from gossamer.twin_sim.lockstep import LockstepPlace
 from tests.hil.measured_boards import Hardware, cycle_model_output, start_radio
 from tests.messages import mentions
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.realtime]
 
 try:
     find()

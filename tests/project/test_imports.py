@@ -95,6 +95,7 @@ PACKAGES = {
     "gossamer.runs": "rich",
     "gossamer.runs._calibrating": "numpy",
     "gossamer.runs._metrics": "numpy",
+    "gossamer.runs._reference_work": "numpy",
     "gossamer.runs._ray": "ray",
     "gossamer.spec": "numpy",
     "gossamer.spec.lr": "",
