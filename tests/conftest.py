@@ -105,6 +105,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    with suppress(ImportError):  # No test may find the boards of the machine that it runs on.
+        from serial.tools import list_ports
+
+        list_ports.comports = lambda include_links=False: []
     if config.option.quick:
         config.option.markexpr = "not long and not slow"
     _fraction(config, "--share")

@@ -211,7 +211,7 @@ def test_a_flood_fills_no_disk(tmp_path: Path) -> None:
         place.round(0)
     log = tmp_path / "nodes/node-00001.log"
     assert log.stat().st_size < 1_200_000
-    assert "omitted" in said(log)[-1]
+    assert any("omitted" in line for line in said(log)) and said(log)[-1].startswith("stack: ")
 
 
 def test_a_silent_node_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

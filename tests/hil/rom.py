@@ -116,7 +116,9 @@ class Loader:
         if command == FLASH_DATA:
             length, number = struct.unpack_from("<II", data)
             at = self._at + number * length
-            self.flash[at : at + length] = data[16 : 16 + length]
+            # Programming only clears bits, so the padding of the last block changes nothing.
+            bits = int.from_bytes(self.flash[at : at + length]) & int.from_bytes(data[16 : 16 + length])
+            self.flash[at : at + length] = bits.to_bytes(length)
         if command == PACKED_DATA:
             piece = self._unpacker.decompress(data[16:])
             self.flash[self._at : self._at + len(piece)] = piece

@@ -55,6 +55,16 @@ def test_the_jobs_pass(new, kind):
 
 
 @pytest.mark.long
+def test_the_workflow_for_boards_is_started_by_hand_and_allows_no_restart(new, capsys):
+    new("csv")
+    workflow = yaml.safe_load(Path(".github/workflows/boards.yml").read_text())
+    assert workflow[True] == "workflow_dispatch"  # YAML reads `on` as true.
+    (command,) = [step["run"] for step in workflow["jobs"]["boards"]["steps"] if "--on hil" in step.get("run", "")]
+    assert main(command.replace("--on hil", "--on host --set experiment.rounds=2").split()[2:]) == 0
+    assert "passed: no unscheduled restart; --max-restarts allows 0" in capsys.readouterr().out
+
+
+@pytest.mark.long
 def test_the_commands_of_workflows_before_0_22_still_work(new):
     new("csv")
     network = "--set experiment.rounds=8 --set experiment.pace=free --set link.loss=0.1 --set link.delay_ms=5"

@@ -103,7 +103,7 @@ PACKAGES = {
     "gossamer.track": "mlflow numpy",
     "hil": "",
     "hil._idf": "esp_idf_nvs_partition_gen",
-    "hil.stream": "serial",
+    "hil.stream": "esp_pylib serial",
     "hil.usb": "serial",
     "models": "numpy",
     "models._frameworks": "h5py numpy pydantic tf_keras tflite torch",

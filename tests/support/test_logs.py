@@ -38,8 +38,12 @@ def test_a_flood_of_lines_fills_no_disk(tmp_path: Path) -> None:
     log = NodeLog(tmp_path / "log")
     for _ in range(100):
         log.note(b"x\n" * 50_000)
-    assert log.path.stat().st_size < 5 << 20
-    assert "omitted" in log.words()[-1]
+    log.note(b"last words")
+    del log  # Whoever does not flush it gets its end then.
+    text = (tmp_path / "log").read_text()
+    assert 1 << 20 < len(text) < (1 << 20) + (1 << 16) + 100
+    assert text.count("omitted") == 1 and text.endswith(" last words\n")
+    assert {parse_stamped(line)[1] for line in text.splitlines() if "omitted" not in line} == {"x", "last words"}
 
 
 def record(folder: Path) -> Path:

@@ -17,6 +17,7 @@ layers = [64, 10]
 [train]
 batch = 4
 local_steps = 1
+lr = 0.1
 [policy]
 name = "dpsgd"
 [topology]
