@@ -1,8 +1,10 @@
 """The programs of `gossamer board calibrate --on hil`: the radio's on the stubs of ESP-IDF, and that of the rounds."""
 
 import socket
+import struct
 import subprocess
 import tempfile
+import zlib
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -15,6 +17,7 @@ from gossamer.hil._measuring.radio import RadioBoard, measure_broadcasts, measur
 from gossamer.runs._reference_work import reference_jobs
 from gossamer.runs.jobs import prepare
 from gossamer.spec.constants import EVERYBODY, PHASES
+from gossamer.spec.wire import cobs_encode
 from gossamer.timing.calibration import BASE
 from gossamer.toolchain import Target, ToolchainError, find
 from gossamer.twin_emu._cycles.board import IN_RAM
@@ -90,6 +93,19 @@ def test_a_program_that_crashes_is_quoted(monkeypatch):
         theirs.sendall(b"E BOD: Brownout detector was triggered\r\n")
         with pytest.raises(RunError, match="does not answer; seen: .*Brownout"):
             RadioBoard(ours, "a", 0, 1)
+
+
+def test_an_answer_is_found_behind_a_long_log_and_a_damaged_one():
+    def answer(letter, first, second, crc_error=0):
+        words = struct.pack("<III", ord(letter), first, second)
+        return b"\0" + cobs_encode(words + struct.pack("<I", zlib.crc32(words) ^ crc_error)) + b"\0"
+
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        theirs.sendall(answer("j", 5, 4))
+        board = RadioBoard(ours, "a", 0, 1)
+        theirs.sendall(b"I (1) wifi: noise\n" * 300 + answer("j", 5, 4) + answer("s", 9, 9, 1) + answer("s", 50, 70))
+        assert board.send(1, 50) == (50, 70)
 
 
 def test_the_timed_rounds_give_the_weights_of_the_simulator(tmp_path):
