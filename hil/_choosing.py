@@ -39,16 +39,18 @@ class Choice:
     """What is known about the boards beforehand, by node.
 
     A `wanted` board must be used. An `earlier` one has the checkpoints of this run, and is used if it can be.
+    With `defer`, ports that fail do not stop the others: it is given the error, and their nodes are left out.
     """
 
     wanted: Mapping[int, str] = field(default_factory=dict)
     earlier: Mapping[int, str] = field(default_factory=dict)
     switches: Mapping[int, PowerSwitch] = field(default_factory=dict)
+    defer: Callable[[RunError], None] | None = None
 
 
 def choose_boards(
     bench: UsbBench, choice: Choice, nodes: int, read: Callable[[Port], Reading], say: Callable[[str], None]
-) -> list[tuple[Port, Reading]]:
+) -> dict[int, tuple[Port, Reading]]:
     """Lock and read a board for each node. Raises RunError, which says why the other ports were of no use."""
     readings: dict[Port, Reading] = {}
     refusals: dict[Port, RunError] = {}
@@ -80,7 +82,12 @@ def choose_boards(
             read_first = sorted(likeliest_first(ports), key=lambda port: (port not in readings, was_silent(port)))
             chosen = assign(read_first, wanted, nodes)
         except RunError as shortage:
-            raise _explained(shortage, refusals, choice, nodes) from shortage
+            error = _explained(shortage, refusals, choice, nodes)
+            if choice.defer is None or not readings:
+                raise error from shortage
+            tried = assign([port for port in bench.ports() if port in readings or port in refusals], wanted, nodes)
+            choice.defer(error)
+            return {node: (port, readings[port]) for node, port in tried.items() if port in readings}
         if not (unread := {port: node for node, port in chosen.items() if port not in readings}):
             break
         side_by_side(partial(examine, unread), unread)
@@ -89,7 +96,7 @@ def choose_boards(
     for port in readings.keys() - set(chosen.values()):  # These are second cables to chosen boards.
         bench.give_back(port)
     in_order = assign([port for port in ports if port in chosen.values()], wanted, nodes)
-    return [(port, readings[port]) for port in in_order.values()]
+    return {node: (port, readings[port]) for node, port in in_order.items()}
 
 
 def free_boards(bench: UsbBench, say: Callable[[str], None]) -> list[Port]:
@@ -150,5 +157,4 @@ def _explained(shortage: RunError, refusals: Mapping[Port, RunError], choice: Ch
     names = [name for node, name in choice.wanted.items() if node < nodes]
     if named := [error for port, error in refusals.items() if any(map(port.is_called, names))]:
         return RunError("\n".join(map(str, named)))
-    lines = [f"{nodes} boards are needed, and {len(refusals)} of the ports cannot be used:", *refusals.values()]
-    return RunError("\n".join(map(str, lines)))
+    return RunError("\n".join(map(str, refusals.values())) + f" ({nodes} boards are needed)")

@@ -110,17 +110,22 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
         mend = 'flash the ESP-IDF node with `run --on hil --wifi SSID --broker URI`, or set hil.backend = "lines"'
         raise RunError("flash writes the program only for boards on serial lines", "hil.backend", mend)
     check_profiles(job)
+    failures: list[RunError] = []
     with TerminalDialog(agrees=request.agrees) as dialog:
         switches = power_switches(request, lambda text: dialog.say(f"warning: {text}"))
         wanted = known_boards(request, nodes)
-        bench, wanted, key = prepare_wired(job, request.ports, wanted, dialog, print_board, switches=switches)
+        bench, wanted, key = prepare_wired(
+            job, request.ports, wanted, dialog, print_board, switches=switches, defer=failures.append
+        )
     with contextlib.closing(bench):
-        ports = assign(bench.ports(), wanted, nodes)
+        ports = {node: assign(bench.ports(), {0: name}, 1)[0] for node, name in wanted.items()}
         rules = rules_sources(job)
         declared = job.experiment.boards.declared
         bench.flash({port: Contents(node, job.image, key, rules, declared(node)) for node, port in ports.items()})
     for node, port in ports.items():
         print(f"node {node}: {port}")
+    for error in failures:
+        raise error
 
 
 def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = None) -> None:

@@ -26,13 +26,13 @@ def bare_bench(
     with ExitStack() as on_error:
         on_error.callback(bench.close)
         boards = read_boards(job, bench, choice, dialog)
-        if (concerns := concerns_of(boards)) and dialog.can_ask:
+        if (concerns := concerns_of(list(boards.values()))) and dialog.can_ask:
             dialog.confirm(concerns)
         else:  # Scripts for released versions borrow such boards without --yes.
             for concern in concerns:
                 dialog.say(f"warning: {concern}")
         on_error.pop_all()
-    return bench, {node: board.port.id for node, board in enumerate(boards)}
+    return bench, {node: board.port.id for node, board in boards.items()}
 
 
 class IdfBench(UsbBench):

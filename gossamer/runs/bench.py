@@ -146,17 +146,19 @@ def prepare_wired(
     *,
     earlier: Mapping[int, str] | None = None,
     switches: Mapping[int, PowerSwitch] | None = None,
+    defer: Callable[[RunError], None] | None = None,
 ) -> tuple[Bench, Mapping[int, str], bytes]:
     """Choose the firmware for boards on serial lines. Raises GossamerError, OSError.
 
     Returns the bench that flashes it, which board is which node, and the run's key. Nothing is written yet.
-    The `earlier` boards of a run are preferred, and `switches` are for boards that do not answer.
+    The `earlier` boards of a run are preferred, and `switches` are for boards that do not answer. With `defer`, the
+    nodes of ports that fail are left out, and it is given the error.
     """
     from gossamer._util.keys import new_key
     from gossamer.hil._choosing import Choice
     from gossamer.runs._wired import IdfBench, bare_bench
 
-    choice = Choice(wanted, earlier or {}, switches or {})
+    choice = Choice(wanted, earlier or {}, switches or {}, defer)
     if _fits_bare_metal(job):
         return *bare_bench(job, paths, choice, dialog, told), new_key(job.image)
     dialog.say("the nodes need more memory than the bare-metal firmware has, so they run on ESP-IDF")

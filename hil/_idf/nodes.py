@@ -59,7 +59,7 @@ def plan_nodes(
 ) -> list[NodeBoard]:
     """Read the boards, ask for the owner's consent, and build their programs. Raises RunError, OSError."""
     idf = find_idf()
-    boards = read_boards(job, bench, choice, dialog)
+    boards = list(read_boards(job, bench, replace(choice, defer=None), dialog).values())
     variants = []
     for node, board in enumerate(boards):
         dialog.say(f"node {node}  {board}")
@@ -112,10 +112,10 @@ def write_nodes(
     for_each(install, waiting)
 
 
-def read_boards(job: Job, bench: UsbBench, choice: Choice, dialog: Dialog) -> list[Board]:
+def read_boards(job: Job, bench: UsbBench, choice: Choice, dialog: Dialog) -> dict[int, Board]:
     """Lock and read the board of each node. Raises RunError."""
     chosen = choose_boards(bench, choice, job.experiment.experiment.nodes, read_board, dialog.say)
-    return [replace(board, port=port) for port, board in chosen]
+    return {node: replace(board, port=port) for node, (port, board) in chosen.items()}
 
 
 def concerns_of(boards: Sequence[Board]) -> list[str]:

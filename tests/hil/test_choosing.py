@@ -40,7 +40,7 @@ def choose(desk, nodes, **choice):
         chosen = choose_boards(bench, Choice(**choice), nodes, read, said.append)
     finally:
         bench.close()
-    return [reading.number for _, reading in chosen], sorted(asked), "\n".join(said)
+    return [reading.number for _, reading in chosen.values()], sorted(asked), "\n".join(said)
 
 
 def test_the_likeliest_ports_are_asked_and_nodes_keep_the_order_of_serial_numbers(desk):
@@ -61,10 +61,12 @@ def test_a_silent_adapter_is_passed_over_and_asked_last_from_then_on(desk):
     chosen, asked, said = choose(desk, 2)
     assert (chosen, asked) == ([1, 2], [0, 1, 2]) and mentions(said, "bridge00", "not used", "nothing answers")
     assert choose(desk, 2) == ([1, 2], [1, 2], "")
-    with pytest.raises(RunError, match=r"(?s)3 boards are needed.*bridge00.*nothing answers"):
+    with pytest.raises(RunError, match=r"bridge00.*nothing answers.*3 boards are needed"):
         choose(desk, 3)
     with pytest.raises(RunError, match=r"^[^\n]*bridge00[^\n]*nothing answers$"):
         choose(desk, 1, wanted={0: "bridge00"})
+    deferred = []
+    assert choose(desk, 3, defer=deferred.append)[0] == [1, 2] and "bridge00" in str(*deferred)
     desk.boards[0].is_chip = True
     assert choose(desk, 3)[0] == [0, 1, 2] and choose(desk, 1)[0] == [0]
 

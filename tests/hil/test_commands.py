@@ -40,7 +40,7 @@ def test_boards_are_flashed_side_by_side_and_one_that_fails_is_told_apart(
     job = small_job(tmp_path, nodes=3)
     paths = [tmp_path / name for name in "abc"]
     words = ["flash", str(tmp_path / "small.toml"), *(word for path in paths for word in ("--port", str(path)))]
-    with Rom(paths[0]) as first, Rom(paths[1]) as second, Rom(paths[2], chip_id=5) as third:
+    with Rom(paths[0]) as first, Rom(paths[1], mac=bytes(range(6))) as second, Rom(paths[2], chip_id=5) as third:
         assert main(words) == 2
         errors = capsys.readouterr().err
         assert mentions(errors, f"error: {paths[2]}", "ESP32-C3", "ESP32-S3")
@@ -57,13 +57,14 @@ def test_boards_that_are_silent_end_the_run_in_time_and_are_named(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     small_job(tmp_path, nodes=2, hil={"patience_s": 0.6})
-    with Rom(tmp_path / "a") as first, Rom(tmp_path / "b") as second:  # loaders, which never start their program
+    # These are loaders, which never start their program.
+    with Rom(tmp_path / "a") as first, Rom(tmp_path / "b", mac=bytes(range(6))) as second:
         ports = ["--port", str(first.path), "--port", str(second.path)]
         began_s = time.monotonic()
         assert main(["run", str(tmp_path / "small.toml"), "--on", "hil", *ports, "--out", str(tmp_path / "run")]) == 2
         assert time.monotonic() - began_s < 60
     error = capsys.readouterr().err.splitlines()[-1]
-    assert re.search(rf"error: node \d.*, board {tmp_path}/[ab]: no HELLO within .*; check the nodes' own", error)
+    assert re.search(rf"error: node \d.*, board {tmp_path}/[ab]: .* no HELLO within .*; it said nothing", error)
 
 
 def test_loaders_are_asked_unless_somebody_has_the_board(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
