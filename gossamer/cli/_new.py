@@ -5,18 +5,30 @@ from __future__ import annotations
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from gossamer._starters import STARTS, begin
 from gossamer._util.files import bundled
+from gossamer.cli._new_label import ask_label
 from gossamer.cli._new_quantity import learn_quantity
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._esp_idf.cmake import link_project
 from gossamer.fleet._new.boards import board_notes
-from gossamer.fleet._new.signals import Plan, Request, make_plan, read_signals
-from gossamer.fleet._new.tables import BoardTables, deal, example_tables, read_tables
+from gossamer.fleet._new.signals import Plan, Request, Signals, make_plan, read_signals
+from gossamer.fleet._new.tables import (
+    BoardTables,
+    LabelChoice,
+    deal,
+    example_tables,
+    find_tables,
+    labels_beside,
+    read_tables,
+    specimen_warnings,
+)
 from gossamer.fleet._new.with_samples import describe_samples
 from gossamer.runs._workflow import NO_ADDRESS, REQUIREMENTS
 
@@ -38,13 +50,16 @@ def new(
     spares: Sequence[str] = (),
     network: str | None = None,
     with_samples: bool = False,
+    specimen: str | None = None,
 ) -> None:
     """Write the folder and print what to do next."""
     is_table = taken_as in ("classes", "number")
     if taken_as == "number" and (rate_hz or spares or network):
         fix = "compute features of the signal in your sketch, and name a table of those"
         raise RunError("applies only to rows of features, not to recordings of a signal", "--as number", fix)
-    request = Request("rows" if is_table else taken_as, label, columns, rate_hz, spares)
+    if specimen is not None and (not files or rate_hz or spares or network or taken_as in ("events", "states")):
+        raise RunError("applies only to tables with a sample in each row", "--specimen", "name those, or leave it out")
+    request = Request("rows" if is_table or specimen else taken_as, label, columns, rate_hz, spares)
     signal_option = "--spare" if spares else "--network" if network else None
     if network and is_blank:
         raise RunError("does not apply to blank boards", "--network", "leave out that or --blank")
@@ -59,22 +74,22 @@ def new(
         from gossamer.cli._new_run import new_from_run
         from gossamer.fleet._new.from_run import find_run
 
-        if (option := f"--as {taken_as}" if is_table else signal_option) and find_run(files):
+        option = f"--as {taken_as}" if is_table else "--specimen" if specimen else signal_option
+        if option and find_run(files):
             raise RunError("does not apply to a run", option, "leave it out")
         if (made := new_from_run(folder, kind, boards, files, request, is_blank, with_samples)) is not None:
             _print_project(folder, kind, [*made[0], *describe_samples(folder, None)])
             _print_next(folder, made[1])
             return
-    plan = _plan_for(kind, files, request)
-    tables = (
-        None if plan else _tables_for(kind, files, label, columns, taken_as)
-    )  # This names a file that cannot be read.
+    plan, tables, request, guess = _read_asking(kind, files, request, taken_as, specimen)
     if signal_option and plan is None:
         fix = "name your recordings after --from arduino, or leave it out and edit the fleet file"
         raise RunError("applies only to recordings of a signal", signal_option, fix)
     if plan and not (taken_as or rate_hz or is_blank or signal_option) and fails_on_postures(plan):
         with suppress(GossamerError):  # Not all recordings can be read as tables.
-            tables = _tables_for(kind, files, label, columns, "classes")
+            tables = _tables_for(kind, files, request, "classes", None)
+            if guess and tables and tables.samples.guessed_label:
+                guess = replace(guess, guess=tables.samples.guessed_label)
             plan = None
             print(
                 "note: each row is taken for a sample, as no class moves and windows did badly; --as states uses them"
@@ -95,6 +110,11 @@ def new(
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
     _print_next(folder, commands)
+    if tables is not None:
+        for warning in specimen_warnings(tables.samples, tables.taught, tables.tests):
+            print(warning)
+    if guess:
+        print(guess.warning())
 
 
 def _print_project(folder: Path, kind: str, report: Sequence[str]) -> None:
@@ -109,24 +129,72 @@ def _print_next(folder: Path, commands: Sequence[str]) -> None:
     print("next:", *(f"  {command}" for command in commands), sep="\n")
 
 
-def _plan_for(kind: str, files: Sequence[Path], request: Request) -> Plan | None:
-    """Return how to learn the files if they are recordings, before anything is written. Raises GossamerError."""
+class _Data(NamedTuple):
+    """What the files hold. `request` has the label that the user chose, and `guess` one that nobody has confirmed."""
+
+    plan: Plan | None
+    tables: BoardTables | None
+    request: Request
+    guess: LabelChoice | None
+
+
+def _read_asking(
+    kind: str, files: Sequence[Path], request: Request, taken_as: str | None, specimen: str | None
+) -> _Data:
+    """Read the files before anything is written, and ask once if the label is a guess. Raises GossamerError."""
+    notes: list[str] = []
+    tables, failure, choice = None, None, None
+    if signals := _signals_for(kind, files, request, notes):
+        choice = LabelChoice(signals.files, signals.guessed_label) if signals.guessed_label else None
+    else:
+        try:
+            tables = _tables_for(kind, files, request, taken_as, specimen)  # This names a file that cannot be read.
+        except GossamerError as error:
+            failure = error
+        if files and kind in STARTS and STARTS[kind].takes_tables:
+            choice = _choice_in_tables(files, request.label, tables)
+    answer = ask_label(choice) if choice and request.label is None else None
+    if answer:
+        return _read_asking(kind, files, replace(request, label=answer), taken_as, specimen)
+    for note in notes:
+        print(note)
+    if failure:
+        raise failure
+    return _Data(make_plan(signals, request) if signals else None, tables, request, choice if answer is None else None)
+
+
+def _choice_in_tables(files: Sequence[Path], label: str | None, tables: BoardTables | None) -> LabelChoice | None:
+    """Return the choice of a label if that was guessed, or if no `tables` could be read and none is stated."""
+    if tables and tables.samples.guessed_label is None:
+        return None
+    with suppress(GossamerError, OSError):  # Reading has said why.
+        if found := find_tables(files, label, [])[0]:
+            choice = LabelChoice(found, tables.samples.guessed_label if tables else None)
+            if tables or not (
+                labels_beside(found[0], label) or "label" in (one[1].lower() for one in choice.columns())
+            ):
+                return choice
+    return None
+
+
+def _signals_for(kind: str, files: Sequence[Path], request: Request, notes: list[str]) -> Signals | None:
+    """Read the files if they are recordings. Raises GossamerError."""
     if (request.kind or request.rate_hz) and not files:
         raise RunError("needs files", "--as" if request.kind else "--rate", "name your recordings after the folder")
     if not (files and kind in STARTS and STARTS[kind].takes_tables):
         return None
-    signals = read_signals(files, request, print)
-    return make_plan(signals, request) if signals else None
+    return read_signals(files, request, notes.append)
 
 
 def _tables_for(
-    kind: str, files: Sequence[Path], label: str | None, columns: Sequence[str], taken_as: str | None
+    kind: str, files: Sequence[Path], request: Request, taken_as: str | None, specimen: str | None
 ) -> BoardTables | None:
     """Read the tables before anything is written. Raises GossamerError."""
+    label, columns = request.label, request.columns
     if (label is not None or columns) and not files:
         raise RunError("needs tables", "--column" if columns else "--label", "name your CSV files after the folder")
     if kind in STARTS and STARTS[kind].takes_tables:
-        return deal(read_tables(files, label, columns, taken_as)) if files else example_tables()
+        return deal(read_tables(files, label, columns, taken_as, specimen)) if files else example_tables()
     if files:
         raise RunError("only the starter arduino takes tables", str(files[0]), "add --from arduino, or leave it out")
     return None

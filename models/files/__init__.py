@@ -53,9 +53,10 @@ from gossamer.models.files._meaning.layouts import FILENAME, FOLDERNAME
 from gossamer.models.files._monitor import as_capture
 from gossamer.models.files._npz import read_npz
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers
+from gossamer.models.files._overview import first_columns, is_empty, later_cells
 from gossamer.models.files._parquet import parquet_table
 from gossamer.models.files._pictures import WHITENED, PictureError, as_shown, is_picture, opened_picture, pixels_of
-from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, folded, meant
+from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, find_column, folded, meant
 from gossamer.models.files._remedies import Remedies
 from gossamer.models.files._several import read_several
 from gossamer.models.files._sheet import Row, Sheet, find_sheet

@@ -30,6 +30,7 @@ from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_colum
 from gossamer.models.files._sheet import Row, Sheet, find_sheet, plain_sheet
 from gossamer.models.files._text import UTF16_MARKS, Text, find_text
 
+READ_ERRORS: Final = (OSError, EOFError, zlib.error, UnreadableError, csv.Error)
 _START_BYTES: Final = 1 << 20
 _BYTES_PER_NUMBER: Final = 18  # benchmarks/long_tables.py measures the memory.
 _BYTES_PER_ROW: Final = 40
@@ -56,7 +57,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         *(data.features or ()),
     }
     try:
-        sheet, capture = _open(text, frozenset(name.casefold() for name in wanted if name), reading)
+        sheet, capture = open_sheet(text, frozenset(name.casefold() for name in wanted if name), reading)
         if not any(sheet.names):
             findings.say("has no line of column names", "write the column names in the first line")
             raise UnreadableError
@@ -92,11 +93,16 @@ def memory_to_read(content: bytes) -> int:
 
 def first_cells(path: Path) -> dict[str, list[str]]:
     """Return the cells of the first rows by column, or nothing if that fails. Reading the file then says why."""
-    with suppress(OSError, EOFError, zlib.error, UnreadableError, csv.Error):
-        text = start_of(path, _START_BYTES, Findings(str(path)))
-        if not all(chunk.isspace() for chunk in text.chunks()):
-            return {name: cells for name, cells in _open(text, frozenset(), READING)[0].head.items() if name}
+    with suppress(*READ_ERRORS):
+        if sheet := first_sheet(path):
+            return {name: cells for name, cells in sheet.head.items() if name}
     return {}
+
+
+def first_sheet(path: Path, wanted: frozenset[str] = frozenset()) -> Sheet | None:
+    """Find the table in a file's start, unless that is blank. Raises: one of READ_ERRORS."""
+    text = start_of(path, _START_BYTES, Findings(str(path)))
+    return None if all(chunk.isspace() for chunk in text.chunks()) else open_sheet(text, wanted)[0]
 
 
 def start_of(path: Path, most_bytes: int, findings: Findings) -> Text:
@@ -123,7 +129,9 @@ def _are_few(garbled: int, rows: int) -> bool:
     return rows >= _GARBLED_ROWS_MIN and garbled <= max(1, _GARBLED_MAX * rows)
 
 
-def _open(text: Text, wanted: frozenset[str], reading: int) -> tuple[Sheet, Capture | None]:
+def open_sheet(
+    text: Text, wanted: frozenset[str] = frozenset(), reading: int = READING
+) -> tuple[Sheet, Capture | None]:
     """Find the table in a text that is not empty. Raises: csv.Error."""
     if reading == 1:
         return plain_sheet(text), None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from gossamer.errors import Problem
@@ -27,6 +27,8 @@ class Findings:
     missing_columns: set[str] = field(default_factory=set)
     doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
     choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
+    empty_columns: Collection[str] = ()  # They are neither features nor guessed to be the label.
+    guessed_label: str | None = None  # The text column that gave the classes, or empty if the paths did.
     may_drop_garbled: bool = True  # Otherwise each garbled line is an error.
     is_new_project: bool = False  # No experiment file relies on how earlier releases read these tables.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
@@ -59,6 +61,7 @@ class Findings:
             self.where,
             remedies=self.remedies,
             choices=self.choices,
+            empty_columns=self.empty_columns,
             may_drop_garbled=self.may_drop_garbled,
             is_new_project=self.is_new_project,
         )

@@ -63,6 +63,8 @@ def _columns(content: bytes, count: int, partner: str, data: DataSection, findin
         findings.say(f"has rows with other than {len(names)} cells", "write a cell for each column")
         raise UnreadableError
     chosen = [find_column(name, names) for name in asked]
+    if findings.is_new_project and chosen == [None] and asked[0].isdecimal() and 0 < int(asked[0]) <= len(names):
+        chosen = [names[int(asked[0]) - 1]]
     if None in chosen and asked != ("label",):
         missing = asked[chosen.index(None)]
         findings.say_missing(missing, "label", meant(missing, names))

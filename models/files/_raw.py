@@ -125,7 +125,8 @@ class Columns:
         for name, count in sorted(Counter(names).items()):
             if name and count > 1:
                 findings.say(f"column {name!r} appears {count} times", "give each column a unique name")
-        texts = [name for name in words if name not in dates and findings.choices.get(name, True)]
+        no_texts = {*dates, *findings.empty_columns}
+        texts = [name for name in words if name not in no_texts and findings.choices.get(name, True)]
 
         def column_of(option: str, asked: str | None) -> str | None:
             found = None if asked is None else find_column(asked, names)
@@ -135,7 +136,9 @@ class Columns:
             is_guess = is_guess and (asked == _LABEL or "".join(names).isdecimal())
             if (option, labels) == ("label", Labels.CLASSES) and is_guess:
                 what = f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
-                findings.note(f"{what}; {findings.remedies.option('label')} names another")
+                if not findings.is_new_project:  # That asks, or warns.
+                    findings.note(f"{what}; {findings.remedies.option('label')} names another")
+                findings.guessed_label = texts[0]
                 return texts[0]
             is_several = (option, asked, labels) == ("label", _LABEL, Labels.CLASSES) and len(data.file or ()) > 1
             hint = findings.remedies.or_file_names if is_several else ""
@@ -194,6 +197,8 @@ def _reason(name: str, data: DataSection, words: Sequence[str], findings: Findin
     """Tell why a column that has no other use is no feature; nothing if it is one."""
     if data.features is not None:
         return "data.features does not name it"
+    if name in words and name in findings.empty_columns:
+        return "is empty"
     if name in findings.choices:
         if findings.choices[name]:
             return ""

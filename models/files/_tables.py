@@ -18,7 +18,9 @@ from gossamer.models.files._check import is_test_part
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
 from gossamer.models.files._labels import stray_rows
+from gossamer.models.files._meaning.clocks import ROWS_MIN
 from gossamer.models.files._meaning.evidence import Summary
+from gossamer.models.files._meaning.headers import is_bookkeeping_name
 from gossamer.models.files._meaning.layouts import FILENAME, PATH_LABEL, checked_classes, named_classes
 from gossamer.models.files._meaning.roles import may_have_labels
 from gossamer.models.files._one_hot import with_named_classes, with_trailing_classes
@@ -26,7 +28,7 @@ from gossamer.models.files._raw import Labels, Raw, Request, label_names
 from gossamer.models.files._several import read_several
 from gossamer.models.files._suspects import series_of, without_counts, without_ids
 
-_INCOMPLETE_MAX: Final = 0.2  # A file with a larger share of incomplete rows is refused.
+_INCOMPLETE_MAX: Final = 0.2  # A file is refused if a larger share of its rows with readings is incomplete.
 _NAMED: Final = 3
 
 
@@ -75,6 +77,7 @@ def read_tables(
     summary = _summary(raw, len(names), trusts_names=is_asked or not is_new) if is_open else None
     checked, note = checked_classes(data.files, names, summary, findings.remedies.option("label"))
     again.note(f"the tables have no labels, so {note}")
+    again.guessed_label = None if is_asked else ""
     findings.adopt(again)
     return replace(raw, y=[checked[file] for file in raw.file_numbers])
 
@@ -154,10 +157,24 @@ def _with_gaps_filled(raw: Raw) -> tuple[Raw, _Gaps]:
     rows = np.zeros(len(raw.x), np.bool_)
     for own in lacking.values():
         rows |= own
-    if not 0 < rows.sum() <= _INCOMPLETE_MAX * len(rows):
+    if not (rows.any() and _are_few(rows, raw)):
         return raw, _Gaps(np.zeros_like(rows), {})
     x = raw.x if raw.x.dtype == np.uint8 else np.where(np.isnan(raw.x), 0.0, raw.x)
     return replace(raw, x=x), _Gaps(rows, {name: int(own.sum()) for name, own in lacking.items() if own.any()})
+
+
+def _are_few(is_incomplete: NDArray[np.bool_], raw: Raw) -> bool:
+    """Tell whether few rows are incomplete. Those without any reading, as when a logger was off, do not count."""
+    if is_incomplete.mean() <= _INCOMPLETE_MAX:
+        return True
+    columns = series_of(raw)
+    readings = [one.values for one in columns if np.isnan(one.values).any()]
+    full = [one for one in columns if not (np.isnan(one.values).any() or is_bookkeeping_name(one.name))]
+    # Beside several sensors that stop, a constant is a setting, such as the logger's position.
+    if not readings or not all(one.is_clock() or (len(readings) > 1 and not np.ptp(one.values)) for one in full):
+        return False
+    has_reading = ~np.isnan(readings).all(axis=0)
+    return bool(has_reading.sum() >= ROWS_MIN and is_incomplete[has_reading].mean() <= _INCOMPLETE_MAX)
 
 
 def _note_gaps(gaps: Sequence[_Gaps], first: str, findings: Findings) -> None:

@@ -81,7 +81,7 @@ def new(
             metavar="COLUMN",
             help="The tables' column of classes or of a quantity, by name or number, or the part of each path that"
             " names its class: `filename`, `foldername`, or a suggested value such as `filename:2`."
-            " [default: detected]",
+            " [default: the column `label`; otherwise asked on a terminal, or guessed]",
             show_default=False,
         ),
     ] = None,
@@ -140,6 +140,15 @@ def new(
             " other classes less. Whoever has the firmware or a board can read them.",
         ),
     ] = False,
+    specimen: Annotated[
+        str | None,
+        typer.Option(
+            metavar="COLUMN",
+            help="For tables that measure each specimen several times: the column that names it, by name or number."
+            " Boards are then tested on specimens that they were not taught.",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Create a project folder from a template.
 
@@ -160,6 +169,7 @@ def new(
         spare or [],
         network,
         with_samples,
+        specimen,
     )
 
 

@@ -29,6 +29,7 @@ REMARK_NAME: Final = re.compile(
     r"(?i)(.*[ _])?(remarks?|comments?|notes?|memo|description|info|message|bemerkung(en)?|kommentar)"
 )
 MOMENT_NAME: Final = re.compile(r"(?i)stamp|unix|epoch|date|uptime")  # Other times may be durations.
+_CALENDAR_NAME: Final = re.compile(r"(?i)year|month|week|(week)?day|hour|minute|second")
 _MOTION_NAME: Final = re.compile(
     r"(?i)(a|g|.*acc[a-z]*|.*gyr[a-z]*)?[ _.-]?[xyz]( ?[(\[].*)?|[xyz][ _-]?(acc|gyr|axis).*"
 )
@@ -90,6 +91,12 @@ def is_time_name(name: str) -> bool:
 def mentions_time(name: str) -> bool:
     """Tell whether a name has any trace of a time, as `runtime` and `rx_ms` do."""
     return bool(states_time(name) or time_unit(name) in MS_PER or re.search(r"(?i)time|clock|stamp", name))
+
+
+def is_bookkeeping_name(name: str) -> bool:
+    """Tell whether a name is that of a time, a part of a date, a counter or an ID."""
+    patterns = _CALENDAR_NAME, COUNTER_NAME, ID_NAME, OWNER_NAME
+    return is_time_name(name) or any(pattern.fullmatch(name) for pattern in patterns)
 
 
 def is_sensor_name(name: str) -> bool:

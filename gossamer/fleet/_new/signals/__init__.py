@@ -7,7 +7,7 @@ those after the plan.
 from gossamer.fleet._new.signals.planning import Plan, make_plan
 from gossamer.fleet._new.signals.preview import Preview, preview
 from gossamer.fleet._new.signals.reading import read_signals
-from gossamer.fleet._new.signals.recordings import Request
+from gossamer.fleet._new.signals.recordings import Request, Signals
 from gossamer.fleet._new.signals.rehearsed import rehearsed_windows
 from gossamer.fleet._new.signals.spacing import quickest_repeat, spacing_of
 from gossamer.fleet._new.signals.spares import add_spares
@@ -28,6 +28,7 @@ __all__ = [
     "Plan",
     "Preview",
     "Request",
+    "Signals",
     "Stretch",
     "add_spares",
     "flat_weights",

@@ -139,11 +139,15 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     columns = [name for one in opened.values() for name in (one.cells if isinstance(one, Columns) else one.channels)]
     choices = roles.chosen_columns(request.columns, list(dict.fromkeys(columns)))
 
+    guesses: list[str] = []
+
     @cache
     def roles_of(header: tuple[str, ...]) -> Roles:
         alike = [one for one in opened.values() if isinstance(one, Columns) and (*one.cells, *one.values) == header]
         found = find_roles(alike, request.label, choices)
         notes.extend(note for note in found.notes if note not in notes)
+        if found.label and not request.label and found.label.lower() != "label":
+            guesses.append(found.label)
         return found
 
     def split(file: Path) -> Signals:
@@ -176,7 +180,7 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     is_stated = all(signals.is_rate_stated for signals in read.values())
     scraps = [recording for recording in recordings if 0 < len(recording.readings) < READINGS_MIN]
     joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings, scraps)
-    joined.files = list(read)
+    joined.files, joined.guessed_label = list(read), next(iter(guesses), None)
     return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
 
 

@@ -18,8 +18,6 @@ from gossamer.errors import RunError
 from gossamer.fleet._new.signals.recordings import CHANNELS_MAX, REST, NotRecordingsError, Piece, Signals
 from gossamer.models.files import (
     F64,
-    FILENAME,
-    FOLDERNAME,
     MISSING,
     Findings,
     Mark,
@@ -97,8 +95,6 @@ def find_roles(tables: Sequence[Columns], asked: str | None, choices: Mapping[st
         is_time = is_moment(cells[name][0]) and ":" in cells[name][0]
         others[name] = roles.CLOCK if is_time else roles.kind_of_id(name, is_recording=True) or "holds no plain numbers"
         notes.append(f"{name} {others[name]}, and is left out; if it holds the classes, name it with --label")
-    if label and not asked and label.lower() != "label":
-        notes.append(f"column {label!r} is taken for the classes; --label names another, or {FILENAME} or {FOLDERNAME}")
     channels = tuple(name for name in first.values if name != label and choices.get(name, name not in others))
     return Roles(label, channels, others, notes)
 

@@ -4,10 +4,12 @@
 """
 
 from gossamer.fleet._new.tables.dealing import BoardTables, deal, example_tables, thinned
-from gossamer.fleet._new.tables.finding import EXPORTS, find_files, labels_beside
+from gossamer.fleet._new.tables.finding import EXPORTS, find_files, find_tables, labels_beside
+from gossamer.fleet._new.tables.labels import LabelChoice
 from gossamer.fleet._new.tables.quantity import stray_warnings
 from gossamer.fleet._new.tables.reading import read_tables
 from gossamer.fleet._new.tables.samples import listed
+from gossamer.fleet._new.tables.specimens import specimen_warnings
 from gossamer.fleet._new.tables.writing import (
     DATA,
     TEST_FILE,
@@ -25,13 +27,16 @@ __all__ = [
     "EXPORTS",
     "TEST_FILE",
     "BoardTables",
+    "LabelChoice",
     "board_file",
     "deal",
     "example_tables",
     "find_files",
+    "find_tables",
     "labels_beside",
     "listed",
     "read_tables",
+    "specimen_warnings",
     "stray_warnings",
     "thinned",
     "write_keep",

@@ -12,6 +12,7 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._image.trained_on import fair_shares
 from gossamer.fleet._new.tables.samples import Samples
+from gossamer.fleet._new.tables.specimens import hold_out_specimens
 from gossamer.models.files import Order, choose_tests, places_of
 
 _Places = NDArray[np.intp]
@@ -72,7 +73,9 @@ class BoardTables:
 def deal(samples: Samples) -> BoardTables:
     """Give each file's rows to one board, or deal a single file to several. Raises RunError."""
     is_test, which = samples.is_test, "those that the files set aside"
-    if not is_test.any():
+    if not is_test.any() and samples.specimen_column:
+        is_test, which = hold_out_specimens(samples)
+    elif not is_test.any():
         order = Order.TIME if samples.is_log else Order.NONE
         is_test, which = choose_tests(samples.y, samples.groups, order, is_reversed=samples.is_reversed)
         which += ", as the rows look like a log" * samples.is_log

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Final
 
@@ -30,6 +30,9 @@ class Samples:
     is_reversed: bool = False  # The newest row is the first.
     target: str = ""  # The column of a numeric target. It is then the only class, and `targets` has its values.
     targets: NDArray[np.float32] | None = None
+    guessed_label: str | None = None  # The column that was taken for the label, or empty if the paths were.
+    specimen_column: str = ""  # The user has said that this column names what was measured.
+    specimens: Mapping[str, NDArray[np.int64]] = field(default_factory=dict)  # By each column that may name them.
 
 
 def listed(names: Sequence[str], least: int = 1) -> str:

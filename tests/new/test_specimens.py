@@ -1,0 +1,141 @@
+"""Repeated measurements do not flatter a score unnoticed, and missing values are named or left out."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from sklearn.datasets import load_diabetes, load_wine
+
+from gossamer.cli import main
+from gossamer.errors import GossamerError
+from gossamer.fleet._new.tables import deal, read_tables, specimen_warnings, stray_warnings
+from tests.messages import mentions
+from tests.new.test_guesses import write
+
+RANDOM = np.random.default_rng(1)
+# Thirty fruits are measured eight times. The bands tell the fruit, but nothing about its sugar.
+FRUIT = np.concatenate([RANDOM.permutation(30) for _ in range(8)])
+NAMES = np.char.add("f", FRUIT.astype(str))
+BANDS = (RANDOM.normal(0, 1, (30, 4))[FRUIT] + RANDOM.normal(0, 0.1, (240, 4))).round(3)
+BRIX = RANDOM.uniform(8, 16, 30).round(2)[FRUIT]
+RIPE = np.where(BRIX > 12, "ripe", "green")
+LEVEL = RANDOM.lognormal(5, 0.8, 400).round(1)
+SENSOR = (3 * LEVEL + RANDOM.normal(0, 9, 400)).round(1)
+
+
+@pytest.fixture(autouse=True)
+def _elsewhere(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def dealt(header, *columns, specimen=None):
+    return deal(read_tables([write("t.csv", header, *columns)], None, specimen=specimen))
+
+
+def warnings(tables):
+    return list(specimen_warnings(tables.samples, tables.taught, tables.tests))
+
+
+def test_equal_targets_reveal_specimens():
+    assert mentions(
+        warnings(dealt("a,b,c,d,brix", BANDS, BRIX)), "same brix", "RMSE of 0.", "but 2.", "--specimen COLUMN"
+    )
+
+
+@pytest.mark.parametrize(("ids", "labels"), [(NAMES, RIPE), (FRUIT, RIPE), (FRUIT, BRIX)])
+def test_a_column_reveals_specimens(ids, labels):
+    (warning,) = warnings(dealt("a,b,c,d,fruit,label", BANDS, ids, labels))
+    assert mentions(warning, "same fruit", "--specimen fruit")
+
+
+@pytest.mark.long
+def test_honest_tables_get_no_warning():
+    assert not warnings(dealt("a,b,c,d,fruit,brix", BANDS[:, 1:], BRIX + BANDS[:, 0] / 9, FRUIT, BRIX))
+    assert not warnings(dealt("a,b,c,d,fruit,label", BANDS[:, 1:], BRIX, NAMES, RIPE))
+    steps = RANDOM.integers(1, 13, 400) / 2  # A calibration has set points.
+    assert not warnings(dealt("a,ppm", (np.sqrt(steps) + RANDOM.normal(0, 0.01, 400)).round(3), steps))
+    for table in load_diabetes(), load_wine():
+        assert not warnings(dealt("", table.data, table.target))
+
+
+@pytest.mark.parametrize(("labels", "option"), [(BRIX, "Fruit"), (RIPE, "1")])
+@pytest.mark.parametrize("name", ["fruit,user", "fruit,unit"])
+def test_tested_specimens_are_not_taught(labels, option, name):
+    tables = dealt(f"{name},a,b,c,d,y", NAMES, np.arange(240) % 2, BANDS, labels, specimen=option)
+    assert len(set(FRUIT[tables.tests])) == 6 and len(tables.tests) == 48 and len(tables.taught) == 192
+    assert set(FRUIT[tables.tests]).isdisjoint(FRUIT[tables.taught]) and "6 of the 30 specimens" in tables.origin
+    assert len(tables.boards) == (2 if "user" in name else 3) and tables.samples.guessed_label == "y"
+    assert set(RIPE[tables.tests]) == {"ripe", "green"} and not warnings(tables)
+
+
+def test_the_specimens_may_be_the_persons_that_choose_the_boards():
+    tables = dealt("patient,a,b,c,d,label", FRUIT % 5, BANDS, RIPE, specimen="patient")
+    assert [len(set(FRUIT[rows] % 5)) for rows in (*tables.boards, tables.tests)] == [1] * 5
+    assert tables.samples.features == tuple("abcd")
+
+
+@pytest.mark.parametrize(
+    ("ids", "option", "said"),
+    [(RIPE, "id", "2 specimens, too few"), (FRUIT, "ids", "no column 'ids'"), (FRUIT, "6", "is the label")],
+)
+def test_a_column_that_cannot_name_specimens_is_refused(ids, option, said):
+    with pytest.raises(GossamerError, match=said):
+        dealt("id,a,b,c,d,label", ids, BANDS, RIPE, specimen=option)
+
+
+def test_a_test_file_that_shares_specimens_is_named():
+    parts = ("t.csv", slice(200)), ("test.csv", slice(200, 210))
+    files = [write(name, "id,a,b,c,d,label", NAMES[rows], BANDS[rows], BRIX[rows]) for name, rows in parts]
+    assert mentions(warnings(deal(read_tables(files, None, specimen="id"))), "share 10 specimens of id")
+
+
+@pytest.mark.parametrize("options", [[], ["t.csv", "--as", "events"], ["t.csv", "--rate", "50"]])
+def test_specimens_need_rows(options, capsys):
+    assert main(["new", "p", "--from", "arduino", "--specimen", "id", *options])
+    assert mentions(capsys.readouterr().err, "--specimen", "only to tables") and not Path("p").exists()
+
+
+@pytest.mark.long
+def test_the_command_warns_and_its_advice_gives_an_honest_score(capsys):
+    write("t.csv", "a,b,c,d,fruit,label", BANDS, NAMES, BRIX)
+    assert main(["new", "p", "--from", "arduino", "t.csv"]) == 0
+    said = capsys.readouterr().out
+    assert "--specimen fruit" in said.splitlines()[-1] and "hardly better than the mean" not in said
+    assert main(["new", "q", "--from", "arduino", "t.csv", "--specimen", "fruit"]) == 0
+    said = capsys.readouterr().out
+    assert "--specimen" not in said and "hardly better than the mean" in said
+
+
+def strays(targets):
+    return list(stray_warnings(dealt("sensor,level", SENSOR[: len(targets)], targets).samples))
+
+
+@pytest.mark.parametrize(("code", "offset"), [(-200, 0), (-1, 0), (-999, -100), (9999, 5000), (999, 2000)])
+def test_a_code_is_named_even_in_a_target_with_a_long_tail(code, offset):
+    assert mentions(strays(np.where(np.arange(400) % 20, LEVEL + offset, code)), f"level has {code} in 20 rows")
+
+
+def test_ordinary_extremes_are_no_codes():
+    assert not strays(LEVEL) and not strays(np.where(np.arange(400) % 4, LEVEL + 200, 0))
+    assert not strays(np.where(BRIX == BRIX.min(), 5, BRIX)) and not strays(LEVEL.clip(80, 400))
+
+
+def log(is_off, other):
+    """Write a log whose clock, counter and position go on while its sensors are off."""
+    row = np.arange(len(is_off))
+    readings = [np.where(is_off, "", np.resize(values, len(row)).astype(str)) for values in (SENSOR, LEVEL)]
+    columns = 1000 * row + row % 7, row // 60 % 24, [47.5] * len(row), *readings[:1], other(readings[0]), readings[1]
+    return write("t.csv", "millis,hour,latitude,sensor,other,level", *columns)
+
+
+@pytest.mark.parametrize("is_off", [np.arange(400) % 100 < 21, np.arange(400) % 100 > 30, np.arange(400) < 250])
+def test_rows_without_any_reading_are_left_out(is_off):
+    table = log(is_off, lambda cells: cells)
+    samples = read_tables([table], "level")
+    assert samples.targets == pytest.approx(LEVEL[~is_off]) and {"sensor", "other"} <= set(samples.features)
+    assert mentions(samples.notes, f"left out {is_off.sum()} of 400 rows")
+
+
+def test_a_sensor_that_often_fails_alone_is_still_refused():
+    with pytest.raises(GossamerError, match="no value"):
+        read_tables([log(np.arange(400) % 100 < 21, lambda cells: LEVEL[::-1])], "level")
