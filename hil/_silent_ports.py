@@ -20,7 +20,7 @@ def note_answer(port: Port, *, is_silent: bool) -> None:
     with suppress(OSError):
         if is_silent:
             _mark(port).parent.mkdir(parents=True, exist_ok=True)
-            _mark(port).write_text(f"{port}\n", "utf-8")
+            _mark(port).write_text(f"{port}\n", "utf-8", newline="\n")
         else:
             _mark(port).unlink(missing_ok=True)
 

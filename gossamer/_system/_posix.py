@@ -228,9 +228,14 @@ def port_users(name: str) -> set[str]:
         return users
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):  # it ended, or is somebody else's
-            if int(process.name) != os.getpid() and any(os.readlink(file) == real for file in process.glob("fd/*")):
+            if int(process.name) != os.getpid() and any(_is_port(file, real) for file in process.glob("fd/*")):
                 users.add(f"{(process / 'comm').read_text('utf-8', 'replace').strip()} (process {process.name})")
     return users
+
+
+def _is_port(file: Path, real: str) -> bool:
+    """Each container has pseudo-terminals of its own, under the same names."""
+    return os.readlink(file) == real and (not real.startswith("/dev/pts/") or os.path.samefile(file, real))
 
 
 def read_port(port: Any, most: int) -> bytes:

@@ -1,6 +1,7 @@
 """Which ports become nodes, and what boards.toml may say about their power."""
 
 import sys
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -8,7 +9,7 @@ import pytest
 
 from gossamer.errors import ExperimentError, RunError
 from gossamer.hil import Port
-from gossamer.hil._choosing import Choice, choose_boards, free_boards
+from gossamer.hil._choosing import Choice, choose_boards, free_boards, switch_on_missing
 from gossamer.hil._power import PowerSwitch
 from gossamer.hil.desk import read_desk, read_switches
 from gossamer.hil.locks import Locks
@@ -88,6 +89,26 @@ def test_a_wanted_board_that_does_not_answer_has_its_power_switched_once(desk):
     with pytest.raises(RunError, match="nothing answers"):
         choose(desk, 1, wanted={0: "bridge00"}, switches={0: switch})
     assert Path("calls").read_text() == "x"
+
+
+def test_a_missing_board_is_switched_on_and_awaited_unless_another_job_has_it(desk):
+    here, missing = desk.add("jtag").plug(), desk.add("ch340")
+    switch = PowerSwitch((sys.executable, "-c", "open('calls', 'a').write('x')"), Path.cwd())
+    choice = Choice({0: here.mac, 1: missing.mac, 2: "a spare"}, switches=dict.fromkeys(range(3), switch))
+    job = Locks()
+    job.take(Port("", missing.mac.upper()))
+    with pytest.raises(RunError, match="in use by"):
+        switch_on_missing(choice, 2, print)
+    job.release()
+
+    def plug_after_the_command():
+        desk.later(0.5, missing.plug) if Path("calls").exists() else desk.later(0.02, plug_after_the_command)
+
+    plug_after_the_command()
+    began_s = time.monotonic()
+    switch_on_missing(choice, 2, print)
+    assert missing.path is not None and Path("calls").read_text() == "x"
+    assert time.monotonic() - began_s < 15  # That is the wait for a port that does not come.
 
 
 def test_the_real_esptool_finds_the_free_boards_of_the_right_chip(desk):

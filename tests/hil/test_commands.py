@@ -45,7 +45,9 @@ def test_boards_are_flashed_side_by_side_and_one_that_fails_is_told_apart(
         errors = capsys.readouterr().err
         assert mentions(errors, f"error: {paths[2]}", "ESP32-C3", "ESP32-S3")
         assert errors.count("error") == errors.count("it is an ESP32-C3") == 1
-        assert all(f"{path}: 100 %" in errors and f"{path}: ready" in errors for path in paths[:2])
+        assert all(
+            re.search(rf"{path} \(MAC .*\): {state}", errors) for path in paths[:2] for state in ("100 %", "ready")
+        )
         assert not third.written
         for node, rom in enumerate((first, second)):
             assert rom.flash[0x100000 : 0x100000 + len(job.image)] == job.image
@@ -64,7 +66,7 @@ def test_boards_that_are_silent_end_the_run_in_time_and_are_named(
         assert main(["run", str(tmp_path / "small.toml"), "--on", "hil", *ports, "--out", str(tmp_path / "run")]) == 2
         assert time.monotonic() - began_s < 60
     error = capsys.readouterr().err.splitlines()[-1]
-    assert re.search(rf"error: node \d.*, board {tmp_path}/[ab]: .* no HELLO within .*; it said nothing", error)
+    assert re.search(rf"error: node \d.*, board {tmp_path}/[ab] .* no HELLO within .*; it said nothing", error)
 
 
 def test_loaders_are_asked_unless_somebody_has_the_board(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

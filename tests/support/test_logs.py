@@ -44,6 +44,7 @@ def test_a_flood_of_lines_fills_no_disk(tmp_path: Path) -> None:
     assert 1 << 20 < len(text) < (1 << 20) + (1 << 16) + 100
     assert text.count("omitted") == 1 and text.endswith(" last words\n")
     assert {parse_stamped(line)[1] for line in text.splitlines() if "omitted" not in line} == {"x", "last words"}
+    assert all(parse_stamped(line)[0] and parse_stamped(line)[1].count(":") == 0 for line in text.splitlines())
 
 
 def record(folder: Path) -> Path:
