@@ -28,7 +28,7 @@ Region = tuple[int, int]  # The address and the size in bytes, both multiples of
 
 _RESTORE_TRIES: Final = 3
 _SAVED, _WRITTEN = "saved", "written"
-_FOLDERS_BY_PORT: Final = ("checked-boards", "benched-boards")  # Up to 0.25.0, backups were named by the port.
+_FOLDERS_BY_PORT: Final = ("checked-boards", "benched-boards")  # Up to 0.24.0, backups were named by the port.
 _TEXTS_OF_CHECKS: Final = (b"selftest ends", b"kHz measured", b"bench begins")
 
 

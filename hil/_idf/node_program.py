@@ -56,26 +56,14 @@ class NodeVariant:
         return f"{self.profile} over {self.connection}"
 
     def build(self, job: Job, idf: Idf, on_step: Callable[[int, int], None]) -> Program:
-        """Build what is out of date. Raises RunError, OSError.
-
-        ESP-IDF ignores changed defaults, so each set of options has a project. Experiments share it.
-        """
-        files = self._files(job)
-        digest = hashlib.sha256(os.fsencode(f"{idf}\n{FIRMWARE}\n") + files["sdkconfig.defaults"]).hexdigest()
-        project = make_cache_folder(RunError) / "esp-idf-nodes" / digest[:24]
-        project.mkdir(parents=True, exist_ok=True)
-        reuse(project)
-        forget_unused(project.parent)
-        with building(project):
-            write_changed(project, files)
-            run_build(idf, project, project, "build", ["-B", "build"], on_step)
-            return read_program(project / "build", uses_psram=self.profile.psram_bytes > 0)
+        """Build what is out of date. Raises RunError, OSError."""
+        return build_cached(self._files(job), idf, on_step, uses_psram=self.profile.psram_bytes > 0)
 
     def _files(self, job: Job) -> dict[str, bytes]:
         files = module_files(self.profile, self.partitions)
         options = [(_PORT / name).read_bytes() for name in _DEFAULTS[self.connection]]
         options.append(f"CONFIG_GOSSAMER_NODE_RAM_BYTES={self.room_bytes}\n".encode())
-        options += [files.pop(f"sdkconfig.{self.profile.hardware}"), *_users_options()]
+        options += [files.pop(f"sdkconfig.{self.profile.hardware}"), *users_options()]
         lines = [
             "cmake_minimum_required(VERSION 3.16)",
             f'set(EXTRA_COMPONENT_DIRS "{_PORT.as_posix()}/components/gossamer_node")',
@@ -90,7 +78,7 @@ class NodeVariant:
         return files | {"CMakeLists.txt": "\n".join([*lines, ""]).encode(), "sdkconfig.defaults": b"\n".join(options)}
 
 
-def _users_options() -> list[bytes]:
+def users_options() -> list[bytes]:
     try:
         return [Path(name).read_bytes() for name in os.environ.get(_OPTIONS_VARIABLE, "").split(";") if name]
     except OSError as error:
@@ -99,8 +87,26 @@ def _users_options() -> list[bytes]:
 
 
 def _users_buffers() -> NodeBuffers:
-    text = b"\n".join(_users_options()).decode(errors="replace")
+    text = b"\n".join(users_options()).decode(errors="replace")
     return NodeBuffers.configured(dict(re.findall(r"^CONFIG_(\w+)=(\d+)", text, re.MULTILINE)))
+
+
+def build_cached(
+    files: Mapping[str, bytes], idf: Idf, on_step: Callable[[int, int], None], *, uses_psram: bool, prefix: str = ""
+) -> Program:
+    """Build a project in the cache. `prefix` keeps other programs apart from the node. Raises RunError, OSError.
+
+    ESP-IDF ignores changed defaults, so each set of options has a project. Experiments share it.
+    """
+    digest = hashlib.sha256(os.fsencode(f"{idf}\n{FIRMWARE}\n") + files["sdkconfig.defaults"]).hexdigest()
+    project = make_cache_folder(RunError) / "esp-idf-nodes" / f"{prefix}{digest}"[:24]
+    project.mkdir(parents=True, exist_ok=True)
+    reuse(project)
+    forget_unused(project.parent)
+    with building(project):
+        write_changed(project, files)
+        run_build(idf, project, project, "build", ["-B", "build"], on_step)
+        return read_program(project / "build", uses_psram=uses_psram)
 
 
 def variant_for(

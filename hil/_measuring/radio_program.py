@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
-import os
 from collections.abc import Callable
 from typing import Final
 
-from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
-from gossamer._util.files import write_changed
-from gossamer.errors import RunError
 from gossamer.hil._idf.idf import Idf
-from gossamer.hil._idf.node_program import _users_options
-from gossamer.hil._idf.program import Program, read_program, run_build
+from gossamer.hil._idf.node_program import build_cached, users_options
+from gossamer.hil._idf.program import Program
 from gossamer.native import FIRMWARE
 
 _PORT: Final = FIRMWARE / "port/esp_idf"
@@ -20,23 +15,13 @@ _PORT: Final = FIRMWARE / "port/esp_idf"
 
 def build_radio_program(idf: Idf, on_step: Callable[[int, int], None], *, over_usb: bool) -> Program:
     """Build it with the node's options, for the chip's own USB port or for UART 0. Raises RunError, OSError."""
-    files = project_files(over_usb=over_usb)
-    # ESP-IDF ignores changed defaults, so each set of options has a project.
-    digest = hashlib.sha256(os.fsencode(f"{idf}\n{FIRMWARE}\n") + files["sdkconfig.defaults"]).hexdigest()
-    project = make_cache_folder(RunError) / "esp-idf-nodes" / f"measure-{digest[:16]}"
-    project.mkdir(parents=True, exist_ok=True)
-    reuse(project)
-    forget_unused(project.parent)
-    with building(project):
-        write_changed(project, files)
-        run_build(idf, project, project, "build", ["-B", "build"], on_step)
-        return read_program(project / "build", uses_psram=False)
+    return build_cached(project_files(over_usb=over_usb), idf, on_step, uses_psram=False, prefix="measure-")
 
 
 def project_files(*, over_usb: bool) -> dict[str, bytes]:
     """Return the files of the project. The user's options may choose the channel and the transmit power."""
     nodes = [_PORT / "sdkconfig.defaults", _PORT / ("sdkconfig.usb" if over_usb else "sdkconfig.serial")]
-    options = [*(path.read_bytes() for path in nodes), *_users_options()]
+    options = [*(path.read_bytes() for path in nodes), *users_options()]
     lines = [
         "cmake_minimum_required(VERSION 3.16)",
         f'set(EXTRA_COMPONENT_DIRS "{_PORT.as_posix()}/components/gossamer_node" "{_PORT.as_posix()}/measure/main")',
