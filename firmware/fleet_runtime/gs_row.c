@@ -132,11 +132,12 @@ static gossamer_err_t rows_queue(gs_fleet_t *fleet, const float *row, uint8_t la
     uint8_t *features = rows_scaled(fleet, row);
     if (target) {
         memcpy(features + gs_fleet_row_values(&fleet->fleet), target, GS_QUANTITY_BYTES);
+        gs_front_add_fine_bytes(&fleet->fleet, row, features);
     }
     const bool is_queued = gs_fleet_wish_lesson(fleet, features, label);
     if (is_queued) {
         rows_locate_wish(fleet, &location);
-        on_add(features, fleet->fleet.features, label);
+        on_add(features, fleet->config->row_bytes, label);
     }
     gs_fleet_leave(fleet);
     return is_queued ? GOSSAMER_OK : GOSSAMER_BUSY;
@@ -265,7 +266,7 @@ void gs_row_label_window(gs_fleet_t *fleet, const gs_recent_window_t *window)
 
 static uint32_t rows_crc(const gs_fleet_t *fleet, const gs_sample_t *sample)
 {
-    return gs_crc32(sample->label, sample->features, fleet->fleet.features);
+    return gs_crc32(sample->label, sample->features, fleet->config->row_bytes);
 }
 
 /* A table may have the same row several times, and that is part of what it teaches. So a row is a repeat only while the

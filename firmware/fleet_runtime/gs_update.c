@@ -11,7 +11,8 @@ static uint32_t front_crc(const gs_fleet_config_t *fleet)
 {
     const uint32_t words[] = {fleet->front, fleet->channels, fleet->rate_hz, fleet->window};
     const size_t table_bytes = sizeof(float) * fleet->features;
-    return gs_crc32(gs_crc32(gs_crc32(fleet->options_crc, words, sizeof words), fleet->mean, table_bytes), fleet->gain,
+    const uint32_t options = fleet->options_crc + fleet->fine_bytes;
+    return gs_crc32(gs_crc32(gs_crc32(options, words, sizeof words), fleet->mean, table_bytes), fleet->gain,
                     table_bytes);
 }
 

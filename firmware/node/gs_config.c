@@ -475,6 +475,14 @@ GS_COLD gs_err_t gs_config_load(gs_config_t *config, const uint8_t *image, size_
             return GS_ERR_CONFIG;
         }
     }
+    size_t bytes;
+    if (gs_config_block(config, GS_BLOCK_FINE, &bytes)) { /* Only a fleet with a numeric target takes it. */
+        if (config->test_count > 0 || model->inputs <= GS_QUANTITY_BYTES) {
+            *bad_word = GS_CFG_TEST_COUNT;
+            return GS_ERR_CONFIG;
+        }
+        config->row_bytes += model->inputs - GS_QUANTITY_BYTES;
+    }
     config->test.features = image + features_at;
     return gs_task_takes(model, config->test.labels, config->test_count) ? GS_OK : GS_ERR_SHARD;
 }

@@ -160,6 +160,7 @@ typedef struct {
     uint32_t report_bytes;
     /* A loss that replaces the task's: write the gradient at `w`, and return the loss. May be NULL. */
     float (*objective)(const gs_plan_t *plan, const float *w, const gs_batch_t *batch, float *gradient);
+    float damping; /* The objective may shorten its step by this share. */
     uint8_t report[4 * GS_METRIC_WORDS + 8 * GS_LAYERS_ROOM + 4 * GS_PHASE_WORDS];
 } gs_node_t;
 

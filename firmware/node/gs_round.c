@@ -260,8 +260,8 @@ static void learn_batch(gs_node_t *node, const gs_batch_t *batch)
     }
     gs_frugal_guard(node, true);
     gs_nn_save_statistics(model, node->w, node->scratch); /* weight decay and rules' gradients must not move them */
-    gs_optimizer_step(&config->optimizer, gs_model_trained(model), node->state->rate.lr, node->w + model->followed,
-                      node->gradient, node->optimizer);
+    gs_optimizer_step(&config->optimizer, gs_model_trained(model), node->state->rate.lr * (1.0f - node->damping),
+                      node->w + model->followed, node->gradient, node->optimizer);
     gs_nn_load_statistics(model, node->w, node->scratch);
     gs_frugal_guard(node, false);
 }

@@ -15,7 +15,13 @@ from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.weights import WEIGHTS_FILE
 from gossamer.fleet._image.learned_rows import write_learned_rows
 from gossamer.fleet._image.row_tables import row_scaling
-from gossamer.fleet._new.quantity_files import reword_readme, write_error_checks, write_linear_layer, write_ranges
+from gossamer.fleet._new.quantity_files import (
+    reword_readme,
+    write_error_checks,
+    write_feature_bytes,
+    write_linear_layer,
+    write_ranges,
+)
 from gossamer.fleet._new.tables import BoardTables, listed, stray_warnings, write_reach, write_weights
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.fleet._scoring.errors import error_lines, error_warnings, reference_errors
@@ -62,6 +68,7 @@ def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_bl
     """Complete the project, and print its errors. Raises GossamerError."""
     from gossamer.fleet._new import quantity_preview as preview
     from gossamer.fleet._new.chips import fit_chips
+    from gossamer.fleet._new.pooled_regression import pooled_weights
 
     def scaling() -> F32:
         return np.array(row_scaling(load_fleet(fleet_file), lambda note: None))
@@ -70,6 +77,8 @@ def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_bl
         write_ranges(fleet_file, wide[:, :TARGET])
         print("note: fleet.ranges widens the scaling, because clipping far values gained little in validation")
     scaled = scaling()
+    if is_precise := preview.feature_bytes(scaled, taught) > 1:
+        write_feature_bytes(fleet_file)
     if preview.is_linear(scaled, taught):
         write_linear_layer(fleet_file, len(tables.samples.features))
         print("note: boards get a linear model, which is precise in validation; model.layers can add a hidden layer")
@@ -79,25 +88,30 @@ def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_bl
     together, weights = preview.errors_together(fleet_file)
     if weights is None:
         raise RunError("its boards finished no burst", str(fleet_file), "`gossamer fleet try` shows why")
+    pooled = None
     if not is_blank:
         fleet = load_fleet(fleet_file)
         given = preview.starting_weights(fleet, scaled, weights, taught)
+        pooled = pooled_weights(given, taught) if is_precise else None
+        given = pooled or given
         write_weights(fleet_file, given.dumps())
         write_learned_rows(fleet, given)
         if with_samples:
             write_samples(fleet_file, given, preview.rehearsed_rows(scaled, taught))
     # The weights were learned with all rows. Blank boards still need room for theirs.
     chip_notes = fit_chips(fleet_file, max(map(len, tables.boards)) if is_blank else 0)
-    if not is_blank:
-        together = preview.errors_together(fleet_file)[0]  # Taught boards also know far rows.
-    write_error_checks(fleet_file, together.rmse, "the simulation")
+    uploaded = together if is_blank else preview.errors_together(fleet_file)[0]  # Taught boards also know far rows.
+    write_error_checks(fleet_file, uploaded.rmse, "the simulation")
     figures = {
         "alone: each board learns only its own rows": alone.rmse,
-        "together: the boards share weights, with Gist and AdaStair": together.rmse,
+        "together: the boards share weights, with Gist and AdaStair": (together if pooled else uploaded).rmse,
     }
+    if pooled:
+        figures["pooled: the boards' network is trained on the PC"] = uploaded.rmse
     print(f"simulated RMSE on {counted(len(tests), 'test row')}, in the units of {tables.samples.target}:")
-    print(*error_lines(figures, together.references), *error_warnings(together), sep="\n")
+    print(*error_lines(figures, uploaded.references), *error_warnings(uploaded), sep="\n")
     if not is_blank:
-        print(f"boards start from what they learned together, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+        start = "the pooled network" if pooled else "what they learned together"
+        print(f"boards start from {start}, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
     for note in chip_notes:
         print(note)

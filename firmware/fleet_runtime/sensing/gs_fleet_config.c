@@ -115,6 +115,7 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
         .background = gs_words_at(&reader, GS_FLEET_BACKGROUND),
         .has_background = gs_words_at(&reader, GS_FLEET_BACKGROUND) < config->model.classes,
         .has_quantity = gs_has_quantity(config),
+        .fine_bytes = (uint16_t)gs_quantity_fine_bytes(config),
         .round_new = gs_words_at(&reader, GS_FLEET_ROUND_NEW),
         .round_every_s = gs_words_at(&reader, GS_FLEET_ROUND_EVERY_S),
         .peers = gs_words_at(&reader, GS_FLEET_PEERS),
@@ -137,7 +138,7 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
     if (fleet->background > config->model.classes) {
         gs_words_refuse(&reader, GS_FLEET_BACKGROUND);
     }
-    if (fleet->has_quantity && !can_learn_quantity(fleet, config)) {
+    if (fleet->has_quantity ? !can_learn_quantity(fleet, config) : fleet->fine_bytes > 0) {
         gs_words_refuse(&reader, GS_FLEET_FRONT);
     }
     if (fleet->peers > config->peers_max) {

@@ -37,6 +37,7 @@ typedef struct {
     const gs_backbone_t *backbone; /* the program's; whoever runs the front end sets it */
     bool has_background;
     bool has_quantity;   /* the block QUANTITY */
+    uint16_t fine_bytes; /* the block FINE: so many further bytes end a sample */
     uint32_t hold_ms;    /* the block HOLD; 0 without it */
     uint32_t spacing_ms; /* the block SPACING; 0 without it */
     uint32_t copies;     /* of each window that are taught beside it; whoever knows the learner sets it */
@@ -45,7 +46,7 @@ typedef struct {
 /* Bytes of the features of a window, followed by those of its copies. */
 static inline size_t gs_fleet_window_bytes(const gs_fleet_config_t *fleet)
 {
-    return (size_t)(1 + fleet->copies) * fleet->features;
+    return (size_t)(1 + fleet->copies) * fleet->features + fleet->fine_bytes;
 }
 
 /* Return how many values a row of the application has. */

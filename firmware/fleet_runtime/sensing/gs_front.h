@@ -123,11 +123,20 @@ static inline int8_t gs_front_int8(float x)
     return (int8_t)gs_rintf(x > -128.0f ? x < 127.0f ? x : 127.0f : -128.0f);
 }
 
+/* Return the byte that lies so many steps from 128, or the nearest one. */
+static inline uint8_t gs_front_round(float steps)
+{
+    const float x = steps + 128.0f;
+    return (uint8_t)gs_rintf(x > 0.0f ? x < 255.0f ? x : 255.0f : 0.0f);
+}
+
 /* The byte that stores the value of a feature. */
 static inline uint8_t gs_front_byte(const gs_fleet_config_t *fleet, uint32_t feature, float value)
 {
-    const float x = (value - fleet->mean[feature]) * fleet->gain[feature] + 128.0f;
-    return (uint8_t)gs_rintf(x > 0.0f ? x < 255.0f ? x : 255.0f : 0.0f);
+    return gs_front_round((value - fleet->mean[feature]) * fleet->gain[feature]);
 }
+
+/* Given the first byte of each value of a row, append the second ones, if the image has the block FINE. */
+void gs_front_add_fine_bytes(const gs_fleet_config_t *fleet, const float *row, uint8_t *features);
 
 #endif

@@ -12,6 +12,14 @@ static gs_front_plan_t rows_plan(const gs_fleet_config_t *fleet)
                              .is_rows = true};
 }
 
+void gs_front_add_fine_bytes(const gs_fleet_config_t *fleet, const float *row, uint8_t *features)
+{
+    for (uint32_t i = 0; i < fleet->fine_bytes; ++i) {
+        const float rest = (row[i] - fleet->mean[i]) * fleet->gain[i] - (float)(features[i] - GS_QUANTITY_BYTE_ZERO);
+        features[fleet->features + i] = gs_front_round(rest * (float)GS_QUANTITY_FINE_CODES);
+    }
+}
+
 static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,
                        uint8_t *features)
 {
@@ -23,6 +31,7 @@ static float rows_read(const gs_fleet_config_t *fleet, const int16_t *readings, 
     }
     if (fleet->has_quantity) {
         const uint32_t at = gs_fleet_row_values(fleet);
+        gs_front_add_fine_bytes(fleet, room, features);
         (void)gs_quantity_store(features + at,
                                 (room[at] - fleet->mean[at]) * fleet->gain[at]); /* The PC has checked it. */
     }

@@ -1,7 +1,9 @@
 /* Rows with a numeric target (SPEC.md 16.18).
 
-   A sample's last two bytes hold its target, and the network reads them as 0. Its label is one of four ranges of the
-   target, so that everything that counts, stores and outlines samples by class works unchanged. Output 0 is the answer. */
+   Two bytes behind a sample's values hold its target, and the network reads them as 0. Its label is one of four ranges of
+   the target, so that everything that counts, stores and outlines samples by class works unchanged. Output 0 is the answer.
+
+   With the block FINE, a second byte of each value follows. Only lessons have these; outlines and stand-ins do not. */
 #ifndef GS_QUANTITY_H
 #define GS_QUANTITY_H
 
@@ -13,11 +15,18 @@
 #define GS_QUANTITY_BYTE_CODES 32   /* codes in the step of a feature's byte */
 #define GS_QUANTITY_UNIT_CODES 1024 /* codes in a spread */
 #define GS_QUANTITY_BYTE_ZERO 128
+#define GS_QUANTITY_FINE_CODES 256 /* of a value's second byte, in the step of its first */
 
 static inline bool gs_has_quantity(const gs_config_t *config)
 {
     size_t bytes;
     return gs_config_block(config, GS_BLOCK_QUANTITY, &bytes) != NULL;
+}
+
+/* Return the number of second bytes in a sample. */
+static inline uint32_t gs_quantity_fine_bytes(const gs_config_t *config)
+{
+    return config->row_bytes - config->model.inputs;
 }
 
 /* Store a target, given in the steps of a feature's byte from its mean. Returns false if it does not fit, or is NaN. */

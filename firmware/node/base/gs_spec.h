@@ -520,6 +520,7 @@
 #define GS_BLOCK_SAMPLES 1347244871u
 #define GS_BLOCK_ADDRESSED 1380204871u
 #define GS_BLOCK_QUANTITY 1498698055u
+#define GS_BLOCK_FINE 1313424967u
 /* clang-format off */
 #define GS_EACH_BLOCK(X) \
     X(FLEET, fleet) \
@@ -557,7 +558,8 @@
     X(TRAINED, trained) \
     X(SAMPLES, samples) \
     X(ADDRESSED, addressed) \
-    X(QUANTITY, quantity)
+    X(QUANTITY, quantity) \
+    X(FINE, fine)
 /* clang-format on */
 
 /* What a model is trained for: its targets, loss and score (SPEC.md 3.5). */

@@ -27,8 +27,10 @@ enum {
     GS_PLAN_TRUSTS_GIVEN = 32768, /* The image's weights alone judge its outlines, and its samples are rehearsed. */
 };
 
-/* If the image has the block SPLITS, the flags' upper half holds a split above 1, and `step` then counts rounds. */
+/* If the image has the block SPLITS, the flags' third byte holds a split above 1, and `step` then counts rounds. */
 #define GS_PLAN_SPLIT_SHIFT 16u
+/* With REHEARSES: neither a numeric lesson nor a row behind the starting weights counts for more than one row. */
+#define GS_PLAN_COUNTS_ROWS 0x1000000u
 
 typedef struct {
     uint32_t flags;
@@ -67,7 +69,7 @@ static inline bool gs_plan_has(const gs_plan_t *plan, uint32_t flag)
 /* Return the split in a plan's flags, or 0. `plan` may be NULL. */
 static inline uint32_t gs_plan_split(const gs_plan_t *plan)
 {
-    return plan ? plan->flags >> GS_PLAN_SPLIT_SHIFT : 0;
+    return plan ? plan->flags >> GS_PLAN_SPLIT_SHIFT & UINT8_MAX : 0;
 }
 
 /* Sets of small numbers, with one bit for each. */

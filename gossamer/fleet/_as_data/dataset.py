@@ -16,7 +16,7 @@ import numpy as np
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment
 from gossamer.fleet._as_data.differences import differences
-from gossamer.fleet._as_data.rehearsal import OUTLINED_SAMPLES, draw_stand_ins, rehearsed_outlines
+from gossamer.fleet._as_data.rehearsal import count_outlined, draw_stand_ins, rehearsed_outlines
 from gossamer.fleet._as_data.samples import BoardSamples, board_samples
 from gossamer.fleet._as_data.tables import load_sampled_fleet, read_fleet, sampled_digest
 from gossamer.fleet._config.fleet import Fleet
@@ -77,7 +77,7 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
 def _with_targets(dataset: Dataset, name: str, samples: BoardSamples, order: I64) -> Dataset:
     """Separate the targets from the features, which become floats. Nodes scale both as the boards do."""
     scaling = samples.scaling
-    x, targets = stored_inputs(samples.x), stored_targets(samples.x, scaling)
+    x, targets = stored_inputs(samples.x, scaling), stored_targets(samples.x, scaling)
     x[samples.is_test] = read_rows(samples.test_values, scaling)
     targets[samples.is_test] = samples.test_values[:, TARGET]
     mean, gain = scaling.astype(np.float64)
@@ -104,7 +104,7 @@ def _stand_ins(experiment: Experiment, fleet: Fleet) -> StandIns | None:
     if not (outlines := rehearsed_outlines(fleet, given)):
         return None
     rows, labels = draw_stand_ins(given, outlines)
-    return StandIns(rows, labels, OUTLINED_SAMPLES * len(outlines))
+    return StandIns(rows, labels, count_outlined(fleet, given))
 
 
 def _notes(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearses: bool) -> Iterator[str]:

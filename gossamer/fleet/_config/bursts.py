@@ -179,7 +179,7 @@ def _check_room(config: FleetConfig, bursts: Bursts) -> Iterator[Finding]:
         what = f"is {config.link.mtu_bytes}, but this fleet's bursts have messages of {needed} bytes"
         yield ("link", "mtu_bytes"), what, f"raise it to {needed}"
     tallies_bytes = classes * bursts.teachers * (bursts.tally_bytes + RECORD_BYTES)
-    if fleet.keep > (fits := max(0, SAMPLES_BYTES - tallies_bytes) // (fleet.front.features + RECORD_BYTES)):
+    if fleet.keep > (fits := max(0, SAMPLES_BYTES - tallies_bytes) // (fleet.sample_bytes + RECORD_BYTES)):
         what = f"is {fleet.keep}, but beside the other boards' tallies, the flash has room for {fits} samples"
         yield ("fleet", "keep"), what, "lower it, or model.teachers" if bursts.has_means else "lower it"
 

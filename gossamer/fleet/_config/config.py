@@ -122,6 +122,9 @@ class FleetSection(LearnerOptions):
     """Whether a label applies to the most active window in its time span (`event`) or to all windows (`state`)."""
     background: Annotated[str, Field(min_length=1)] | None = None
     """Class for unlabelled windows. By default, boards learn only from labelled windows."""
+    feature_bytes: Annotated[int, Field(ge=1, le=2)] = 1
+    """Bytes in which a lesson stores each feature. 2 are 256 times as precise, and need `target`. `gossamer new`
+    chooses them if rounding would cost accuracy. A change makes boards drop their rows."""
     keep: Annotated[int, Field(ge=4, le=65535)] = 200
     """Number of samples that a board stores, balanced by class. With `examples`, it counts those of all boards."""
     lessons: tuple[Annotated[str, Field(min_length=1)], ...] = ()
@@ -194,6 +197,11 @@ class FleetSection(LearnerOptions):
     def row_values(self) -> int:
         """The number of features that the user knows of. The bytes of a numeric target follow them."""
         return self.front.features - (QUANTITY_BYTES if self.target else 0)
+
+    @property
+    def sample_bytes(self) -> int:
+        """The size of a stored sample's features, with their second bytes if they have any."""
+        return self.front.features + (self.feature_bytes - 1) * self.row_values
 
     @property
     def commands(self) -> Commands:
@@ -491,9 +499,9 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     found += front_problems or _check_boards(fleet)
     if not front_problems:
         found += check_device(fleet.device, fleet.sense, front.channels, bool(fleet.board))
-    fits = SAMPLES_BYTES // (front.features + RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
+    fits = SAMPLES_BYTES // (fleet.sample_bytes + RECORD_BYTES) if fleet.sample_bytes <= _ROW_BYTES_MAX else 0
     if fleet.keep > fits:
-        what = f"is {fleet.keep} samples of {front.features} bytes; a board's flash has room for {fits}"
+        what = f"is {fleet.keep} samples of {fleet.sample_bytes} bytes; a board's flash has room for {fits}"
         found.append((("fleet", "keep"), what, "lower it, or use fewer features"))
     if not isinstance(model, FleetModel):
         return found

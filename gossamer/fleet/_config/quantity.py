@@ -18,7 +18,7 @@ from gossamer.spec import learner_named
 from gossamer.spec.constants import QUANTITY_BYTES
 
 RANGE_NAMES: Final = ("lowest values", "low values", "high values", "highest values")
-_PRECISE_FEATURES_MAX: Final = 32  # The networks of wider rows need the airtime.
+PRECISE_FEATURES_MAX: Final = 32  # The networks of wider rows need the airtime.
 _NOT_WITH_TARGET: Final = "does not apply to a fleet with fleet.target"
 _PASSING: Final = ("flatten", "dropout")
 
@@ -53,7 +53,7 @@ def target_policy(tables: Tables) -> dict[str, int]:
     """Return the defaults of [policy] that differ with a target. 8 bits would limit a precise calibration."""
     features = tables["fleet"].get("features") if has_target(tables) else None
     count = len(features) if isinstance(features, list) else features
-    return {"bits": 16} if isinstance(count, int) and count <= _PRECISE_FEATURES_MAX else {}
+    return {"bits": 16} if isinstance(count, int) and count <= PRECISE_FEATURES_MAX else {}
 
 
 def widen_layers(tables: Tables) -> list[Finding]:
@@ -89,6 +89,8 @@ def check_target(config: FleetConfig) -> Iterator[Finding]:
     if fleet.target is None:
         if fleet.target_range is not None:
             yield ("fleet", "target_range"), "needs fleet.target", "remove it"
+        if fleet.feature_bytes > 1:
+            yield ("fleet", "feature_bytes"), "needs fleet.target", "remove it"
         return
     for key, is_set in {
         ("model", "means"): model.means,

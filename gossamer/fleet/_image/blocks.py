@@ -53,7 +53,7 @@ def model_word(fleet: Fleet, features: Features, network: Model, classes: Sequen
     if fleet.bursts:  # Boards whose tallies could never agree must not receive each other.
         learns += f" bursts {fleet.bursts.has_means:d} {fleet.bursts.teachers_with(len(classes))}"
     if fleet.own.target:
-        learns += " quantity"
+        learns += " quantity" + (" fine" if fleet.own.feature_bytes > 1 else "")
     # Boards drop what they learned from other given weights.
     start = b"" if weights is None else weights.astype("<f4").tobytes()
     names = "\0".join([learns, *classes]).encode()
@@ -96,6 +96,8 @@ def answering_blocks(fleet: Fleet) -> bytes:
         blocks += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
     if own.target:
         blocks += pack_block(Block.QUANTITY, b"")
+    if own.feature_bytes > 1:
+        blocks += pack_block(Block.FINE, b"")
     if own.unknown_beyond:
         blocks += pack_block(Block.REACH, struct.pack("<f", own.unknown_beyond))
     if hold_ms := own.hold_ms or own.debounce_ms:

@@ -169,8 +169,9 @@ def has_same_front(fleet: Fleet, image: bytes) -> bool:
     """Tell whether a fleet's features mean what an image's do, before scaling; `step` may differ."""
     words, front = fleet_words(image), fleet.own.front
     stored = [words[name] for name in ("front", "channels", "rate_hz", "window")]
-    block = parse_image(image).blocks.get(Block.FRONT, b"")
-    has_same_options = meaning_of_block(block) == meaning_of_block(front_block(front))
+    blocks = parse_image(image).blocks
+    has_same_options = meaning_of_block(blocks.get(Block.FRONT, b"")) == meaning_of_block(front_block(front))
+    has_same_options &= (Block.FINE in blocks) == (fleet.own.feature_bytes > 1)
     return has_same_options and stored == [front.number, front.channels, front.rate_hz, front.window]
 
 

@@ -45,6 +45,14 @@ def _joined(layers: _Layers) -> F32:
     return np.concatenate([part.ravel() for layer in layers for part in layer], dtype=np.float32)
 
 
+def board_weights(layers: _Layers) -> F32:
+    """Return the boards' weights for a regression's dense layers, each a matrix [outputs, inputs] and a bias."""
+    wide = [(np.pad(layers[0][0], ((0, 0), (0, QUANTITY_BYTES))), layers[0][1]), *layers[1:]]
+    unused = QUANTITY_RANGES - 1
+    wide[-1] = np.pad(wide[-1][0], ((0, unused), (0, 0))), np.pad(wide[-1][1], (0, unused))
+    return _joined(wide)
+
+
 def _rescale(layers: _Layers, old: F32, new: F32) -> None:
     """Let layers read and answer in another scaling, in place. Only output 0 and the features' inputs change."""
     (old_mean, old_gain), (mean, gain) = old.astype(np.float64), new.astype(np.float64)
@@ -95,13 +103,10 @@ def _for_boards(
     rewriter.permute(interface.positions)
     of_target = np.array([[moments[0]], [BYTES_PER_UNIT / moments[1]]]).repeat(QUANTITY_BYTES, axis=1)
     scaling = np.hstack([scaling[:, np.argsort(interface.positions)], of_target]).astype(np.float32)
-    layers = _split(rewriter.model, rewriter.weights)
-    layers[0] = np.pad(layers[0][0], ((0, 0), (0, QUANTITY_BYTES))), layers[0][1]
-    unused = QUANTITY_RANGES - 1
-    layers[-1] = np.pad(layers[-1][0], ((0, unused), (0, 0))), np.pad(layers[-1][1], (0, unused))
+    weights = board_weights(_split(rewriter.model, rewriter.weights))
     front = None if interface.front is None else dict(interface.front)
     wide = widened(rewriter.model, interface.width)
-    return Given(_joined(layers), scaling, wide, RANGE_NAMES, front, features=interface.features, target=target)
+    return Given(weights, scaling, wide, RANGE_NAMES, front, features=interface.features, target=target)
 
 
 def plain_weights(given: Given, *, in_own_units: bool = False) -> F32:

@@ -86,7 +86,7 @@ def steady_years(fleet: Fleet, image: bytes, boards: int) -> tuple[float, float]
     journal_bytes_s = labels_bytes_s + bursts_bytes_s
     # A board stores each of its samples and every teacher's new tally. Each turn of its log copies what it keeps.
     teachers = min(boards, fleet.bursts.teachers)
-    sample_bytes, tally_bytes = fleet.own.front.features + 2 * LOG_HEAD_BYTES, fleet.bursts.tally_bytes + LOG_HEAD_BYTES
+    sample_bytes, tally_bytes = fleet.own.sample_bytes + 2 * LOG_HEAD_BYTES, fleet.bursts.tally_bytes + LOG_HEAD_BYTES
     label_bytes = sample_bytes + teachers * tally_bytes + _EXPOSURE_BYTES
     kept_bytes = fleet.own.keep * sample_bytes + teachers * len(fleet.own.classes) * tally_bytes
     free_bytes = max(_FILLED * places_of(TABLES[4])["samples"][1] - kept_bytes, SECTOR_BYTES)
@@ -99,7 +99,7 @@ def _journal_bytes_s(fleet: Fleet, image: bytes, boards: int, rounds_hz: float, 
     messages, message_bytes = round_messages(fleet, min(own.peers_max, boards - 1))
     frames = math.ceil(message_bytes / (link.mtu_bytes - HEADER_BYTES - TAG_BYTES))
     round_bytes = _ROUND_BYTES + messages * frames * noted_bytes(message_bytes / frames + HEADER_BYTES + TAG_BYTES)
-    sample_bytes = noted_bytes(4 + own.front.features)
+    sample_bytes = noted_bytes(4 + own.sample_bytes)
     rate_bytes_s = round_bytes * rounds_hz + samples_hz * sample_bytes
     try:
         checkpoint_bytes = board_sizes(image)[1]

@@ -55,7 +55,7 @@ class Windows:
     def features(self, which: I64, scaling: F32) -> NDArray[np.uint8]:
         """Return the bytes [n, features] that a board makes of some windows (gs_sense.c)."""
         if self._own.target:
-            return stored_rows(self.values(which), scaling)
+            return stored_rows(self.values(which), scaling, self._own.feature_bytes)
         count = self._own.front.mean_of
         parts = [to_bytes(self._read(which, part)[0], *scaling) for part in range(count)]
         return np.asarray((np.sum(parts, axis=0, dtype=np.int64) + count // 2) // count, np.uint8)

@@ -57,6 +57,11 @@ def write_linear_layer(fleet_file: Path, features: int) -> None:
     replace_in(fleet_file, r"^(# The network has|layers = ).*", line)
 
 
+def write_feature_bytes(fleet_file: Path) -> None:
+    """Let boards store each feature in two bytes. Raises OSError."""
+    replace_in(fleet_file, r"^(?=scaling = )", "feature_bytes = 2 # one byte would round the features too coarsely\n")
+
+
 def write_ranges(fleet_file: Path, scaling: F32) -> None:
     """State the scaling of the features, [2, F], in place of the measured one. Raises OSError."""
     pairs = "".join(f"  {as_toml(list(range_of(mean, gain)))},\n" for mean, gain in scaling.T.tolist())

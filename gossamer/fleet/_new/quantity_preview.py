@@ -11,22 +11,31 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._config.quantity import RANGE_NAMES
+from gossamer.fleet._config.quantity import PRECISE_FEATURES_MAX, RANGE_NAMES
 from gossamer.fleet._image.learned_rows import row_checksum
 from gossamer.fleet._image.regression import with_rows
 from gossamer.fleet._image.trained_on import by_class, choose_samples, samples_that_fit
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._new.table_preview import reach_of, try_alone, try_project
 from gossamer.fleet._scoring.error_table import all_estimates
-from gossamer.fleet._scoring.errors import Estimates
+from gossamer.fleet._scoring.errors import F64, Estimates, reference_errors
 from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._traces.targets import TARGET, covering, range_names, ranges_of, stored_inputs, stored_rows
+from gossamer.fleet._traces.targets import (
+    TARGET,
+    covering,
+    range_names,
+    ranges_of,
+    read_rows,
+    stored_inputs,
+    stored_rows,
+)
 from gossamer.spec import F32
 
 _FOLDS: Final = 5
 _UNITS: Final = 64
 _DECAYS: Final = (0.03, 3.0)
 _PRECISE: Final = 0.05  # of the target's spread
+_ROUNDING_SHARE: Final = 0.1  # of the error. A shift at a set point does not average out.
 _LINEAR_LOSS_MAX: Final = 1.1
 _NARROW_GAIN: Final = 0.98  # Clipping must lower the error by more than this, since it can spoil single answers.
 
@@ -46,22 +55,42 @@ def is_linear(scaling: F32, taught: F32) -> bool:
     return error < _LINEAR_LOSS_MAX * _validate(scaling, taught)
 
 
-def _validate(scaling: F32, rows: F32, hidden_units: int = _UNITS) -> float:
-    """Return the cross-validated error of a quick stand-in for the boards' network, on the rows as they are stored.
+def feature_bytes(scaling: F32, taught: F32) -> int:
+    """Return 2 if rounding the features to one byte shifts the answers by much, beside the error that a model makes."""
+    if len(taught) < 2 * _FOLDS or taught.shape[1] + TARGET > PRECISE_FEATURES_MAX:
+        return 1
+    exact = _units(read_rows(taught, scaling))
+    rounded = _units(stored_inputs(stored_rows(taught, scaling), scaling))
+    shift = (rounded - exact) @ _solve(exact, _centred_targets(taught), _DECAYS[0])
+    mixed = np.random.RandomState(0).permutation(taught)
+    tests, others = np.split(mixed, [len(mixed) // _FOLDS])
+    error = min(reference_errors(others, tests).values()), _validate(scaling, mixed)
+    return 2 if np.sqrt(np.mean(shift**2)) > _ROUNDING_SHARE * min(error) else 1
 
-    It has a random hidden layer, and solves for the last one. A fold is a stretch of rows, as those of a log are alike.
-    """
-    inputs = stored_inputs(stored_rows(rows, scaling)).astype(np.float64)
+
+def _units(inputs: F32, hidden_units: int = _UNITS) -> F64:
+    """Return the inputs of the last layer of a quick stand-in for the boards' network, whose hidden layer is random."""
     random = np.random.RandomState(0)
     weights = random.randn(inputs.shape[1], hidden_units) / np.sqrt(inputs.shape[1])
-    units = np.column_stack([inputs, (inputs @ weights + random.randn(hidden_units)).clip(0), np.ones(len(rows))])
-    targets = rows[:, TARGET] - rows[:, TARGET].mean(dtype=np.float64)
+    return np.column_stack([inputs, (inputs @ weights + random.randn(hidden_units)).clip(0), np.ones(len(inputs))])
+
+
+def _centred_targets(rows: F32) -> F64:
+    return np.asarray(rows[:, TARGET] - rows[:, TARGET].mean(dtype=np.float64), np.float64)
+
+
+def _solve(units: F64, targets: F64, decay: float) -> F64:
+    return np.asarray(np.linalg.solve(units.T @ units + decay * np.eye(units.shape[1]), units.T @ targets), np.float64)
+
+
+def _validate(scaling: F32, rows: F32, hidden_units: int = _UNITS) -> float:
+    """Return the cross-validated error of that stand-in. A fold is a stretch of rows, as those of a log are alike."""
+    units, targets = _units(stored_inputs(stored_rows(rows, scaling), scaling), hidden_units), _centred_targets(rows)
     squares = np.zeros(len(_DECAYS))
     for fold in np.array_split(np.arange(len(rows)), _FOLDS):
         x, y = np.delete(units, fold, axis=0), np.delete(targets, fold)
         for at, decay in enumerate(_DECAYS):
-            last = np.linalg.solve(x.T @ x + decay * np.eye(x.shape[1]), x.T @ y)
-            squares[at] += np.sum((units[fold] @ last - targets[fold]) ** 2)
+            squares[at] += np.sum((units[fold] @ _solve(x, y, decay) - targets[fold]) ** 2)
     return float(np.sqrt(squares.min() / len(rows)))
 
 

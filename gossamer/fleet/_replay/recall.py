@@ -47,7 +47,8 @@ def _learned(network: Network, board: Replayed) -> Learned:
     assert board.weights is not None and board.report is not None
     ranges = np.zeros((len(network.model.layers), 2), np.float32)
     if board.samples:
-        features = np.array([list(data[SAMPLE.size :]) for data in board.samples]) * FEATURE_SCALE + FEATURE_OFFSET
+        inputs = slice(SAMPLE.size, SAMPLE.size + network.model.input.numbers)  # Second bytes may follow.
+        features = np.array([list(data[inputs]) for data in board.samples]) * FEATURE_SCALE + FEATURE_OFFSET
         _, *outputs = activations(network, board.weights[:, None], features.astype(np.float32).T[:, :, None])
         ranges[:] = [(values.min(initial=0), values.max(initial=0)) for values in outputs]
     words, labels = board.report.words, bytes(SAMPLE.unpack_from(data)[1] for data in board.samples)

@@ -24,6 +24,7 @@ REFERENCES: Final = {
 _TREES: Final = 30
 _GAIN_MIN: Final = 0.95  # Boards have learned something if their error is below this share of the mean's.
 _BEHIND: Final = 1.25  # An error of so many times a reference's is worth a warning.
+_FAR_BEHIND: Final = 2  # The same for the forest, which a small network often trails a little.
 _MANY_UNKNOWN: Final = 0.1
 
 
@@ -115,7 +116,7 @@ def error_lines(figures: Mapping[str, float], references: Mapping[str, float]) -
 
 
 def error_warnings(boards: Estimates) -> Iterator[str]:
-    """Say how many rows were unknown, and warn if the boards are no better than the mean or far behind a line."""
+    """Count the unknown rows, and warn if the boards are no better than the mean or far behind another model."""
     if boards.unknown:
         is_many = boards.unknown >= max(2, _MANY_UNKNOWN * len(boards.answers))
         count = f"{boards.unknown:,} of {len(boards.answers):,} answers were unknown, and count as the mean"
@@ -129,3 +130,8 @@ def error_warnings(boards: Estimates) -> Iterator[str]:
         features = boards.rows.shape[1] + TARGET
         fix = f"teach more rows or, if they have a hidden layer, try model.layers = [{features}, 1] without weights"
         yield f"warning: a linear model is clearly better than the boards; {fix}"
+    elif boards.rmse > _FAR_BEHIND * references["forest"]:
+        fix = (
+            "give `gossamer new` these tables without --blank, or the run of an experiment with more layers and rounds"
+        )
+        yield f"warning: a random forest is far better than the boards; {fix}"

@@ -23,6 +23,7 @@ from gossamer.spec.front import BYTES_PER_UNIT, to_bytes
 U8 = NDArray[np.uint8]
 TARGET: Final = -QUANTITY_BYTES  # The column of the target in a full row.
 _CODES_PER_STEP: Final = 32  # A target has so many codes for each step of a feature's byte.
+_FINE_CODES: Final = 256  # A feature's second byte has so many codes for each step of its first.
 _HELD_SPREADS: Final = 4  # A feature's byte holds so many to either side.
 _ZERO_CODE: Final = 32768
 _ZERO_BYTE: Final = 128
@@ -68,26 +69,36 @@ def _codes(rows: F32, scaling: F32) -> F32:
     return codes
 
 
-def stored_rows(rows: F32, scaling: F32) -> U8:
-    """Return the bytes that boards store of full rows. A target that they would refuse is clipped."""
+def stored_rows(rows: F32, scaling: F32, feature_bytes: int = 1) -> U8:
+    """Return the bytes that boards store of full rows. A target that they would refuse is clipped.
+
+    The features' second bytes come last. Only `stored_inputs` and `stored_targets` take samples that have them.
+    """
     stored = to_bytes(rows, *scaling)
     stored[:, TARGET:] = np.rint(_codes(rows, scaling).clip(0, 0xFFFF)).astype("<u2")[:, None].view(np.uint8)
-    return stored
+    if feature_bytes == 1:
+        return stored
+    with np.errstate(over="ignore"):
+        rests = ((rows - scaling[0]) * scaling[1] - (stored - np.float32(_ZERO_BYTE)))[:, :TARGET]
+    return np.hstack([stored, to_bytes(rests, *np.array([[0], [_FINE_CODES]], np.float32))])
 
 
 def _offsets(stored: U8) -> NDArray[np.int64]:
     return np.ascontiguousarray(stored[:, TARGET:]).view("<u2")[:, 0].astype(np.int64) - _ZERO_CODE
 
 
-def stored_inputs(stored: U8) -> F32:
+def stored_inputs(stored: U8, scaling: F32) -> F32:
     """Return the inputs [n, F] on which a board trains for stored samples."""
-    return (stored[:, :TARGET] - np.float32(_ZERO_BYTE)) / np.float32(BYTES_PER_UNIT)
+    columns = scaling.shape[1]
+    steps = stored - np.float32(_ZERO_BYTE)
+    rests = steps[:, columns:] / np.float32(_FINE_CODES) if stored.shape[1] > columns else np.float32(0)
+    return np.asarray((steps[:, : columns + TARGET] + rests) / BYTES_PER_UNIT, np.float32)
 
 
 def stored_targets(stored: U8, scaling: F32) -> F32:
     """Return the targets of stored samples, in their own units."""
     mean, gain = scaling[:, TARGET].astype(np.float64)
-    return np.asarray(mean + _offsets(stored) / _CODES_PER_STEP / gain, np.float32)
+    return np.asarray(mean + _offsets(stored[:, : scaling.shape[1]]) / _CODES_PER_STEP / gain, np.float32)
 
 
 def ranges_of(stored: U8) -> U8:

@@ -95,7 +95,8 @@ def test_starting_weights_are_an_absent_teacher_with_their_training_samples(trai
         teach(air, b"01" * 50)
     plan = last_plan(air.boards[0])
     assert plan.flags & (REHEARSES | BALANCES | TRUSTS_GIVEN) == REHEARSES | TRUSTS_GIVEN
-    assert plan[1:] == pytest.approx((100 / 164, 20, 1 + 2 * level, level * 0.002 * PARAMETERS / 100))
+    counted = {8: 16, 27: 54}.get(trained, 64)  # A class counts for 32 samples, unless it had fewer.
+    assert plan[1:] == pytest.approx((100 / (100 + counted), 20, 1 + 2 * level, level * 0.002 * PARAMETERS / 100))
     assert replays(tmp_path)
 
 

@@ -18,7 +18,7 @@ void draw_rows(const uint8_t *, uint32_t, uint32_t, uint8_t *);
 uint32_t draw_batches(const uint8_t *, size_t, const uint8_t *, uint32_t, float, uint32_t, uint16_t,
                       uint32_t, uint8_t *, float *);
 """
-REHEARSES, TRUSTS_GIVEN = 256, 32768
+REHEARSES, TRUSTS_GIVEN, COUNTS_ROWS = 256, 32768, 1 << 24
 BATCH, STAND_INS = 8, 6
 FLEET = f"""name = "f"
 [model]
@@ -66,7 +66,7 @@ class Batches:
             scaling=np.ones((2, width), np.float32),
             given=np.concatenate([matrix.ravel(), np.zeros(3, np.float32)]),
             outlines={name: np.uint8([[at], [128], [128], [0]]).repeat(width, 1) for name, at in CENTRES.items()},
-            trained_on=TrainedOn({"a": 9, "b": 9}, {name: np.full((1, width), at, np.uint8) for name, at in samples}),
+            trained_on=TrainedOn({"a": 9, "b": 100}, {name: np.full((1, width), at, np.uint8) for name, at in samples}),
         )
         rows, targets = np.empty((500, BATCH, width), np.uint8), np.empty((500, BATCH, 3), np.float32)
         ffi, lib = library()
@@ -156,3 +156,10 @@ def test_a_class_with_few_lessons_and_no_outline_keeps_part_of_its_present_proba
     batches = Batches(tmp_path, rest_bias=3, rests=lessons)
     kept = softmax(np.log(batches.answers) + np.array([0, 0, 3]), axis=1) * [0, 0, leeway]
     np.testing.assert_allclose(batches.targets, batches.answers * (1 - kept[:, 2:]) + kept, atol=1e-5)
+
+
+@pytest.mark.parametrize(("flag", "weights"), [(0, [20, 32, 32]), (COUNTS_ROWS, [20, 9, 32])])
+def test_an_outline_stands_for_no_more_samples_than_the_weights_saw(flag, weights, tmp_path) -> None:
+    rows = Batches(tmp_path, REHEARSES | TRUSTS_GIVEN | flag, absent=20).rows
+    shares = [np.mean(rows[:, 0] == at) for at in (30, *CENTRES.values())]
+    assert shares == pytest.approx(np.divide(weights, sum(weights)), abs=0.03)

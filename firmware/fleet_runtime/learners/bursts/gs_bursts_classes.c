@@ -39,7 +39,8 @@ static void classes_list_shares(const gs_fleet_t *fleet, uint32_t label, uint64_
                                        .has_outline = gs_outlines_of(fleet, label, tally) != NULL};
     }
     const bool has_outline = gs_rehearsal_has_given_outline(rehearsal, label);
-    const uint16_t given = has_outline ? GS_REHEARSAL_TRUSTED_SAMPLES : GS_REHEARSAL_GIVEN_SAMPLES;
+    const uint32_t most = has_outline ? GS_REHEARSAL_TRUSTED_SAMPLES : GS_REHEARSAL_GIVEN_SAMPLES;
+    const uint16_t given = (uint16_t)gs_rehearsal_limit_given(fleet->config, label, most);
     *shares = (gs_teacher_share_t){
         .samples = gs_growth_is_given_class(fleet, label) ? given : 0, .has_outline = has_outline, .is_given = true};
 }
@@ -175,7 +176,8 @@ static bool classes_trusts_former(const gs_fleet_t *fleet)
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         withdrawn += bursts->tallies.notes[label].withdrawn;
     }
-    const bool are_few = fleet->fleet.has_quantity && withdrawn * CLASSES_TRACE_RATIO <= bursts->total.outlined;
+    const bool are_few =
+        fleet->fleet.has_quantity && (withdrawn <= 1 || withdrawn * CLASSES_TRACE_RATIO <= bursts->total.outlined);
     return classes_has_result(fleet) && (are_few || !gs_bursts_has_withdrawals(bursts));
 }
 
@@ -254,7 +256,8 @@ static void classes_plan_stand_ins(gs_fleet_t *fleet, uint64_t members, gs_plan_
     plan->lacking = rehearsed > 0 ? lacks.others : 0;
     classes_set_absent(network, &absent);
     if (rehearsed > 0) {
-        plan->flags |= GS_PLAN_REHEARSES | (network->coach.rehearsal.given_count > 0 ? GS_PLAN_TRUSTS_GIVEN : 0u);
+        plan->flags |= GS_PLAN_REHEARSES | GS_PLAN_COUNTS_ROWS;
+        plan->flags |= network->coach.rehearsal.given_count > 0 ? GS_PLAN_TRUSTS_GIVEN : 0u;
         plan->flags |= classes_recalls_given(fleet) ? GS_PLAN_RECALLS_GIVEN : 0u;
         plan->attendance = (float)present / (float)(present + rehearsed);
     } else {

@@ -37,7 +37,7 @@ bool gs_bursts_list_parts(const gs_config_t *config, const gs_learning_t *learni
     parts[BURSTS_SOURCES] = config->bursts.has_means ? 0 : sizeof(gs_sources_t) * config->model.classes;
     parts[BURSTS_COACH] = gs_coach_bytes(config);
     parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
-    parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->row_bytes : 0;
+    parts[BURSTS_SCRATCH] = gs_rehearsal_places(config) ? 2 * sizeof(int32_t) * config->model.inputs : 0;
     parts[BURSTS_LOG] = bursts_record_bytes(config, learning);
     return true;
 }

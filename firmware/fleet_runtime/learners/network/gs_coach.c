@@ -208,18 +208,31 @@ static void coach_decay_with_loss(gs_node_t *node, float planned, float loss)
     }
 }
 
+/* Weights that fit well need short steps, whatever rate trained them. So limit a step to the one that would cancel the
+   batch's error, which is twice Polyak's step. Adam moves each weight by about the rate, however small its gradient is. */
+static float coach_damping(const gs_node_t *node, float gain, float loss)
+{
+    const gs_optimizer_t *optimizer = &node->config.optimizer;
+    const bool is_adam = optimizer->kind == GS_OPTIMIZER_ADAM;
+    float slope = 0.0f;
+    for (uint32_t i = 0; i < gs_model_trained(&node->config.model); ++i) {
+        slope = slope + (is_adam ? gs_absf(node->gradient[i]) : node->gradient[i] * node->gradient[i]);
+    }
+    const float factor = is_adam ? 1.0f : (gain > 0.0f ? gain : 1.0f) / (1.0f - optimizer->momentum);
+    const float descent = node->state->rate.lr * factor * slope;
+    const float most = 2.0f * loss;
+    return descent > most ? 1.0f - most / descent : loss > 0.0f ? 0.0f : 1.0f;
+}
+
 /* The node takes the task `regression` for one step. That averages over all outputs, which the factor undoes. */
 static float coach_quantity_gradient(const gs_plan_t *plan, const float *w, const gs_batch_t *drawn, float *gradient)
 {
     static const float unscaled[1 + 2 * GS_QUANTITY_RANGES] = {0, 0, 0, 0, 0, 1, 1, 1, 1};
     const gs_coach_t *coach = (const gs_coach_t *)(const void *)plan;
     gs_model_t *model = &coach->node->config.model;
-    gs_samples_t samples = coach->node->samples;
     (void)w;
     (void)gradient;
-    gs_rehearsal_fill_quantities(&coach->rehearsal, coach->node, drawn);
-    samples.features = coach->rehearsal.features;
-    samples.labels = (const uint8_t *)coach->rehearsal.targets;
+    const gs_samples_t samples = gs_rehearsal_fill_quantities(&coach->rehearsal, coach->node, drawn);
     model->task = GS_TASK_REGRESSION;
     model->target_bytes = sizeof(float) * GS_QUANTITY_RANGES;
     model->constants = unscaled;
@@ -227,6 +240,9 @@ static float coach_quantity_gradient(const gs_plan_t *plan, const float *w, cons
     model->task = GS_TASK_CLASSIFICATION;
     model->target_bytes = 1;
     coach_scale_gradient(coach->node, GS_QUANTITY_RANGES);
+    if (gs_plan_has(plan, GS_PLAN_COUNTS_ROWS)) {
+        coach->node->damping = coach_damping(coach->node, plan->gain, loss * GS_QUANTITY_RANGES);
+    }
     coach_decay_with_loss(coach->node, plan->decay, loss * GS_QUANTITY_RANGES);
     return loss * GS_QUANTITY_RANGES;
 }
@@ -308,6 +324,7 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
 {
     coach->plan = *plan;
     coach->node = node;
+    node->damping = 0.0f;
     node->config.model.plan = &coach->plan;
     const bool changes_steps = gs_rehearsal_is_planned(plan) || plan->corrections > 0;
     node->objective = changes_steps ? coach_planned_gradient : NULL;

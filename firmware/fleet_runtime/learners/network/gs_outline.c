@@ -38,7 +38,7 @@ static int32_t outline_side(const outline_work_t *work, uint32_t row)
 static void outline_find_rest(const outline_work_t *work, uint32_t place, uint32_t end)
 {
     const uint32_t width = work->width;
-    const uint8_t *sample = work->keep->features + (size_t)place * width;
+    const uint8_t *sample = work->keep->features + (size_t)place * work->keep->config->row_bytes;
     for (uint32_t i = 0; i < width; ++i) {
         const uint8_t value =
             i < work->values ? sample[i] : gs_quantity_outlined(sample + work->values, i - work->values);
@@ -96,7 +96,7 @@ static void outline_average(const outline_work_t *work, uint32_t row)
 
 uint32_t gs_outline_make(const gs_keep_t *keep, uint32_t label, int32_t *scratch, uint8_t *rows)
 {
-    const uint32_t width = keep->config->row_bytes;
+    const uint32_t width = keep->config->model.inputs;
     outline_work_t work = {.keep = keep,
                            .label = label,
                            .width = width,

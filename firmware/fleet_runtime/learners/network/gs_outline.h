@@ -29,7 +29,7 @@ _Static_assert(sizeof(gs_outline_t) == GS_OUTLINE_HEAD_BYTES, "an outline has no
 
 static inline size_t gs_outline_bytes(const gs_config_t *config)
 {
-    return sizeof(gs_outline_t) + GS_OUTLINE_ROWS * (size_t)config->row_bytes;
+    return sizeof(gs_outline_t) + GS_OUTLINE_ROWS * (size_t)config->model.inputs;
 }
 
 static inline uint8_t gs_outline_byte(int32_t value)

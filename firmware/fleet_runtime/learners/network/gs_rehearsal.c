@@ -12,14 +12,20 @@
 #define REHEARSAL_NEARNESS_MAX 100u
 #define REHEARSAL_LEEWAY 0.6f
 #define REHEARSAL_ADDED_LEEWAY 0.5f
-#define REHEARSAL_BLEND 179u     /* 256ths of the way to another row, at most */
-#define REHEARSAL_BLEND_NOISE 39 /* steps of a byte to either side */
-#define REHEARSAL_SHIFT 2u       /* parts of a course, which is one step between windows */
-#define REHEARSAL_ZERO 128       /* the byte of a feature at its mean */
+#define REHEARSAL_BLEND 179u      /* 256ths of the way to another row, at most */
+#define REHEARSAL_BLEND_NOISE 39  /* steps of a byte to either side */
+#define REHEARSAL_SHIFT 2u        /* parts of a course, which is one step between windows */
+#define REHEARSAL_ERROR_MAX 64.0f /* spreads, times the square of the lessons' share */
+#define REHEARSAL_ZERO 128        /* the byte of a feature at its mean */
 
 static size_t rehearsal_target_bytes(const gs_config_t *config)
 {
     return sizeof(float) * config->batch * config->model.classes;
+}
+
+static size_t rehearsal_input_bytes(const gs_config_t *config)
+{
+    return gs_quantity_fine_bytes(config) ? sizeof(float) * config->batch * config->model.inputs : 0;
 }
 
 static float *rehearsal_outputs(const gs_rehearsal_t *rehearsal, const gs_config_t *config)
@@ -42,7 +48,7 @@ uint32_t gs_rehearsal_places(const gs_config_t *config)
         return 0;
     }
     const uint32_t weights = gs_rehearsal_has_given(config) ? config->model.given_count : config->model.parameters;
-    const uint32_t beside_weights = weights / (config->model.classes * config->row_bytes);
+    const uint32_t beside_weights = weights / (config->model.classes * config->model.inputs);
     const uint32_t in_flash = GS_OUTLINES_BYTES_MAX / (config->model.classes * outline_bytes);
     return gs_min_u32(gs_min_u32(beside_weights, in_flash), GS_REHEARSAL_PLACES_MAX);
 }
@@ -57,8 +63,8 @@ size_t gs_rehearsal_bytes(const gs_config_t *config)
     if (!rehearsal_is_possible(config)) {
         return 0;
     }
-    return gs_rehearsal_absent_bytes(config) + 2 * rehearsal_target_bytes(config) +
-           ((size_t)config->batch + 1) * config->row_bytes + config->batch;
+    return gs_rehearsal_absent_bytes(config) + 2 * rehearsal_target_bytes(config) + rehearsal_input_bytes(config) +
+           ((size_t)config->batch + 1) * config->model.inputs + config->batch;
 }
 
 static size_t rehearsal_entry_bytes(const gs_rehearsal_t *rehearsal)
@@ -78,8 +84,8 @@ void gs_rehearsal_open(gs_rehearsal_t *rehearsal, const gs_config_t *config, voi
     rehearsal->places = (uint8_t)gs_rehearsal_places(config);
     rehearsal->outline_bytes = (uint32_t)gs_outline_bytes(config);
     rehearsal->targets = (float *)(void *)((uint8_t *)memory + gs_rehearsal_absent_bytes(config));
-    rehearsal->features = (uint8_t *)(rehearsal->targets + 2 * floats);
-    rehearsal->labels = rehearsal->features + ((size_t)config->batch + 1) * config->row_bytes;
+    rehearsal->features = (uint8_t *)(rehearsal->targets + 2 * floats) + rehearsal_input_bytes(config);
+    rehearsal->labels = rehearsal->features + ((size_t)config->batch + 1) * config->model.inputs;
     size_t bytes;
     rehearsal->given = gs_config_block(config, GS_BLOCK_OUTLINES, &bytes);
     const size_t entries = gs_rehearsal_has_given(config) ? bytes / rehearsal_entry_bytes(rehearsal) : 0;
@@ -98,15 +104,32 @@ bool gs_rehearsal_has_given_outline(const gs_rehearsal_t *rehearsal, uint32_t la
     return index < rehearsal->given_count;
 }
 
-static uint32_t rehearsal_given_weight(const gs_config_t *config)
+uint32_t gs_rehearsal_limit_given(const gs_config_t *config, uint32_t label, uint32_t most)
 {
-    const bool is_trusted = gs_plan_has(config->model.plan, GS_PLAN_TRUSTS_GIVEN);
-    return is_trusted ? GS_REHEARSAL_TRUSTED_SAMPLES : GS_REHEARSAL_GIVEN_SAMPLES;
+    const uint32_t sharing = gs_has_quantity(config) ? GS_QUANTITY_RANGES : 1;
+    uint32_t samples = 0;
+    for (uint32_t i = 0; i < sharing && samples < sharing * most; ++i) {
+        samples += gs_min_u32(gs_trained_count(config, sharing > 1 ? i : label), sharing * most);
+    }
+    return gs_min_u32(samples / sharing, most);
+}
+
+/* Return for how many samples an outline of the image stands. */
+static uint32_t rehearsal_given_weight(const gs_config_t *config, const uint8_t *entry)
+{
+    const gs_plan_t *plan = config->model.plan;
+    const uint32_t most =
+        gs_plan_has(plan, GS_PLAN_TRUSTS_GIVEN) ? GS_REHEARSAL_TRUSTED_SAMPLES : GS_REHEARSAL_GIVEN_SAMPLES;
+    return gs_plan_has(plan, GS_PLAN_COUNTS_ROWS) ? gs_rehearsal_limit_given(config, gs_load_u32(entry), most) : most;
 }
 
 static uint32_t rehearsal_outlined_samples(const gs_rehearsal_t *rehearsal, const gs_config_t *config)
 {
-    return rehearsal->absent->outlined + rehearsal->given_count * rehearsal_given_weight(config);
+    uint32_t samples = rehearsal->absent->outlined;
+    for (uint32_t index = 0; index < rehearsal->given_count; ++index) {
+        samples += rehearsal_given_weight(config, rehearsal_entry(rehearsal, index));
+    }
+    return samples;
 }
 
 /* --- draws ------------------------------------------------------------------------------------------------------ */
@@ -181,13 +204,16 @@ static bool rehearsal_choose_outline(const gs_rehearsal_t *rehearsal, const gs_n
 {
     const gs_config_t *config = &node->config;
     if (number >= rehearsal->absent->outlined) {
-        const uint32_t index = (number - rehearsal->absent->outlined) / rehearsal_given_weight(config);
-        if (index < rehearsal->given_count) {
+        for (uint32_t index = 0, end = rehearsal->absent->outlined; index < rehearsal->given_count; ++index) {
             const uint8_t *entry = rehearsal_entry(rehearsal, index);
-            *choice =
-                (rehearsal_choice_t){entry + sizeof(uint32_t), gs_load_u32(entry), config->model.given, true, false};
+            end += rehearsal_given_weight(config, entry);
+            if (number < end) {
+                *choice = (rehearsal_choice_t){entry + sizeof(uint32_t), gs_load_u32(entry), config->model.given, true,
+                                               false};
+                return true;
+            }
         }
-        return index < rehearsal->given_count;
+        return false;
     }
     for (uint32_t i = 0; i < config->model.classes * rehearsal->places; ++i) {
         const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, 0, i);
@@ -239,9 +265,9 @@ static void rehearsal_replace_by_outline(const gs_rehearsal_t *rehearsal, gs_nod
                                          const rehearsal_choice_t *choice, uint32_t place)
 {
     const uint32_t classes = node->config.model.classes;
-    uint8_t *row = rehearsal->features + (size_t)place * node->config.row_bytes;
+    uint8_t *row = rehearsal->features + (size_t)place * node->config.model.inputs;
     float *targets = rehearsal->targets + (size_t)place * classes;
-    rehearsal_draw_outlined_row(draws, choice->rows, node->config.row_bytes, row);
+    rehearsal_draw_outlined_row(draws, choice->rows, node->config.model.inputs, row);
     rehearsal->labels[place] = (uint8_t)choice->label;
     if (!choice->distilled) {
         memset(targets, 0, sizeof(float) * classes);
@@ -268,11 +294,11 @@ static uint32_t rehearsal_draw_given(const gs_config_t *config, rehearsal_draws_
     const uint8_t *entries = NULL;
     const uint32_t count = gs_trained_samples(config, &entries);
     if (count == 0 || (gs_trained_has_events(config) && rehearsal_draw(draws, 2))) {
-        rehearsal_draw_outlined_row(draws, outline_rows, config->row_bytes, row);
+        rehearsal_draw_outlined_row(draws, outline_rows, config->model.inputs, row);
         return UINT32_MAX;
     }
-    const uint8_t *entry = entries + (size_t)rehearsal_draw(draws, count) * (1 + config->row_bytes);
-    memcpy(row, entry + 1, config->row_bytes);
+    const uint8_t *entry = entries + (size_t)rehearsal_draw(draws, count) * (1 + config->model.inputs);
+    memcpy(row, entry + 1, config->model.inputs);
     return entry[0];
 }
 
@@ -280,10 +306,10 @@ static uint32_t rehearsal_draw_given(const gs_config_t *config, rehearsal_draws_
 static void rehearsal_blend(const gs_rehearsal_t *rehearsal, const gs_config_t *config, rehearsal_draws_t *draws,
                             int32_t way, uint8_t *row)
 {
-    uint8_t *other = rehearsal->features + (size_t)config->batch * config->row_bytes;
+    uint8_t *other = rehearsal->features + (size_t)config->batch * config->model.inputs;
     const uint8_t *entry = rehearsal_entry(rehearsal, rehearsal_draw(draws, rehearsal->given_count));
     (void)rehearsal_draw_given(config, draws, entry + sizeof(uint32_t), other);
-    for (uint32_t i = 0; i < config->row_bytes; ++i) {
+    for (uint32_t i = 0; i < config->model.inputs; ++i) {
         const int32_t noise = (2 * rehearsal_draw_noise(draws, i) - 255) * REHEARSAL_BLEND_NOISE;
         row[i] = gs_outline_byte((256 * row[i] + way * (other[i] - row[i]) + noise + 128) / 256);
     }
@@ -329,7 +355,7 @@ static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_
     const gs_config_t *config = &node->config;
     const uint32_t classes = config->model.classes;
     const bool has_events = gs_trained_has_events(config);
-    uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
+    uint8_t *row = rehearsal->features + (size_t)place * config->model.inputs;
     float *targets = rehearsal->targets + (size_t)place * classes;
     const uint32_t label = rehearsal_draw_given(config, draws, choice->rows, row);
     rehearsal->labels[place] = (uint8_t)(label < classes ? label : choice->label);
@@ -354,9 +380,9 @@ static void rehearsal_replace_by_given(const gs_rehearsal_t *rehearsal, gs_node_
 /* A lesson is one window, but the windows beside it compete for the event's answer. So move its courses a little. */
 static void rehearsal_shift(const gs_config_t *config, rehearsal_draws_t *draws, const uint8_t *sample, uint8_t *row)
 {
-    const uint32_t first = config->row_bytes - gs_trained_courses(config) * GS_TRAINED_COURSE_PARTS;
-    const uint32_t shift = first < config->row_bytes ? rehearsal_draw(draws, 2 * REHEARSAL_SHIFT + 1) : 0;
-    for (uint32_t i = first; i < config->row_bytes; ++i) {
+    const uint32_t first = config->model.inputs - gs_trained_courses(config) * GS_TRAINED_COURSE_PARTS;
+    const uint32_t shift = first < config->model.inputs ? rehearsal_draw(draws, 2 * REHEARSAL_SHIFT + 1) : 0;
+    for (uint32_t i = first; i < config->model.inputs; ++i) {
         const uint32_t part = (i - first) % GS_TRAINED_COURSE_PARTS + shift;
         const bool is_inside = part >= REHEARSAL_SHIFT && part < GS_TRAINED_COURSE_PARTS + REHEARSAL_SHIFT;
         row[i] = is_inside ? sample[i + shift - REHEARSAL_SHIFT] : REHEARSAL_ZERO;
@@ -436,17 +462,17 @@ static void rehearsal_replace_at_random(const gs_rehearsal_t *rehearsal, gs_node
     const uint32_t classes = config->model.classes;
     const uint8_t *set = config->model.plan->spared;
     const uint32_t wanted = rehearsal_draw_class(draws, set, classes);
-    uint8_t *candidate = rehearsal->features + (size_t)config->batch * config->row_bytes;
-    uint8_t *row = rehearsal->features + (size_t)place * config->row_bytes;
+    uint8_t *candidate = rehearsal->features + (size_t)config->batch * config->model.inputs;
+    uint8_t *row = rehearsal->features + (size_t)place * config->model.inputs;
     float *targets = rehearsal->targets + (size_t)place * classes;
     float *probabilities = rehearsal_outputs(rehearsal, &node->config);
     float greatest = -1.0f;
     for (uint32_t tried = 0; tried < REHEARSAL_CANDIDATES; ++tried) {
         const bool is_near = tried > 0 && gs_set_has(set, rehearsal->labels[place]);
-        rehearsal_draw_row(draws, sample, is_near, config->row_bytes, candidate);
+        rehearsal_draw_row(draws, sample, is_near, config->model.inputs, candidate);
         if (rehearsal_ask(rehearsal, node, candidate, probabilities) && probabilities[wanted] > greatest) {
             greatest = probabilities[wanted];
-            memcpy(row, candidate, config->row_bytes);
+            memcpy(row, candidate, config->model.inputs);
             memcpy(targets, probabilities, sizeof(float) * classes);
         }
     }
@@ -471,7 +497,7 @@ static void rehearsal_replace_to_balance(const gs_rehearsal_t *rehearsal, gs_nod
                                          const uint8_t *outline_rows, uint32_t place)
 {
     const uint32_t classes = node->config.model.classes;
-    const uint32_t width = node->config.row_bytes;
+    const uint32_t width = node->config.model.inputs;
     uint8_t *row = rehearsal->features + (size_t)place * width;
     float *targets = rehearsal->targets + (size_t)place * classes;
     if (outline_rows) {
@@ -487,17 +513,20 @@ static void rehearsal_replace_to_balance(const gs_rehearsal_t *rehearsal, gs_nod
 
 /* --- a step ----------------------------------------------------------------------------------------------------- */
 
-/* Round the share at random, so that a few absent samples count too. One sample is always real. */
-static uint32_t rehearsal_count_stand_ins(rehearsal_draws_t *draws, float attendance, uint32_t batch)
+/* Round the share at random, so that a few absent samples count too. */
+static uint32_t rehearsal_count_stand_ins(rehearsal_draws_t *draws, float attendance, uint32_t batch, bool keeps_one)
 {
     const float dither = (float)rehearsal_draw(draws, 256) * 0x1p-8f;
     const uint32_t count = (uint32_t)((1.0f - attendance) * (float)batch + dither);
+    if (!keeps_one) {
+        return count;
+    }
     return batch > 1 ? gs_min_u32(count, batch - 1) : gs_min_u32(count, rehearsal_draw(draws, 2));
 }
 
 static rehearsal_draws_t rehearsal_begin_step(const gs_node_t *node, const gs_batch_t *batch)
 {
-    const uint32_t draws_per_sample = 2 + REHEARSAL_CANDIDATES * (1 + (node->config.row_bytes + 3) / 4);
+    const uint32_t draws_per_sample = 2 + REHEARSAL_CANDIDATES * (1 + (node->config.model.inputs + 3) / 4);
     rehearsal_draws_t draws = {.next = node->cursor * (2 + batch->count * draws_per_sample)};
     gs_rng_init(&draws.rng, node->config.seed, GS_STREAM_REHEARSAL, node->round, node->id);
     return draws;
@@ -515,19 +544,19 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
     const gs_plan_t *plan = config->model.plan;
     const uint32_t classes = config->model.classes;
     rehearsal_draws_t draws = rehearsal_begin_step(node, batch);
-    const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
+    const uint32_t stand_ins = rehearsal_count_stand_ins(&draws, plan->attendance, batch->count, true);
     const uint32_t absent = rehearsal_outlined_samples(rehearsal, config) + rehearsal->absent->others;
     const bool trusts_given = gs_plan_has(plan, GS_PLAN_TRUSTS_GIVEN);
     memset(rehearsal->targets, 0, rehearsal_target_bytes(config));
     for (uint32_t place = 0; place < batch->count; ++place) {
         const size_t row = gs_batch_row(batch, place);
-        const uint8_t *sample = node->samples.features + row * config->row_bytes;
-        memcpy(rehearsal->features + (size_t)place * config->row_bytes, sample, config->row_bytes);
+        const uint8_t *sample = node->samples.features + row * config->model.inputs;
+        memcpy(rehearsal->features + (size_t)place * config->model.inputs, sample, config->model.inputs);
         rehearsal->labels[place] = node->samples.labels[row];
         rehearsal->targets[place * classes + rehearsal->labels[place]] = 1.0f;
         if (place >= stand_ins) {
             if (trusts_given) {
-                rehearsal_shift(config, &draws, sample, rehearsal->features + (size_t)place * config->row_bytes);
+                rehearsal_shift(config, &draws, sample, rehearsal->features + (size_t)place * config->model.inputs);
             }
             continue;
         }
@@ -560,40 +589,80 @@ float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, co
 
 /* Replace a row by a stand-in. Returns the weights whose answer is its target, or NULL if its outline gives the target. */
 static const float *rehearsal_replace_quantity(const gs_rehearsal_t *rehearsal, gs_node_t *node,
-                                               rehearsal_draws_t *draws, uint8_t *row)
+                                               rehearsal_draws_t *draws, uint32_t absent, uint8_t *row)
 {
     const gs_config_t *config = &node->config;
-    const uint32_t absent = rehearsal_outlined_samples(rehearsal, config) + rehearsal->absent->others;
     const uint32_t number = rehearsal_draw(draws, absent + config->model.plan->lacking);
     rehearsal_choice_t choice = {0};
     if (!rehearsal_choose_outline(rehearsal, node, number, &choice)) {
-        rehearsal_draw_row(draws, row, false, config->row_bytes, row);
+        rehearsal_draw_row(draws, row, false, config->model.inputs, row);
         choice.distilled = rehearsal_distillation_weights(rehearsal, node);
     } else if (choice.is_given) {
         (void)rehearsal_draw_given(config, draws, choice.rows, row);
     } else {
-        rehearsal_draw_outlined_row(draws, choice.rows, config->row_bytes, row);
+        rehearsal_draw_outlined_row(draws, choice.rows, config->model.inputs, row);
     }
     return rehearsal_balances(config->model.plan, &choice, number < absent) ? node->start : choice.distilled;
 }
 
-void gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch)
+/* Write a row's inputs. `fine` has the second byte of each value, or is NULL. */
+static void rehearsal_read_inputs(const gs_node_t *node, const uint8_t *row, const uint8_t *fine, float *inputs)
 {
-    const gs_plan_t *plan = node->config.model.plan;
-    const uint32_t width = node->config.row_bytes;
+    gs_samples_t sample = node->samples;
+    sample.features = row;
+    gs_samples_read(&sample, 0, node->config.model.inputs, inputs);
+    for (uint32_t i = 0; fine && i < gs_quantity_fine_bytes(&node->config); ++i) {
+        inputs[i] = inputs[i] + (float)(fine[i] - REHEARSAL_ZERO) * (sample.scale / (float)GS_QUANTITY_FINE_CODES);
+    }
+}
+
+/* A squared error grows without bound, so one wild lesson would outweigh hundreds of rows. Only many lessons can show that
+   the weights are far off. So bring a target within a distance of the present answer that grows with their share, which
+   gives Huber's loss. */
+static float rehearsal_limit_target(gs_node_t *node, const gs_samples_t *lesson, float target)
+{
+    const gs_model_t *model = &node->config.model;
+    const float most = REHEARSAL_ERROR_MAX * model->plan->attendance * model->plan->attendance;
+    const float answer = gs_nn_logits(model, node->w, lesson, node->scratch)[0];
+    return target > answer + most ? answer + most : target < answer - most ? answer - most : target;
+}
+
+gs_samples_t gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch)
+{
+    const gs_config_t *config = &node->config;
+    const gs_plan_t *plan = config->model.plan;
+    const uint32_t width = config->model.inputs;
+    const uint32_t absent = rehearsal_outlined_samples(rehearsal, config) + rehearsal->absent->others;
+    const bool counts_rows = gs_plan_has(plan, GS_PLAN_COUNTS_ROWS);
     rehearsal_draws_t draws = rehearsal_begin_step(node, batch);
     const uint32_t stand_ins = !gs_rehearsal_is_planned(plan) ? 0
                                : node->samples.labels == &rehearsal->borrowed_label
                                    ? batch->count /* A borrowed sample has no exact target. */
-                                   : rehearsal_count_stand_ins(&draws, plan->attendance, batch->count);
-    memset(rehearsal->targets, 0, rehearsal_target_bytes(&node->config));
+                                   : rehearsal_count_stand_ins(&draws, plan->attendance, batch->count, !counts_rows);
+    float *inputs = gs_quantity_fine_bytes(config) ? rehearsal->targets + 2 * config->batch * GS_QUANTITY_RANGES : NULL;
+    gs_samples_t filled = node->samples;
+    filled.type = inputs ? GS_FEATURE_F32 : filled.type;
+    memset(rehearsal->targets, 0, rehearsal_target_bytes(config));
     for (uint32_t place = 0; place < batch->count; ++place) {
-        uint8_t *row = rehearsal->features + (size_t)place * width;
+        const uint8_t *sample = node->samples.features + (size_t)gs_batch_row(batch, place) * config->row_bytes;
+        const bool is_lesson = place >= stand_ins;
+        uint8_t *row = memcpy(rehearsal->features + (size_t)place * width, sample, width);
         uint8_t *stored = row + width - GS_QUANTITY_BYTES;
-        memcpy(row, node->samples.features + (size_t)gs_batch_row(batch, place) * width, width);
-        const float *distilled = place < stand_ins ? rehearsal_replace_quantity(rehearsal, node, &draws, row) : NULL;
-        const float target = place < stand_ins ? gs_quantity_of_outline(stored) : gs_quantity_load(stored);
+        const float *distilled = is_lesson ? NULL : rehearsal_replace_quantity(rehearsal, node, &draws, absent, row);
+        float target = is_lesson ? gs_quantity_load(stored) : gs_quantity_of_outline(stored);
         memset(stored, REHEARSAL_ZERO, GS_QUANTITY_BYTES);
-        rehearsal->targets[place * GS_QUANTITY_RANGES] = distilled ? rehearsal_logits(node, distilled, row)[0] : target;
+        if (inputs) {
+            rehearsal_read_inputs(node, row, is_lesson ? sample + width : NULL, inputs + place * width);
+        }
+        if (distilled) {
+            target = rehearsal_logits(node, distilled, row)[0];
+        } else if (is_lesson && counts_rows) {
+            filled.features = inputs ? (const uint8_t *)(inputs + place * width) : row;
+            target = rehearsal_limit_target(node, &filled, target);
+        }
+        rehearsal->targets[place * GS_QUANTITY_RANGES] = target;
     }
+    filled.features = inputs ? (const uint8_t *)inputs : rehearsal->features;
+    filled.labels = (const uint8_t *)rehearsal->targets;
+    return filled;
 }

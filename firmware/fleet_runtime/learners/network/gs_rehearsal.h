@@ -14,8 +14,9 @@
 #include "gs_trained.h"
 
 #define GS_REHEARSAL_PLACES_MAX 4u
-/* Starting weights count as an absent teacher with so many samples of each class. That is far fewer than they were trained on,
-   so that lessons can outweigh them. With TRUSTS_GIVEN, a class that has an outline counts for more. */
+/* Starting weights count as an absent teacher with so many samples of each class. That is usually far fewer than they were
+   trained on, so that lessons can outweigh them. With TRUSTS_GIVEN, a class that has an outline counts for more. With
+   COUNTS_ROWS, none counts for more than it had. */
 #define GS_REHEARSAL_GIVEN_SAMPLES 16u
 #define GS_REHEARSAL_TRUSTED_SAMPLES 32u
 
@@ -35,7 +36,7 @@ typedef struct {
     uint8_t places;         /* for outlines, in each class */
     uint8_t borrowed_label; /* See gs_rehearsal_borrow_sample. */
     /* Room for one batch. */
-    float *targets;    /* [batch][classes], and then as many outputs */
+    float *targets;    /* [batch][classes], as many outputs, and with the block FINE [batch][features] inputs */
     uint8_t *features; /* [batch + 1][features]; the last row is the candidate that is being tried */
     uint8_t *labels;   /* [batch] */
 } gs_rehearsal_t;
@@ -67,6 +68,10 @@ static inline bool gs_rehearsal_has_given(const gs_config_t *config)
     return config->init == GS_INIT_GIVEN;
 }
 
+/* Return for how many samples of a class the starting weights count: `most`, unless they were trained on fewer. The ranges
+   of a numeric target are no real classes, so they share all samples equally. */
+uint32_t gs_rehearsal_limit_given(const gs_config_t *config, uint32_t label, uint32_t most);
+
 /* Whether the image has an outline of a class. */
 bool gs_rehearsal_has_given_outline(const gs_rehearsal_t *rehearsal, uint32_t label);
 
@@ -78,7 +83,7 @@ void gs_rehearsal_borrow_sample(gs_rehearsal_t *rehearsal, gs_node_t *node);
 float gs_rehearsal_gradient(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch);
 
 /* In a fleet with a numeric target: fill the room for one batch likewise, with rows whose targets are hidden. Each row has
-   one target for each output, of which all but the first are 0. */
-void gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch);
+   one target for each output, of which all but the first are 0. Returns that room. */
+gs_samples_t gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch);
 
 #endif

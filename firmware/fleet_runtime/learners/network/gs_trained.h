@@ -34,7 +34,7 @@ static inline bool gs_trained_has_events(const gs_config_t *config)
 static inline uint32_t gs_trained_courses(const gs_config_t *config)
 {
     const uint32_t courses = gs_trained_word(config, GS_TRAINED_COURSES, 0);
-    return courses <= config->row_bytes / GS_TRAINED_COURSE_PARTS ? courses : 0;
+    return courses <= config->model.inputs / GS_TRAINED_COURSE_PARTS ? courses : 0;
 }
 
 /* Return the number of samples in the image, and their entries: each is a label and a row. */
@@ -42,7 +42,7 @@ static inline uint32_t gs_trained_samples(const gs_config_t *config, const uint8
 {
     size_t bytes;
     const uint8_t *block = gs_config_block(config, GS_BLOCK_SAMPLES, &bytes);
-    if (bytes < sizeof(uint32_t) || gs_load_u32(block) > (bytes - sizeof(uint32_t)) / (1 + config->row_bytes)) {
+    if (bytes < sizeof(uint32_t) || gs_load_u32(block) > (bytes - sizeof(uint32_t)) / (1 + config->model.inputs)) {
         return 0;
     }
     *entries = block + sizeof(uint32_t);

@@ -13,12 +13,14 @@ from gossamer.errors import RunError
 from gossamer.experiment import TAGS, WORKED_OUT, Experiment, Section, assumed_by, names_rules, split
 from gossamer.fleet._config.config import FleetConfig
 from gossamer.fleet._config.converting import Rewriter
+from gossamer.fleet._config.quantity import PRECISE_FEATURES_MAX
 from gossamer.fleet._config.weights import layer_options
 from gossamer.rules.methods import METHODS, source_of
 from gossamer.rules.program import addition_of, load
 
 _RATE_MAX: Final = 0.05  # Higher rates let a few lessons undo trained weights.
 _BITS: Final = 8
+_PRECISE_BITS: Final = 16  # Merges of 8 bits would spoil the weights of a precise curve.
 _RATE_MIN: Final = 2e-5
 _STEPS_MIN: Final = 10  # In the whole run.
 _HELD_OUT: Final = 0.2
@@ -44,10 +46,14 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     for name, tag in TAGS.items():
         if names_rules(source := tables[name][tag]):
             tables[name][tag] = _copy_rules(source, run.folder, project)
-    if (bits := experiment.policy.bits) > _BITS and not _has_chosen_bits(run):
-        tables["policy"]["bits"] = _BITS
+    is_precise = (
+        not experiment.network.objective.has_classes and experiment.network.input.numbers <= PRECISE_FEATURES_MAX
+    )
+    enough = _PRECISE_BITS if is_precise else _BITS
+    if (bits := experiment.policy.bits) > enough and not _has_chosen_bits(run):
+        tables["policy"]["bits"] = enough
         notes.append(
-            f"policy.bits is {_BITS} instead of the run's default of {bits}, which needs more airtime and RAM; "
+            f"policy.bits is {enough} instead of the run's default of {bits}, which needs more airtime and RAM; "
             "change it in fleet.toml if the policy needs exact values"
         )
     if experiment.policy.chooses_receivers:

@@ -21,7 +21,7 @@ from gossamer.fleet._new.from_run.forms import Rows
 from gossamer.fleet._new.from_run.learning import take_learning
 from gossamer.fleet._new.from_run.reading import Places, read_samples
 from gossamer.fleet._new.quantity_files import write_error_checks
-from gossamer.fleet._new.quantity_preview import quantity_reach, rehearsed_rows
+from gossamer.fleet._new.quantity_preview import feature_bytes, quantity_reach, rehearsed_rows
 from gossamer.fleet._new.signals import Request
 from gossamer.fleet._new.table_preview import distances_of
 from gossamer.fleet._new.tables import DATA, TEST_FILE, board_file, listed, thinned, write_table
@@ -53,6 +53,8 @@ def of_regression(fleet_file: Path, run: Recorded, request: Request, is_blank: b
     draft = Draft(fleet_file, run, learning, options)
     given = with_rows(fitted_to(draft.read_weights(None), taught, tests), taught, is_complete=bool(samples.counts))
     options["unknown_beyond"] = reach = quantity_reach(given.scaling, np.concatenate([taught, tests]))
+    if (width := feature_bytes(given.scaling, taught)) > 1:
+        options["feature_bytes"] = width
     if is_blank:
         options["ranges"] = [range_of(mean, gain) for mean, gain in given.scaling[:, :TARGET].T.tolist()]
     longest = max(map(len, samples.boards))
