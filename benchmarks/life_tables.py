@@ -19,6 +19,7 @@ from gossamer.spec.front import to_bytes
 Figures = dict[str, float]
 TEACHERS = 3
 FEW_ROWS = 300
+FEWEST_ROWS, MANY_LESSONS = 100, 500
 DRIFT_SPREADS = 1.5
 SINGLE_S = 5
 
@@ -172,6 +173,21 @@ def grown(setting: Setting) -> Figures:
             boards.teach(dealt(setting.shuffled(setting.pool)))
             figures[name] = boards.percent(setting.tests)
     return figures | {"behind": figures["blank"] - figures["taught"]}
+
+
+def outgrown(setting: Setting) -> Figures:
+    """Teach 500 lessons to a project of 100 rows, and retrain its network on all of them."""
+    first = setting.pool.at(slice(FEWEST_ROWS))
+    lessons = setting.shuffled(setting.pool.at(slice(FEWEST_ROWS, None)))
+    tests, lessons = (rows.at(np.isin(rows.y, first.y)) for rows in (setting.tests, lessons))
+    lessons = lessons.at(slice(MANY_LESSONS))
+    project = load_project(make_project(setting.work / "fewest", first, tests, setting.with_samples), setting.seed)
+    with running(project, TEACHERS, setting.seed) as boards:
+        start = boards.percent(tests)
+        boards.teach(dealt(lessons))
+        taught = boards.percent(tests)
+    retrained = _retrained_percent(project, joined(first, lessons), tests, setting.seed)
+    return {"start": start, "taught": taught, "retrained": retrained, "behind": retrained - taught}
 
 
 def _absent(setting: Setting, shares: dict[int, Rows]) -> Figures:
@@ -342,5 +358,8 @@ def life(setting: Setting) -> Figures:
 
 CASES: dict[str, Callable[[Setting], Figures]] = {
     case.__name__: case
-    for case in (life, ordinary, one_class, added, drift, corrections, grown, absent, absent_by_class, departed, away)
+    for case in (
+        *(life, ordinary, one_class, added, drift, corrections, grown, outgrown),
+        *(absent, absent_by_class, departed, away),
+    )
 }

@@ -4,7 +4,8 @@ Run: python benchmarks/quantities.py DATA [--cases few many ...] [--tables dust 
 
 docs/results/bursts.md has the results, and says where the tables in DATA come from. Each project is what
 `gossamer new --as number` writes. Its firmware runs on the timed twin, with 10 % of all frames lost. A figure is the
-RMSE of an untaught board as a multiple of the ridge regression's, and an unknown row counts as the mean.
+RMSE of an untaught board as a multiple of the ridge regression's, and an unknown row counts as the mean. The cases
+`lone`, `from_table` and `from_run` give multiples of the error before the lessons, and `precise` of an experiment's.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import struct
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import geometric_mean
@@ -26,6 +28,7 @@ import numpy as np
 from life_fleet import BURST_S, GONE_S, UNDO, Boards, Project, Rows, running
 from numpy.typing import NDArray
 
+from gossamer._reader import read_run
 from gossamer.cli import main as gossamer
 from gossamer.experiment import load_fleet
 from gossamer.fleet._new.tables.writing import write_table
@@ -40,6 +43,15 @@ TEACHERS = 3
 MANY, FEW, LATER = 1500, 60, 100
 TESTS_MAX = 1000
 BLOCK_HOURS = 48  # Neighbours in a log are alike, so whole blocks of it are tested.
+WILD_SPREADS = 19
+EXPERIMENT = """\
+experiment = {{ name = "run", seed = {seed}, nodes = 4, rounds = 200 }}
+data = {{ file = "rows.csv", test_file = "test.csv", label = "target" }}
+model = {{ layers = [{features}, 16, 8, 1] }}
+train = {{ task = "regression", optimizer = "adam", batch = 32, local_steps = 50, lr = 0.003 }}
+policy = {{ name = "gist" }}
+topology = {{ kind = "full" }}
+"""
 _MISSING = -200  # AirQualityUCI.csv marks a missing value so.
 Figures = dict[str, float]
 Values = tuple[NDArray[np.float64], NDArray[np.int64]]  # Rows that end in their target, and the block of each.
@@ -77,6 +89,20 @@ def _independent(name: str, first: int = 0) -> Callable[[Path], Values]:
     return read
 
 
+def _battery(data: Path) -> Values:
+    """Make up the remaining minutes of a lead battery under six fixed loads."""
+    random = np.random.RandomState(0)
+    amps, charge = random.choice([0.8, 1.6, 3, 8, 20, 50], 2400), random.random_sample(2400)
+    volts = 10.5 + 2.4 * np.sqrt(charge) - 0.015 * amps
+    return np.column_stack([volts.round(3), amps, 900 * charge / amps**1.1]), np.arange(len(amps))
+
+
+def _turbine(data: Path) -> Values:
+    """Read the compressor's decay, and the measurements that vary."""
+    values, blocks = _independent("naval-propulsion-plant.txt")(data)
+    return values[:, np.ptp(values, axis=0) > 0][:, :-1], blocks
+
+
 # The validation rows of the first five tables chose the boards' settings.
 TABLES = {
     "dust": _dust,
@@ -88,6 +114,14 @@ TABLES = {
     "wine": _independent("winequality-white.csv"),
     "energy": _independent("energy.txt"),
     "housing": _independent("housing.csv"),
+}
+# These have set points, or little noise. The validation rows of the first two chose the rule for single lessons.
+PRECISE_TABLES = {
+    "yacht": _independent("yacht.txt"),
+    "arm": _independent("kin8nm.txt"),
+    "battery": _battery,
+    "airfoil": _independent("airfoil_self_noise.dat"),
+    "turbine": _turbine,
 }
 
 
@@ -117,17 +151,49 @@ class Setting:
         """Run `gossamer new`, which sees none of the test rows, unless the folder has its result already."""
         folder = self.work / f"{name}-{self.seed}"
         if not (folder / "fleet.toml").exists():
-            with tempfile.TemporaryDirectory() as scratch, contextlib.redirect_stdout(io.StringIO()) as said:
-                files = Path(scratch, "rows.csv"), Path(scratch, "test.csv")
-                names = [f"sensor_{at}" for at in range(taught.shape[1] + TARGET)]
-                for file, rows in zip(files, (taught, taught[:20]), strict=True):
-                    write_table(file, names, rows[:, :TARGET], rows[:, TARGET], "target")
-                kept = [word for column in names for word in ("--column", f"+{column}")]
-                words = ["new", str(folder), "--from", "arduino", "--as", "number", *map(str, files), *kept, *options]
-                if gossamer(words):
-                    raise SystemExit(said.getvalue())
+            with tempfile.TemporaryDirectory() as scratch:
+                files = _write_tables(Path(scratch), taught, taught[:20])
+                kept = [word for column in _names(taught) for word in ("--column", f"+{column}")]
+                _call("new", folder, "--from", "arduino", "--as", "number", *files, *kept, *options)
+        return self._load(folder)
+
+    def run(self, taught: F32) -> Path:
+        """Return the folder of an experiment on the unrounded rows."""
+        folder = self.work / f"experiment-{self.seed}"
+        if not (folder / "run").exists():
+            folder.mkdir(parents=True, exist_ok=True)
+            _write_tables(folder, taught, self.tests)
+            (folder / "run.toml").write_text(EXPERIMENT.format(seed=self.seed, features=len(_names(taught))))
+            _call("run", folder / "run.toml", "--out", folder / "run")
+        return folder / "run"
+
+    def project_of_run(self, taught: F32) -> Project:
+        """Run `gossamer new` on that experiment."""
+        folder = self.work / f"from_run-{self.seed}"
+        if not (folder / "fleet.toml").exists():
+            _call("new", folder, "--from", "arduino", self.run(taught))
+        return self._load(folder)
+
+    def _load(self, folder: Path) -> Project:
         fleet = load_fleet(folder / "fleet.toml", [f"fleet.seed={self.seed}", *self.overrides])
         return Project(fleet, image_of(fleet, {}, say=lambda note: None), [0], list(range(fleet.own.row_values)))
+
+
+def _call(*words: str | Path) -> None:
+    with contextlib.redirect_stdout(io.StringIO()) as said, contextlib.redirect_stderr(said):
+        if gossamer(list(map(str, words))):
+            raise SystemExit(said.getvalue())
+
+
+def _names(rows: F32) -> list[str]:
+    return [f"sensor_{at}" for at in range(rows.shape[1] + TARGET)]
+
+
+def _write_tables(folder: Path, taught: F32, tests: F32) -> tuple[Path, Path]:
+    files = folder / "rows.csv", folder / "test.csv"
+    for file, rows in zip(files, (taught, tests), strict=True):
+        write_table(file, _names(rows), rows[:, :TARGET], rows[:, TARGET], "target")
+    return files
 
 
 def _evenly(rows: F32, most: int) -> F32:
@@ -239,12 +305,67 @@ def drift(setting: Setting) -> Figures:
     return _relative(errors, taught, tests)
 
 
+def _single_lessons(setting: Setting, name: str, start: Callable[[], AbstractContextManager[Boards]]) -> Figures:
+    """Give the last teacher of a fresh fleet a wild lesson and undo it, and that of another one right lessons."""
+    taught, later = setting.drawn(MANY)
+    wild = later[-1:].copy()
+    wild[:, TARGET:] += WILD_SPREADS * taught[:, TARGET].std()
+    errors = {}
+    with start() as boards:
+        teacher, before = len(boards.air.boards) - 2, _rmse(boards, setting.tests)
+        _teach(boards, wild, 1, teacher)
+        errors["wild"] = _rmse(boards, setting.tests)
+        boards.order(UNDO, {teacher: Rows(wild, np.zeros(1, np.uint8))})
+        boards.wait(2 * BURST_S)
+        errors["undone"] = _rmse(boards, setting.tests)
+    with start() as boards:
+        for figure, rows in ("1 right", later[:1]), ("20 right", later[1:20]):
+            _teach(boards, rows, 1, teacher)
+            errors[figure] = _rmse(boards, setting.tests)
+    return {f"{name}, {figure}": error / before for figure, error in errors.items()}
+
+
+def lone(setting: Setting) -> Figures:
+    """Blank boards are taught many rows, and leave. A further one gets single lessons."""
+    taught, _ = setting.drawn(MANY)
+
+    @contextlib.contextmanager
+    def start() -> Iterator[Boards]:
+        with running(setting.project("many", taught, "--blank"), TEACHERS + 1, setting.seed) as boards:
+            _teach(boards, taught)
+            _switch_off(boards, TEACHERS)
+            yield boards
+
+    return _single_lessons(setting, "lone", start)
+
+
+def from_table(setting: Setting) -> Figures:
+    """A board with the starting weights of a table gets single lessons."""
+    project = setting.project("given", setting.drawn(MANY)[0])
+    return _single_lessons(setting, "table", lambda: running(project, 1, setting.seed))
+
+
+def from_run(setting: Setting) -> Figures:
+    """A board with the weights and settings of an experiment gets single lessons."""
+    project = setting.project_of_run(setting.drawn(MANY)[0])
+    return _single_lessons(setting, "run", lambda: running(project, 1, setting.seed))
+
+
+def precise(setting: Setting) -> Figures:
+    """Compare the starting weights of a table with the nodes of an experiment on its unrounded rows."""
+    taught, _ = setting.drawn(MANY)
+    of_nodes = float(np.nanmean(read_run(setting.run(taught)).final_score))
+    with running(setting.project("given", taught), 1, setting.seed) as boards:
+        return {"beside an experiment": _rmse(boards, setting.tests) / of_nodes}
+
+
 CASES = {"few": few, "many": many, "sorted": sorted_rows, "crowd": crowd, "given": given, "drift": drift}
+CASES |= {case.__name__: case for case in (lone, from_table, from_run, precise)}
 DRIFTING = ("monoxide", "benzene")
 
 
 def _settings(arguments: argparse.Namespace, name: str, work: Path) -> Iterator[Setting]:
-    values, blocks = TABLES[name](arguments.data)
+    values, blocks = (TABLES | PRECISE_TABLES)[name](arguments.data)
     is_tested = blocks % 5 == (0 if arguments.validate else 2)
     is_pooled = ~is_tested & (blocks % 5 != 2)
     rows = full_rows(values[:, :-1], values[:, -1])
@@ -258,7 +379,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("data", type=Path)
     parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
-    parser.add_argument("--tables", nargs="+", choices=TABLES, default=list(TABLES))
+    parser.add_argument("--tables", nargs="+", choices=TABLES | PRECISE_TABLES, default=list(TABLES))
     parser.add_argument("--seeds", type=int, default=3)
     parser.add_argument("--validate", action="store_true", help="score on other rows than the test rows")
     parser.add_argument("--set", nargs="+", default=[], metavar="KEY=VALUE", help="options of the fleet file")
@@ -271,11 +392,12 @@ def main() -> None:
                 for case in (case for case in arguments.cases if case != "drift" or name in DRIFTING):
                     for figure, value in CASES[case](setting).items():
                         figures[figure][name].append(value)
-    print(f"{'':22}", *(f"{name:>8}" for name in arguments.tables), f"{'all':>8}")
+    print(f"{'':22}", *(f"{name:>8}" for name in arguments.tables), f"{'all':>8}", "worst run")
     for figure, by_table in figures.items():
         means = {name: geometric_mean(values) for name, values in by_table.items()}
         cells = (f"{means[name]:8.3f}" if name in means else f"{'-':>8}" for name in arguments.tables)
-        print(f"{figure:22}", *cells, f"{geometric_mean(means.values()):8.3f}")
+        worst = max(map(max, by_table.values()))
+        print(f"{figure:22}", *cells, f"{geometric_mean(means.values()):8.3f}", f"{worst:9.3f}")
 
 
 if __name__ == "__main__":
