@@ -12,11 +12,12 @@
 #define REHEARSAL_NEARNESS_MAX 100u
 #define REHEARSAL_LEEWAY 0.6f
 #define REHEARSAL_ADDED_LEEWAY 0.5f
-#define REHEARSAL_BLEND 179u      /* 256ths of the way to another row, at most */
-#define REHEARSAL_BLEND_NOISE 39  /* steps of a byte to either side */
-#define REHEARSAL_SHIFT 2u        /* parts of a course, which is one step between windows */
-#define REHEARSAL_ERROR_MAX 64.0f /* spreads, times the square of the lessons' share */
-#define REHEARSAL_ZERO 128        /* the byte of a feature at its mean */
+#define REHEARSAL_BLEND 179u         /* 256ths of the way to another row, at most */
+#define REHEARSAL_BLEND_NOISE 39     /* steps of a byte to either side */
+#define REHEARSAL_SHIFT 2u           /* parts of a course, which is one step between windows */
+#define REHEARSAL_ERROR_MAX 64.0f    /* spreads, times the square of the lessons' share */
+#define REHEARSAL_FINE_STEP 0x1p-13f /* of a value's second byte, in spreads */
+#define REHEARSAL_ZERO 128           /* the byte of a feature at its mean */
 
 static size_t rehearsal_target_bytes(const gs_config_t *config)
 {
@@ -115,7 +116,7 @@ uint32_t gs_rehearsal_limit_given(const gs_config_t *config, uint32_t label, uin
 }
 
 /* Return for how many samples an outline of the image stands. */
-static uint32_t rehearsal_given_weight(const gs_config_t *config, const uint8_t *entry)
+__attribute__((noinline)) static uint32_t rehearsal_given_weight(const gs_config_t *config, const uint8_t *entry)
 {
     const gs_plan_t *plan = config->model.plan;
     const uint32_t most =
@@ -123,7 +124,8 @@ static uint32_t rehearsal_given_weight(const gs_config_t *config, const uint8_t 
     return gs_plan_has(plan, GS_PLAN_COUNTS_ROWS) ? gs_rehearsal_limit_given(config, gs_load_u32(entry), most) : most;
 }
 
-static uint32_t rehearsal_outlined_samples(const gs_rehearsal_t *rehearsal, const gs_config_t *config)
+__attribute__((noinline)) static uint32_t rehearsal_outlined_samples(const gs_rehearsal_t *rehearsal,
+                                                                     const gs_config_t *config)
 {
     uint32_t samples = rehearsal->absent->outlined;
     for (uint32_t index = 0; index < rehearsal->given_count; ++index) {
@@ -606,13 +608,11 @@ static const float *rehearsal_replace_quantity(const gs_rehearsal_t *rehearsal, 
 }
 
 /* Write a row's inputs. `fine` has the second byte of each value, or is NULL. */
-static void rehearsal_read_inputs(const gs_node_t *node, const uint8_t *row, const uint8_t *fine, float *inputs)
+static void rehearsal_read_inputs(const gs_config_t *config, const uint8_t *row, const uint8_t *fine, float *inputs)
 {
-    gs_samples_t sample = node->samples;
-    sample.features = row;
-    gs_samples_read(&sample, 0, node->config.model.inputs, inputs);
-    for (uint32_t i = 0; fine && i < gs_quantity_fine_bytes(&node->config); ++i) {
-        inputs[i] = inputs[i] + (float)(fine[i] - REHEARSAL_ZERO) * (sample.scale / (float)GS_QUANTITY_FINE_CODES);
+    for (uint32_t i = 0; i < config->model.inputs; ++i) {
+        const int32_t rest = fine && i < gs_quantity_fine_bytes(config) ? fine[i] - REHEARSAL_ZERO : 0;
+        inputs[i] = (float)((row[i] - REHEARSAL_ZERO) * GS_QUANTITY_FINE_CODES + rest) * REHEARSAL_FINE_STEP;
     }
 }
 
@@ -627,7 +627,9 @@ static float rehearsal_limit_target(gs_node_t *node, const gs_samples_t *lesson,
     return target > answer + most ? answer + most : target < answer - most ? answer - most : target;
 }
 
-gs_samples_t gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node, const gs_batch_t *batch)
+/* Flash is scarce, and `cold` has this function optimized for size. Its time goes to the network's answers. */
+__attribute__((cold)) gs_samples_t gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_node_t *node,
+                                                                const gs_batch_t *batch)
 {
     const gs_config_t *config = &node->config;
     const gs_plan_t *plan = config->model.plan;
@@ -652,7 +654,7 @@ gs_samples_t gs_rehearsal_fill_quantities(const gs_rehearsal_t *rehearsal, gs_no
         float target = is_lesson ? gs_quantity_load(stored) : gs_quantity_of_outline(stored);
         memset(stored, REHEARSAL_ZERO, GS_QUANTITY_BYTES);
         if (inputs) {
-            rehearsal_read_inputs(node, row, is_lesson ? sample + width : NULL, inputs + place * width);
+            rehearsal_read_inputs(config, row, is_lesson ? sample + width : NULL, inputs + place * width);
         }
         if (distilled) {
             target = rehearsal_logits(node, distilled, row)[0];
