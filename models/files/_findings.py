@@ -27,12 +27,12 @@ class Findings:
     missing_columns: set[str] = field(default_factory=set)
     doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
     choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
-    empty_columns: Collection[str] = ()  # They are neither features nor guessed to be the label.
-    guessed_label: str | None = None  # The text column that gave the classes, or empty if the paths did.
     may_drop_garbled: bool = True  # Otherwise each garbled line is an error.
     is_new_project: bool = False  # No experiment file relies on how earlier releases read these tables.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
+    empty_columns: Collection[str] = ()  # They are neither features nor guessed to be the label.
+    guessed_label: str | None = None  # The text column that gave the classes, or empty if the paths did.
 
     def say(self, what: str, mend: str | None = None) -> None:
         """Note what is wrong with the file as a whole."""

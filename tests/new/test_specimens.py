@@ -115,6 +115,12 @@ def test_a_code_is_named_even_in_a_target_with_a_long_tail(code, offset):
     assert mentions(strays(np.where(np.arange(400) % 20, LEVEL + offset, code)), f"level has {code} in 20 rows")
 
 
+def test_a_rare_negative_value_is_a_code_only_beyond_a_gap():
+    rounded = np.arange(400) // 10 + 0.5
+    assert mentions(strays(np.where(np.arange(400) % 100, rounded, -9)), "level has -9 in 4 rows")
+    assert not strays(rounded - 1)
+
+
 def test_ordinary_extremes_are_no_codes():
     assert not strays(LEVEL) and not strays(np.where(np.arange(400) % 4, LEVEL + 200, 0))
     assert not strays(np.where(BRIX == BRIX.min(), 5, BRIX)) and not strays(LEVEL.clip(80, 400))
@@ -136,6 +142,8 @@ def test_rows_without_any_reading_are_left_out(is_off):
     assert mentions(samples.notes, f"left out {is_off.sum()} of 400 rows")
 
 
-def test_a_sensor_that_often_fails_alone_is_still_refused():
+@pytest.mark.parametrize("working", ["level", "hour"])
+def test_sensors_that_often_fail_beside_a_working_one_are_still_refused(working):
+    is_off = np.arange(400) % 100 < 21
     with pytest.raises(GossamerError, match="no value"):
-        read_tables([log(np.arange(400) % 100 < 21, lambda cells: LEVEL[::-1])], "level")
+        read_tables([log(is_off, lambda cells: LEVEL[::-1])], working)
