@@ -16,7 +16,7 @@ import numpy as np
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment
 from gossamer.fleet._as_data.differences import differences
-from gossamer.fleet._as_data.rehearsal import count_outlined, draw_stand_ins, rehearsed_outlines
+from gossamer.fleet._as_data.rehearsal import OUTLINED_SAMPLES, draw_stand_ins, rehearsed_outlines
 from gossamer.fleet._as_data.samples import BoardSamples, board_samples
 from gossamer.fleet._as_data.tables import load_sampled_fleet, read_fleet, sampled_digest
 from gossamer.fleet._config.fleet import Fleet
@@ -104,7 +104,7 @@ def _stand_ins(experiment: Experiment, fleet: Fleet) -> StandIns | None:
     if not (outlines := rehearsed_outlines(fleet, given)):
         return None
     rows, labels = draw_stand_ins(given, outlines)
-    return StandIns(rows, labels, count_outlined(fleet, given))
+    return StandIns(rows, labels, OUTLINED_SAMPLES * len(outlines))
 
 
 def _notes(experiment: Experiment, fleet: Fleet, samples: BoardSamples, rehearses: bool) -> Iterator[str]:

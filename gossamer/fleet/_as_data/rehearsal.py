@@ -16,7 +16,7 @@ from gossamer.spec import fmath
 from gossamer.spec.nn import F32, Network, forward, ordered_sum
 
 U8 = NDArray[np.uint8]
-OUTLINED_SAMPLES: Final = 32  # The outline of a class stands for at most this many samples.
+OUTLINED_SAMPLES: Final = 32  # An outline stands for so many samples. Boards count fewer for a smaller class.
 _ROWS_MAX: Final = 4096
 _BYTES_MAX: Final = 256_000
 _ROWS_AT_ONCE: Final = 256  # This bounds the memory of a convolutional network's activations.
@@ -28,15 +28,6 @@ def rehearsed_outlines(fleet: Fleet, given: Given) -> list[U8]:
     if fleet.bursts is None or fleet.bursts.declines_outlines:
         return []
     return [given.outlines[name] for name in fleet.own.classes if name in given.outlines]
-
-
-def count_outlined(fleet: Fleet, given: Given) -> int:
-    """Return for how many samples those outlines stand."""
-    counts = given.trained_on.counts
-    if given.target and counts:  # Its ranges share the samples equally.
-        counts = dict.fromkeys(given.classes, sum(counts.values()) // len(given.classes))
-    names = [name for name in fleet.own.classes if name in given.outlines]
-    return sum(min(counts.get(name, 0), OUTLINED_SAMPLES) if counts else OUTLINED_SAMPLES for name in names)
 
 
 def draw_stand_ins(given: Given, outlines: list[U8]) -> tuple[U8, U8] | tuple[F32, F32]:

@@ -1,7 +1,6 @@
 """A numeric lesson counts as one row, and two bytes store its features (SPEC.md 16.18)."""
 
 import struct
-from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -9,10 +8,8 @@ import pytest
 
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._as_data.rehearsal import count_outlined
 from gossamer.fleet._image.image import has_same_front
 from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._traces.targets import full_rows, stored_inputs, stored_rows, stored_targets
 from gossamer.fleet._weights.recorded_lessons import stored_samples
 from gossamer.fleet.folder import JOURNAL, FleetFolder
@@ -128,8 +125,6 @@ def test_starting_weights_count_for_no_more_rows_than_they_saw(tmp_path, counts,
         boards.wait(60)
     (attendance,) = struct.unpack_from("<f", notes_of(boards.boards[0].folder, Note.ROUND)[-1], 20)
     assert attendance == pytest.approx(10 / (10 + counted))
-    given = replace(Given.of_fleet(fleet, scaling, weights), outlines=outlines, trained_on=trained_on)
-    assert count_outlined(fleet, given) == counted
 
 
 @pytest.mark.long
