@@ -141,7 +141,7 @@ def test_an_unknown_row_counts_as_the_mean():
 
 @pytest.mark.parametrize(("error", "words"), [(4.9, None), (5.1, "layers = [3, 1]"), (9.6, "than the mean")])
 def test_poor_errors_get_a_warning(error, words):
-    warnings = list(error_warnings(estimates([error], linear=4, forest=1, mean=10)))
+    warnings = list(error_warnings(estimates([error], linear=4, forest=3, mean=10)))
     assert mentions(warnings, words) if words else not warnings
 
 
