@@ -15,11 +15,12 @@ from typing import Protocol, TypeVar
 from gossamer.errors import RunError
 from gossamer.hil._power import PowerSwitch
 from gossamer.hil._silent_ports import note_answer, was_silent
-from gossamer.hil.bench import Port, as_mac, likeliest_first
-from gossamer.hil.diagnosis import SILENT
+from gossamer.hil.bench import VENDORS, Port, as_mac, likeliest_first
+from gossamer.hil.diagnosis import SILENT, is_board_fault
 from gossamer.hil.flash import side_by_side, survey_board
 from gossamer.hil.locks import Locks
 from gossamer.hil.place import assign
+from gossamer.hil.stream import user_of
 from gossamer.hil.usb import UsbBench, find_ports
 
 
@@ -61,8 +62,8 @@ def choose_boards(
             bench.take(port)
             try:
                 reading = read(port)
-            except RunError:
-                if node not in choice.switches:
+            except RunError as error:
+                if node not in choice.switches or not is_board_fault(error):
                     raise
                 port = choice.switches[node].cycle(str(port), say, lambda: bench.locate(port)) or port
                 reading = read(port)
@@ -70,9 +71,7 @@ def choose_boards(
             bench.note_mac(port, reading.mac)
             readings[port] = reading
         except RunError as error:
-            if error.what.startswith(SILENT):
-                note_answer(port, is_silent=True)
-            bench.give_back(port)
+            _pass_over(bench, port, error)
             refusals[port] = error
 
     while True:
@@ -99,17 +98,24 @@ def choose_boards(
     return {node: (port, readings[port]) for node, port in in_order.items()}
 
 
-def free_boards(bench: UsbBench, say: Callable[[str], None]) -> list[Port]:
-    """Lock all boards that are free and answer, each once. Raises RunError if there is none, or a named one fails."""
+def free_boards(bench: UsbBench, say: Callable[[str], None]) -> tuple[list[Port], dict[Port, RunError]]:
+    """Lock all boards that are free and answer, each once. Also return the faults of ports that are surely boards.
+
+    Raises RunError if there is no board, or a named one fails.
+    """
 
     def examine(port: Port) -> str | RunError:
+        if was_silent(port) and port.vendor != VENDORS[0] and not bench.has_named_ports:
+            return RunError("it did not answer before", str(port), "if it is a board, name it with --port")
         try:
             bench.take(port)
-            bench.note_mac(port, mac := survey_board(port, [])[0]["mac"])
+            mac = str(survey_board(port, [])[0]["mac"])
+            note_answer(port, is_silent=False)
+            bench.note_mac(port, mac)
         except RunError as error:
-            bench.give_back(port)
+            _pass_over(bench, port, error)
             return error
-        return str(mac)
+        return mac
 
     ports = likeliest_first(bench.ports())
     found: dict[Port, str | RunError] = {}
@@ -121,28 +127,61 @@ def free_boards(bench: UsbBench, say: Callable[[str], None]) -> list[Port]:
         raise RunError("\n".join(map(str, refusals.values())))
     if not found:
         raise RunError("no board is connected", None, "plug one in, or name its port with --port")
+    faults = {port: error for port, error in refusals.items() if port.vendor == VENDORS[0] and is_board_fault(error)}
     for port, error in refusals.items():
-        say(f"note: {port} is not used: {error.what}")
+        if port not in faults:
+            say(f"note: {port} is not used: {error.what}; {error.mend}")
     by_mac = {mac: port for port, mac in reversed(found.items()) if port not in refusals}
-    return [port for port in bench.ports() if port in by_mac.values()]
+    return [port for port in bench.ports() if port in by_mac.values()], faults
 
 
-def switch_on_missing(choice: Choice, nodes: int, say: Callable[[str], None]) -> None:
-    """Cycle the power of the wanted boards that cannot be found. Raises RunError, also if another job has one."""
+def switch_on_missing(choice: Choice, nodes: int, say: Callable[[str], None]) -> list[Port]:
+    """Cycle the power of the wanted boards that cannot be found, and return the ports that appear.
+
+    Raises RunError, also if such a board may be in use.
+    """
 
     def new_port(name: str, before: Sequence[Port]) -> Port | None:
         return next((port for port in find_ports((), [name]) if port not in before or port.is_called(name)), None)
 
+    appeared = []
     for node, switch in choice.switches.items():
         name = choice.wanted[node]
         before = find_ports((), [name])
-        if node < nodes and not any(port.is_called(name) for port in before):
-            locks = Locks()
-            try:
-                locks.take(Port(name, name.upper() if as_mac(name) else name))
-                switch.cycle(f"board {name}", say, partial(new_port, name, before))
-            finally:
-                locks.release()
+        if node >= nodes or any(port.is_called(name) for port in before):
+            continue
+        locks = Locks()
+        try:
+            locks.take(Port(name, name.upper() if as_mac(name) else name))
+            if as_mac(name):  # A port that is busy could not be asked for its address.
+                _require_idle([port for port in before if not port.mac], name)
+            appeared.append(switch.cycle(f"board {name}", say, partial(new_port, name, before)))
+        finally:
+            locks.release()
+    return [port for port in appeared if port is not None]
+
+
+def _require_idle(ports: Sequence[Port], name: str) -> None:
+    for port in ports:
+        locks = Locks()
+        try:
+            locks.take(port)
+            user = user_of(port.path)
+        except RunError:
+            user = "another job"
+        finally:
+            locks.release()
+        if user:
+            what = f"is missing, or is at {port}, which is in use by {user}; so its power is left alone"
+            raise RunError(
+                what, f"board {name}", "wait until that port is free, or name the board by its serial number"
+            )
+
+
+def _pass_over(bench: UsbBench, port: Port, error: RunError) -> None:
+    if error.what.startswith(SILENT):
+        note_answer(port, is_silent=True)
+    bench.give_back(port)
 
 
 def _with_earlier(choice: Choice, ports: Sequence[Port], nodes: int) -> dict[int, str]:

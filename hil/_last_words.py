@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Final
 
 from gossamer.errors import NodeLostError
@@ -41,6 +42,13 @@ def explain_loss(node: int, error: NodeLostError, lines: Sequence[str]) -> NodeL
     elif (crash := _crash_of(lines)) and crash not in what:
         what = f"it said: {crash}; {what}"
     return NodeLostError([node], what, error.where, hint)
+
+
+def crash_restarts(lines: Sequence[str]) -> list[str]:
+    """Return the cause of each start that followed a crash, a watchdog or a brownout."""
+    starts = [number + 1 for number, line in enumerate(lines) if _RESET.search(line)]
+    lives = [lines[first:end] for first, end in pairwise([0, *starts])]
+    return [_restart_cause(life) for life in lives if _crash_of(life) or re.search("WDT|BROWN", life[-1])]
 
 
 def _crash_of(lines: Sequence[str]) -> str:

@@ -80,6 +80,11 @@ def is_gone(error: EsptoolError) -> bool:
     return re.search(_GONE.pattern, f"{error.what}\n{error.said}") is not None
 
 
+def is_board_fault(error: RunError) -> bool:
+    """Tell whether a board has failed, rather than being busy, forbidden or another chip."""
+    return not re.match(r"in use by|another program|you have no permission|no permission|it is an |esptool", error.what)
+
+
 def explain(port: Port, error: EsptoolError, heard: bytes) -> RunError:
     """Return an error that names the port and the board, what was seen, and what to try."""
     board = heard.decode("latin-1")

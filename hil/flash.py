@@ -196,7 +196,7 @@ def _with_loader(
 ) -> dict[str, Any]:
     """Have a board's loader do something with so many bytes; return what was said of the board. Raises RunError."""
     rate = baud if stub else 115200
-    request = {**request, "port": port.path, "chip": _CHIP, "stub": stub, "baud": baud if stub else 0}
+    request = {**request, "chip": _CHIP, "stub": stub, "baud": baud if stub else 0}
     known: dict[str, Any] = {}
     shown = -1
 
@@ -212,18 +212,41 @@ def _with_loader(
                 shown = quarter
                 told(port, f"{25 * quarter} %")
 
-    _require_unused(port)
+    def attempt() -> None:
+        _require_unused(port)
+        esptool({**request, "port": port.path}, str(port), timeout_s, heard)
+
     timeout_s = _CONNECT_S + _SLOWER * _BITS_A_BYTE * size_bytes / rate
+    if (here := _present(port)) is None and system.port_exists(port.path):
+        raise RunError("the port went away, and another device has its name", str(port), "plug the board in again")
+    port = here or port
     try:
         try:
-            esptool(request, str(port), timeout_s, heard)
+            attempt()
         except EsptoolError as error:
-            if not is_gone(error) or not returns(port.path):  # a chip's own USB goes away with every reset
+            if not is_gone(error):  # a chip's own USB goes away with every reset
                 raise
-            esptool(request, str(port), timeout_s, heard)
+            if (here := _present(port)) is None:
+                raise explain(port, error, b"") from error
+            port = here
+            attempt()
     except EsptoolError as error:
         raise explain(port, error, listen(port)) from error
     return known
+
+
+def _present(port: Port) -> Port | None:
+    """Wait a moment for a port that is away, and return it under its present name."""
+    from gossamer.hil.usb import renamed
+
+    deadline_s = time.monotonic() + RETURN_S
+    while True:
+        with contextlib.suppress(OSError):
+            if system.port_exists((here := renamed(port)).path):
+                return here
+        if time.monotonic() > deadline_s:
+            return None
+        time.sleep(_LOOK_AGAIN_S)
 
 
 def _require_unused(port: Port) -> None:

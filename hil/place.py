@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol, runtime_checkable
 
 from gossamer.errors import NodeLostError, RunError
-from gossamer.hil._last_words import explain_loss
+from gossamer.hil._last_words import crash_restarts, explain_loss
 from gossamer.hil._pacing import board_patience, line_window_frames, start_patience_s
 from gossamer.hil._power import PowerSwitch
 from gossamer.hil.bench import Bench, Contents, Port, likeliest_first
@@ -135,7 +135,25 @@ class HilPlace(RoutedPlace):
     def start(self, committed: int) -> int:
         """Start the nodes. Raises RunError, which quotes a board that fails."""
         with self._quoting():
-            return super().start(committed)
+            rounds = super().start(committed)
+        self._tell_unnoticed_restarts()
+        return rounds
+
+    def _stop_nodes(self) -> None:
+        super()._stop_nodes()
+        self._tell_unnoticed_restarts()
+
+    def _tell_unnoticed_restarts(self) -> None:
+        """Before the first round and after the last, a crash costs nothing and shows only in the log."""
+        for node in self._opened:
+            for cause in crash_restarts(self._new_lines(node)):
+                self._tell("lost", nodes=[node], why=f"it restarted: {cause}")
+                self._tell("back", nodes=[node])
+
+    def _new_lines(self, node: int) -> list[str]:
+        lines = self._opened[node][1].words()
+        first, self._explained_lines[node] = self._explained_lines[node], len(lines)
+        return lines[first:]
 
     def open_line(self, node: int, log: NodeLog) -> Line:
         """Reset a board and open its line; wait for a board that is away. Raises NodeLostError."""
@@ -191,9 +209,7 @@ class HilPlace(RoutedPlace):
             return NodeLostError([node], error.what, error.where, error.mend)
         if self._coordinator is None or node not in self._coordinator.returned:
             self.cut(node)  # This completes the log.
-        lines = self._opened[node][1].words()
-        lines, self._explained_lines[node] = lines[self._explained_lines[node] :], len(lines)
-        return explain_loss(node, error, lines)
+        return explain_loss(node, error, self._new_lines(node))
 
     @contextmanager
     def _quoting(self) -> Iterator[None]:

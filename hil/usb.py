@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -66,9 +67,9 @@ class UsbBench:
         found = find_ports(self._paths, self._wanted)
         if not self._paths:
             return found
-        renamed = self._named - {port.id for port in found}
+        moved = self._named - {port.id for port in found}
         self._named.update(port.id for port in found)
-        return found + ([port for port in find_ports((), renamed) if port.id in renamed] if renamed else [])
+        return found + ([port for port in find_ports((), moved) if port.id in moved] if moved else [])
 
     def locate(self, port: Port) -> Port | None:
         """Return a board's port under its present name, if it is there."""
@@ -122,7 +123,7 @@ class UsbBench:
     def open(self, port: Port, *, reset: bool) -> SerialStream:
         """Open a port; with `reset` the board starts anew, if the port has control lines."""
         self._locks.take(port)
-        stream = SerialStream(port.path, BAUD)
+        stream = SerialStream(renamed(port).path, BAUD)
         if not reset:
             return stream
         try:
@@ -136,7 +137,7 @@ class UsbBench:
         deadline_s = time.monotonic() + RETURN_S
         while True:
             try:
-                return SerialStream(port.path, BAUD)
+                return SerialStream(renamed(port).path, BAUD)
             except OSError:
                 if time.monotonic() > deadline_s:
                     raise
@@ -212,6 +213,19 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
     found = [port for port in known.values() if port.path in boards or any(map(port.is_called, wanted))]
     found += [port for port in named(filter(system.is_port_name, wanted)) if port not in found]
     return sorted(found, key=lambda port: (port.serial, port.mac or _LAST, port.location, port.path))
+
+
+def renamed(port: Port) -> Port:
+    """Return a port under its present name. Raises OSError if it is gone and another device has taken its name."""
+    if port.id == port.path:
+        return port
+    listed = find_ports((), [port.id, port.path])
+    for now in listed:  # A serial number is dropped when a second port with the same one appears.
+        if now.is_called(port.id) or (port.location and now.location == port.location and not now.serial):
+            return replace(port, path=now.path)
+    if any(now.path == port.path and now.id != now.path for now in listed):
+        raise FileNotFoundError(errno.ENOENT, "the port went away, and another device has its name", port.path)
+    return port
 
 
 def _list_ports() -> list[Any]:

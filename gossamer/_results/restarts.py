@@ -20,15 +20,20 @@ class Restart(NamedTuple):
 
 
 def unscheduled_restarts(events: Iterable[Mapping[str, Any]]) -> list[Restart]:
-    """Return the restarts among a run's events. Scheduled faults are never recorded as losses."""
+    """Return the restarts among a run's events. A scheduled fault is no loss, and leaving as planned is no restart."""
     away: dict[int, Restart] = {}
-    restarts = []
+    restarts: list[Restart] = []
     for event in events:
-        if event.get("event") == "lost":
-            cause = str(event.get("why", "")).partition("\n")[0]
-            away |= {node: Restart(node, event["round"], cause) for node in event["nodes"]}
+        if event.get("event") == "lost" and not (cause := str(event.get("why", ""))).startswith("it left"):
+            for node in event["nodes"]:
+                away[node] = Restart(node, event["round"], cause.partition("\n")[0])
+                if cause.startswith("it restarted"):  # A free-running node is not taken back.
+                    restarts.append(away.pop(node))
         elif event.get("event") in ("back", "returned"):
             restarts += [away.pop(node) for node in event["nodes"] if node in away]
+        elif event.get("event") in ("started", "resumed"):  # --resume has started them again.
+            restarts += away.values()
+            away.clear()
     return restarts
 
 

@@ -7,13 +7,13 @@ import platform
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gossamer import __version__
 from gossamer._system import IS_WINDOWS
 from gossamer.cli._judge import aside, print_object
-from gossamer.cli._printing import note
 from gossamer.errors import RunError, need_linux
 from gossamer.hil.bench import Port
 from gossamer.hil.check import Findings
@@ -58,8 +58,10 @@ def check_boards(paths: Sequence[str], *, as_json: bool) -> bool:
     if IS_WINDOWS:  # which cannot wait for a port
         need_linux("testing a board", RunError)
     with contextlib.closing(UsbBench(paths)) as bench:
-        ports = free_boards(bench, note)
+        ports, faults = free_boards(bench, partial(print, file=sys.stderr, flush=True))
         found = dict(zip((port.path for port in ports), _check_boards(bench, ports, print_board), strict=True))
+    for port, error in faults.items():
+        found[port.path] = Findings([("bootloader", f"FAULT: {error.what}; {error.mend}")], 1)
     ending = (
         "Each board's flash was restored. Please submit this report with the name that is printed on the board "
         "(docs/hardware/boards.md)."

@@ -65,10 +65,11 @@ def measure_boards(paths: Sequence[str], clock_mhz: int, dialog: Dialog, told: T
     if IS_WINDOWS:  # which cannot wait for a port
         need_linux("measuring boards", RunError)
     with contextlib.closing(UsbBench(paths)) as bench, tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
-        ports = free_boards(bench, dialog.say)
+        ports, faults = free_boards(bench, dialog.say)
         dialog.say(f"[1/4] building the programs for {counted(len(ports), 'board')}")
         bare = _BarePrograms(Path(folder), clock_mhz, bench)
         survey = Survey({**bare.work.predicted, **modelled_figures()}, {str(port): {} for port in ports})
+        survey.faults.extend(map(str, faults.values()))
         radios = _radio_programs(ports, survey, dialog)
         parts = [sectors_of(at, len(contents)) for own in radios.values() for at, contents in own.parts.items()]
         with borrowed(ports, _merged([*bare.regions, *parts]), told) as lent:

@@ -260,12 +260,12 @@ def known_boards(request: BenchRequest, nodes: int) -> Mapping[int, str]:
     for path in missing_ports(request.ports):
         raise RunError("does not exist", path, "list the boards with: gossamer board list")
     names = [name for node, name in wanted.items() if node < nodes]
-    if request.flash and any(map(as_mac, names)):
+    if any(map(as_mac, names)):
         tell_apart(names, request.ports)
-    if request.flash and (switches := power_switches(request, lambda text: None)):  # Opening the boards warns.
-        switch_on_missing(Choice(wanted, switches=switches), nodes, partial(print, file=sys.stderr, flush=True))
-        if any(map(as_mac, names)):
-            tell_apart(names, request.ports)
+    switches = power_switches(request, lambda text: None)  # Opening the boards gives the warning.
+    appeared = switch_on_missing(Choice(wanted, switches=switches), nodes, partial(print, file=sys.stderr, flush=True))
+    if appeared and any(map(as_mac, names)):
+        tell_apart(names, [port.path for port in appeared])
     return wanted
 
 

@@ -115,6 +115,19 @@ def test_a_board_that_is_swapped_during_the_work_is_not_written(desk):
 
 
 @long
+def test_a_renamed_board_is_restored_and_the_device_with_its_name_is_left_alone(desk):
+    (board,), before = desk.boards, desk.boards[0].flash[:]
+    with borrowed(find_ports(), REGIONS, print) as (lent,):
+        lent.write([(0, PROGRAM)])
+        board.unplug()
+        other = desk.add("ftdi", is_chip=False).plug()
+        with pytest.raises(RunError, match="another device has its name"):
+            lent.write([(0, PROGRAM)])
+        board.plug()
+    assert board.flash[:] == before and other.opens == 0
+
+
+@long
 @pytest.mark.parametrize(("kind", "is_restored"), [("cp2102n", True), ("ch340", False)])
 def test_a_backup_of_an_earlier_release_needs_a_serial_number(usb_desk, monkeypatch, kind, is_restored):
     desk = usb_desk(1, kind, firmware=lambda board: None)

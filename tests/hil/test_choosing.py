@@ -1,7 +1,10 @@
 """Which ports become nodes, and what boards.toml may say about their power."""
 
+import os
+import subprocess
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,7 +13,9 @@ import pytest
 from gossamer.errors import ExperimentError, RunError
 from gossamer.hil import Port
 from gossamer.hil._choosing import Choice, choose_boards, free_boards, switch_on_missing
+from gossamer.hil._idf.contents import read_board
 from gossamer.hil._power import PowerSwitch
+from gossamer.hil._silent_ports import note_answer
 from gossamer.hil.desk import read_desk, read_switches
 from gossamer.hil.locks import Locks
 from gossamer.hil.usb import UsbBench
@@ -111,12 +116,43 @@ def test_a_missing_board_is_switched_on_and_awaited_unless_another_job_has_it(de
     assert time.monotonic() - began_s < 15  # That is the wait for a port that does not come.
 
 
+def test_power_is_left_alone_while_a_board_may_be_in_use(desk):
+    board = desk.add("cp2102n").plug()
+    switches = {0: PowerSwitch(("no-such-hub",), Path.cwd())}
+    job = Locks()
+    job.take(Port("", board.serial))
+    with pytest.raises(RunError, match="bridge00.*in use by another job"):
+        switch_on_missing(Choice({0: board.mac}, switches=switches), 1, pytest.fail)
+    job.release()
+    with open(os.open(board.path, os.O_RDWR | os.O_NOCTTY)) as port:
+        monitor = subprocess.Popen(["sleep", "60"], stdin=port)
+    with monitor, closing(UsbBench()) as bench:
+        try:
+            with pytest.raises(RunError, match="in use by sleep"):
+                switch_on_missing(Choice({0: board.mac}, switches=switches), 1, pytest.fail)
+            with pytest.raises(RunError, match="another program has it open"):
+                choose_boards(bench, Choice({0: board.serial}, switches=switches), 1, read_board, pytest.fail)
+        finally:
+            monitor.kill()
+
+
 def test_the_real_esptool_finds_the_free_boards_of_the_right_chip(desk):
-    good, _ = desk.add("ch340").plug(), desk.add("jtag", chip_id=5).plug()
-    said, bench = [], UsbBench()
-    (port,) = free_boards(bench, said.append)
-    bench.close()
-    assert port.mac == good.mac and mentions(said[0], "not used", "ESP32-C3")
+    good, _, adapter = desk.add("ch340").plug(), desk.add("jtag", chip_id=5).plug(), desk.add("ftdi").plug()
+    note_answer(Port("", adapter.serial), is_silent=True)
+    said = []
+    with closing(UsbBench()) as bench:
+        (port,), faults = free_boards(bench, said.append)
+    assert port.mac == good.mac and not faults and adapter.opens == 0
+    assert mentions(said[0], "not used", "ESP32-C3") and mentions(said[1], adapter.serial, "--port")
+
+
+@pytest.mark.long
+def test_a_silent_port_of_espressif_is_a_fault(desk):
+    desk.add("jtag").plug()
+    dead = desk.add("jtag", is_chip=False).plug()
+    with closing(UsbBench()) as bench:
+        (_,), faults = free_boards(bench, pytest.fail)
+    assert [(port.serial, error.what[:15]) for port, error in faults.items()] == [(dead.serial, "nothing answers")]
 
 
 @pytest.mark.parametrize("power", ['["hub", "-p", "a b", "$HOME"]', "\"hub -p 'a b' $HOME\""])

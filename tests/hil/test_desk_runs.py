@@ -12,7 +12,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.toolchain import find
-from tests.hil.usb_desk.programs import node_program
+from tests.hil.usb_desk.programs import node_program, usual_firmware
 from tests.hil.usb_desk.runs import RUN, boot_loop, in_round, json_of, upload_sketch
 from tests.messages import mentions
 
@@ -74,6 +74,28 @@ def test_panics_are_counted_with_their_cause_and_fail_a_threshold(usb_desk):
     (check,) = [check for check in json_of(said)["checks"] if not check["passed"]]
     assert code == 3 and (check["name"], check["measured"], check["limit"]) == ("--max-restarts", 2, 1)
     assert mentions(ElementTree.parse("failed.xml").find("testcase/failure").text, *cause)
+
+
+def test_boards_that_are_named_by_mac_run_unflashed_and_a_panic_before_the_hello_counts(usb_desk):
+    def panic_once(board):
+        if board.is_open:
+            board.firmware = usual_firmware
+            desk.later(0.3, lambda: (board.print(PANIC), board.boot("0xc (RTC_SW_CPU_RST)")))
+
+    desk = usb_desk(2, "cp2102n")
+    Path("boards.toml").write_text(f'[[board]]\nnode = 0\nmac = "{desk.boards[1].mac}"\n')
+    assert desk.run("board", "flash", "small.toml")[0] == 0
+    code, said = desk.run(*RUN, *SAME, "--no-flash", "--max-restarts", 0, "-o", "out")
+    assert code == 0, said
+
+    def after_flashing(board):
+        return panic_once(board) if board.resets == resets_of_a_run else usual_firmware(board)
+
+    desk.boards[0].resets = 0
+    assert desk.run(*RUN, "-o", "counted")[0] == 0
+    resets_of_a_run, desk.boards[0].resets, desk.boards[0].firmware = desk.boards[0].resets, 0, after_flashing
+    code, said = desk.run(*RUN, "--max-restarts", 0, "-o", "crashed")
+    assert code == 3 and mentions(said, "1 unscheduled restart: node 1 in round 0", "LoadProhibited"), said
 
 
 def test_scheduled_restarts_and_a_bridge_with_flow_control_count_for_nothing(usb_desk):
@@ -163,7 +185,7 @@ def test_a_second_job_takes_the_free_boards_and_keeps_them_when_it_resumes(usb_d
         second = desk.start(*RUN, "-o", "second")
         desk.wait_until(lambda: 1 in desk.boards[3].rounds)
         code, said = desk.run(*RUN, "-o", "third")
-        assert code == 2 and mentions(said, "2 boards are needed", "in use by process", "sleep"), said
+        assert code == 2 and all(words in said for words in ("2 boards are needed", "in use by process", "sleep")), said
     finally:
         monitor.kill(), monitor.wait()
     second.send_signal(signal.SIGTERM)

@@ -4,7 +4,7 @@ import pytest
 
 from gossamer._results.restarts import describe_restarts, unscheduled_restarts
 from gossamer.errors import NodeLostError
-from gossamer.hil._last_words import explain_loss
+from gossamer.hil._last_words import crash_restarts, explain_loss
 from gossamer.hil._pacing import start_patience_s
 from gossamer.link.dialogue import NoHelloError
 from tests.messages import mentions
@@ -40,6 +40,21 @@ def test_a_boot_loop_is_quoted_once_and_wrong_keys_keep_their_hint():
     assert explain_loss(0, silent, list("abcdefg")).what.endswith("it said: c / d / e / f / g")
     other = explain_loss(0, NoHelloError([0], SILENCE + "7 tag", mend="check the key"), ["a"])
     assert other.what.endswith("7 tag; it said: a") and other.mend == "check the key"
+
+
+def test_only_starts_after_a_crash_or_a_watchdog_count():
+    lines = [*BOOT, "Guru Meditation", "rst:0xc (SW)", "hello", "rst:0xc (SW)", "rst:0x8 (TG1WDT_SYS_RST)", "abort()"]
+    assert crash_restarts(lines) == ["Guru Meditation, reset reason SW", "reset reason TG1WDT_SYS_RST"]
+
+
+def test_free_nodes_and_resumed_runs_have_restarts_too():
+    events = [
+        {"event": "lost", "round": 1, "nodes": [0], "why": "it restarted: a panic"},
+        {"event": "lost", "round": 1, "nodes": [1], "why": "it left, and does not return"},
+        {"event": "lost", "round": 2, "nodes": [2], "why": "it vanished"},
+    ]
+    assert unscheduled_restarts(events) == [(0, 1, "it restarted: a panic")]
+    assert [restart.node for restart in unscheduled_restarts([*events, {"event": "resumed"}] * 2)] == [0, 2] * 2
 
 
 def test_two_starts_take_half_a_minute_unless_the_patience_says_otherwise():
