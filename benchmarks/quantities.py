@@ -115,10 +115,9 @@ TABLES = {
     "energy": _independent("energy.txt"),
     "housing": _independent("housing.csv"),
 }
-# These have set points, or little noise. The validation rows of the first two chose the rule for single lessons.
+# These have set points, or little noise. The validation rows of all but airfoil chose the rules for single lessons.
 PRECISE_TABLES = {
     "yacht": _independent("yacht.txt"),
-    "arm": _independent("kin8nm.txt"),
     "battery": _battery,
     "airfoil": _independent("airfoil_self_noise.dat"),
     "turbine": _turbine,
