@@ -25,6 +25,7 @@ from gossamer.errors import RunError
 from gossamer.hil._backups import Borrowed, borrowed
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
+from gossamer.hil.flash import FLASH_BAUD as FLASH_BAUD
 from gossamer.hil.flash import Told, side_by_side
 from gossamer.hil.stream import SerialStream, gather
 from gossamer.link.lines import Stream
