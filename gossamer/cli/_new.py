@@ -145,7 +145,7 @@ def _read_asking(
     notes: list[str] = []
     tables, failure, choice = None, None, None
     if signals := _signals_for(kind, files, request, notes):
-        choice = LabelChoice(signals.files, signals.guessed_label) if signals.guessed_label else None
+        choice = LabelChoice(signals.files, signals.guessed_label) if signals.guessed_label is not None else None
     else:
         try:
             tables = _tables_for(kind, files, request, taken_as, specimen)  # This names a file that cannot be read.

@@ -68,7 +68,7 @@ def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_bl
     """Complete the project, and print its errors. Raises GossamerError."""
     from gossamer.fleet._new import quantity_preview as preview
     from gossamer.fleet._new.chips import fit_chips
-    from gossamer.fleet._new.pooled_regression import pooled_weights
+    from gossamer.fleet._new.pooled_regression import fails_beside, pooled_weights
 
     def scaling() -> F32:
         return np.array(row_scaling(load_fleet(fleet_file), lambda note: None))
@@ -88,12 +88,16 @@ def _learn(fleet_file: Path, tables: BoardTables, taught: F32, tests: F32, is_bl
     together, weights = preview.errors_together(fleet_file)
     if weights is None:
         raise RunError("its boards finished no burst", str(fleet_file), "`gossamer fleet try` shows why")
+
     pooled = None
     if not is_blank:
         fleet = load_fleet(fleet_file)
-        given = preview.starting_weights(fleet, scaled, weights, taught)
-        pooled = pooled_weights(given, taught) if is_precise else None
-        given = pooled or given
+        shared = preview.starting_weights(fleet, scaled, weights, taught)
+        pooled = pooled_weights(shared, taught) if is_precise else None
+        if pooled and fails_beside(pooled, shared, tests):
+            print("note: a network trained on the PC validated better, but is not used: it fails on the test rows")
+            pooled = None
+        given = pooled or shared
         write_weights(fleet_file, given.dumps())
         write_learned_rows(fleet, given)
         if with_samples:

@@ -1,6 +1,7 @@
 """`gossamer new` asks for the label on a terminal, and otherwise ends with a warning about its guess."""
 
 import io
+import shutil
 import sys
 from pathlib import Path
 
@@ -161,3 +162,13 @@ def test_of_a_wide_table_both_ends_are_shown():
     choice = LabelChoice([table], "c100")
     assert len(choice.listing()) == 41 and mentions("\n".join(choice.listing()), "c20", "60 more", "81  c81")
     assert mentions(choice.warning(), "c1,", "c12, ..., c88", "c99.")
+
+
+def test_one_table_without_times_that_is_taken_for_a_recording_is_a_guess(new):
+    runs, steps = np.divmod(np.arange(176), 16)
+    dose = 2.0 ** (steps // 2) / 10
+    density = 2.3 * dose / (dose + 4) + np.random.RandomState(0).normal(0, 0.02, len(dose))
+    write("assay.csv", "Run,dose,density", runs + 1, dose, density.round(3))
+    assert mentions(new("assay.csv")[0].splitlines()[-1], "warning", "guessed", "files' paths", "dose", "density")
+    shutil.rmtree("p")
+    assert "was guessed" not in new("assay.csv", "--as", "events")[0]

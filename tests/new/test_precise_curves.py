@@ -1,6 +1,7 @@
 """`gossamer new` stores features as precisely as a table needs, and right lessons keep a precise curve."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -71,6 +72,18 @@ def test_a_table_with_set_points_is_learned_precisely_and_stays_so(capfd):
     assert load_fleet("p/fleet.toml").own.feature_bytes == 2
     before, after = errors_around_lessons(capfd)
     assert before != after < 1.1 * before < 8
+
+
+@pytest.mark.long
+def test_pooled_weights_that_fail_on_the_test_rows_are_not_used(capfd, monkeypatch):
+    def silent_network(given, taught):
+        return replace(given, weights=np.zeros_like(given.weights))
+
+    monkeypatch.setattr("gossamer.fleet._new.pooled_regression.pooled_weights", silent_network)
+    assert main(["new", "p", "--from", "arduino", "battery.csv", "--label", "minutes"]) == 0
+    said = capfd.readouterr().out
+    assert "fails on the test rows" in said and "start from what they learned together" in said
+    assert "hardly better than the mean" not in said
 
 
 @pytest.mark.long

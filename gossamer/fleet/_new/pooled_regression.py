@@ -24,6 +24,15 @@ _FOLDS: Final = 5
 _GAIN_MIN: Final = 1.25
 
 
+def fails_beside(pooled: Given, given: Given, tests: F32) -> bool:
+    """Tell whether pooled weights are clearly worse on the test rows, as when these lie beyond the taught ones."""
+    return _error(pooled, tests) > _GAIN_MIN * _error(given, tests)
+
+
+def _error(weights: Given, rows: F32) -> float:
+    return float(np.linalg.norm(answers_to(weights, rows) - rows[:, TARGET]))
+
+
 def pooled_weights(given: Given, taught: F32) -> Given | None:
     """Return better weights for the full rows that boards learned `given` from, if validation clearly finds some.
 
@@ -42,7 +51,7 @@ def pooled_weights(given: Given, taught: F32) -> Given | None:
         return replace(given, weights=board_weights(layers))
 
     def error(weights: Given) -> float:
-        return float(np.linalg.norm(answers_to(weights, rows[is_held]) - rows[is_held, TARGET]))
+        return _error(weights, rows[is_held])
 
     hidden = given.model["layers"][1:-1]
     options = {"solver": "lbfgs", "max_iter": _ITERATIONS, "tol": 0.0, "warm_start": True, "random_state": 0}

@@ -131,7 +131,5 @@ def error_warnings(boards: Estimates) -> Iterator[str]:
         fix = f"teach more rows or, if they have a hidden layer, try model.layers = [{features}, 1] without weights"
         yield f"warning: a linear model is clearly better than the boards; {fix}"
     elif boards.rmse > _FAR_BEHIND * references["forest"]:
-        fix = (
-            "give `gossamer new` these tables without --blank, or the run of an experiment with more layers and rounds"
-        )
+        fix = "give blank boards starting weights, or give `gossamer new` the run of a larger network with more rounds"
         yield f"warning: a random forest is far better than the boards; {fix}"

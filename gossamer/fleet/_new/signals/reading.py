@@ -140,6 +140,7 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     choices = roles.chosen_columns(request.columns, list(dict.fromkeys(columns)))
 
     guesses: list[str] = []
+    has_labels: list[bool] = []
 
     @cache
     def roles_of(header: tuple[str, ...]) -> Roles:
@@ -148,6 +149,7 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
         notes.extend(note for note in found.notes if note not in notes)
         if found.label and not request.label and found.label.lower() != "label":
             guesses.append(found.label)
+        has_labels.append(bool(found.label))
         return found
 
     def split(file: Path) -> Signals:
@@ -180,6 +182,12 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     is_stated = all(signals.is_rate_stated for signals in read.values())
     scraps = [recording for recording in recordings if 0 < len(recording.readings) < READINGS_MIN]
     joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings, scraps)
+    if (
+        len(files) == 1
+        and has_labels == [False]
+        and not (is_stated or request.label or request.kind or request.rate_hz)
+    ):
+        guesses.append("")  # One table without times or classes is more often rows whose label was not recognized.
     joined.files, joined.guessed_label = list(read), next(iter(guesses), None)
     return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
 

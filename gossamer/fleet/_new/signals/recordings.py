@@ -50,4 +50,4 @@ class Signals:
     warnings: Sequence[str] = ()
     scraps: Sequence[Recording] = ()  # They are too short to learn, but belong to their logs.
     files: Sequence[Path] = ()
-    guessed_label: str | None = None  # The column that was taken for the classes.
+    guessed_label: str | None = None  # The column that was taken for the classes; empty for the file's name.
