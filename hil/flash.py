@@ -14,6 +14,7 @@ from typing import Any, Final, TypeVar
 from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
+from gossamer.hil._devices import renamed
 from gossamer.hil._modules import check_module
 from gossamer.hil.bench import Contents, Port
 from gossamer.hil.diagnosis import explain, is_gone
@@ -237,8 +238,6 @@ def _with_loader(
 
 def _present(port: Port) -> Port | None:
     """Wait a moment for a port that is away, and return it under its present name."""
-    from gossamer.hil.usb import renamed
-
     deadline_s = time.monotonic() + RETURN_S
     while True:
         with contextlib.suppress(OSError):

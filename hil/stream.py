@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from gossamer._system import IS_LINUX, IS_WINDOWS, system
 from gossamer.errors import RunError
+from gossamer.hil._devices import usb_ids
 from gossamer.link.lines import Stream
 
 _READ_BYTES: Final = 1 << 12
@@ -35,7 +36,7 @@ class SerialStream:
             raise RunError(f"{package} is not installed", path, 'pip install "gossamer-twin[hil]"') from missing
         self.path = path
         # A CP2102C asserts RTS while it receives. Only with DTR asserted is that no reset.
-        self._has_flow_control = serial_reset.uses_hardware_flow_control(_usb_ids(path))
+        self._has_flow_control = serial_reset.uses_hardware_flow_control(usb_ids(path))
         port = serial.Serial()
         port.port, port.baudrate, port.timeout, port.exclusive = path, baud, 0, True
         # Linux raises RTS and DTR. RTS goes first: without DTR it is the reset. `dsrdtr` leaves DTR to us.
@@ -161,16 +162,6 @@ def _if_it_has_control_lines() -> Iterator[None]:
     except OSError as error:
         if error.errno not in _NO_CONTROL_LINES:
             raise
-
-
-def _usb_ids(path: str) -> tuple[int | None, int | None]:
-    from serial.tools import list_ports
-
-    with contextlib.suppress(TypeError):  # pyserial 3.5 raises it if a USB device goes away during the listing.
-        for info in list_ports.comports():
-            if system.real_port(info.device) == system.real_port(path):
-                return info.vid, info.pid
-    return None, None
 
 
 def _as_connection(error: OSError) -> OSError:

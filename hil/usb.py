@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -12,6 +11,7 @@ from typing import Any, Final
 
 from gossamer._system import system
 from gossamer.errors import RunError
+from gossamer.hil._devices import renamed
 from gossamer.hil.bench import VENDORS, Contents, Port, as_mac, likeliest_first
 from gossamer.hil.flash import FLASH_BAUD, RETURN_S, Told, ask_chip, flash_boards, side_by_side
 from gossamer.hil.locks import Locks
@@ -213,19 +213,6 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
     found = [port for port in known.values() if port.path in boards or any(map(port.is_called, wanted))]
     found += [port for port in named(filter(system.is_port_name, wanted)) if port not in found]
     return sorted(found, key=lambda port: (port.serial, port.mac or _LAST, port.location, port.path))
-
-
-def renamed(port: Port) -> Port:
-    """Return a port under its present name. Raises OSError if it is gone and another device has taken its name."""
-    if port.id == port.path:
-        return port
-    listed = find_ports((), [port.id, port.path])
-    for now in listed:  # A serial number is dropped when a second port with the same one appears.
-        if now.is_called(port.id) or (port.location and now.location == port.location and not now.serial):
-            return replace(port, path=now.path)
-    if any(now.path == port.path and now.id != now.path for now in listed):
-        raise FileNotFoundError(errno.ENOENT, "the port went away, and another device has its name", port.path)
-    return port
 
 
 def _list_ports() -> list[Any]:

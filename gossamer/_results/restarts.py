@@ -25,12 +25,12 @@ def unscheduled_restarts(events: Iterable[Mapping[str, Any]]) -> list[Restart]:
     restarts: list[Restart] = []
     for event in events:
         if event.get("event") == "lost" and not (cause := str(event.get("why", ""))).startswith("it left"):
-            for node in event["nodes"]:
-                away[node] = Restart(node, event["round"], cause.partition("\n")[0])
+            for node in event.get("nodes", ()):
+                away[node] = Restart(node, event.get("round", 0), cause.partition("\n")[0])
                 if cause.startswith("it restarted"):  # A free-running node is not taken back.
                     restarts.append(away.pop(node))
         elif event.get("event") in ("back", "returned"):
-            restarts += [away.pop(node) for node in event["nodes"] if node in away]
+            restarts += [away.pop(node) for node in event.get("nodes", ()) if node in away]
         elif event.get("event") in ("started", "resumed"):  # --resume has started them again.
             restarts += away.values()
             away.clear()

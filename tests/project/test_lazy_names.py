@@ -37,7 +37,8 @@ def test_every_shared_name_is_used() -> None:
     wanted = {name for path in SOURCES for _, name in full_names(parsed(path), path)}
     offered = {name for name in offered if name.rpartition(".")[0] != "gossamer.cli"}  # test_released.py needs those
     offered -= {f"gossamer.experiment.{name}" for name in FLEET_NAMES} | {"gossamer._api.SURE"}
-    offered -= {"gossamer.experiment.FREE_FLASH_BYTES_WITH_WIFI"}  # test_imported_constants.py needs it.
+    # test_imported_constants.py needs these.
+    offered -= {"gossamer.experiment.FREE_FLASH_BYTES_WITH_WIFI", "gossamer.report.MODELLED"}
     assert len(offered) > 100 and offered - wanted == set()
 
 
