@@ -22,7 +22,7 @@ from typing import Final, Protocol
 from gossamer._util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
 from gossamer._util.selftest import GROUPS, judge
 from gossamer.errors import RunError
-from gossamer.hil._backups import Borrowed, borrowed
+from gossamer.hil._backups import Borrowed, borrowed, sectors_of
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
 from gossamer.hil.flash import FLASH_BAUD as FLASH_BAUD
@@ -141,7 +141,7 @@ def write_programs(folder: Path) -> Programs:
     measures = {mhz: _program(measure := esp32s3.build_measure(mhz), folder) for mhz in CLOCKS_MHZ}
     most_bytes = max(path.stat().st_size for path in (*tests.values(), *measures.values()))
     regions = [
-        (0, -(-most_bytes // SECTOR_BYTES) * SECTOR_BYTES),
+        sectors_of(0, most_bytes),
         (measure.symbols["gs_checkpoints_offset"][0], _SCRATCH_BYTES),
     ]
     return Programs(tests, measures, regions)

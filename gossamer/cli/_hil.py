@@ -118,14 +118,15 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
             job, request.ports, wanted, dialog, print_board, switches=switches, defer=failures.append
         )
     with contextlib.closing(bench):
-        ports = {node: assign(bench.ports(), {0: name}, 1)[0] for node, name in wanted.items()}
+        present = bench.ports()
+        ports = {node: assign(present, {0: name}, 1)[0] for node, name in wanted.items()}
         rules = rules_sources(job)
         declared = job.experiment.boards.declared
         bench.flash({port: Contents(node, job.image, key, rules, declared(node)) for node, port in ports.items()})
     for node, port in ports.items():
         print(f"node {node}: {port}")
-    for error in failures:
-        raise error
+    if failures:
+        raise failures[0]
 
 
 def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = None) -> None:
