@@ -1,6 +1,7 @@
 """A broker that refuses a client is reported as such, also when the client only connects again."""
 
 import gc
+import ssl
 import subprocess
 import time
 
@@ -8,6 +9,7 @@ import pytest
 
 from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import RunError
+from gossamer.link._mqtt_client import _tls_refusal
 from gossamer.link.mqtt import Client
 from tests.link.test_mqtt import mosquitto, needs_mosquitto
 
@@ -55,7 +57,14 @@ def test_a_broker_that_returns_with_other_settings(tmp_path, monkeypatch, change
             while time.monotonic() < deadline_s:
                 client.take(0.1)
         client.close()
+        monkeypatch.setattr("gossamer.link._mqtt_client._CONNECT_S", 60.0)
+        began_s = time.monotonic()
         with pytest.raises(RunError, match=words):
             Client(address, "a", "b", probe_bytes=None)
+        assert time.monotonic() - began_s < 60  # It has not waited for an answer.
     del client
     gc.collect()
+
+
+def test_a_connection_that_breaks_during_tls_is_no_refusal():
+    assert _tls_refusal(ssl.SSLEOFError(), "a broker") is None
