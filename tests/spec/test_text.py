@@ -9,7 +9,7 @@ import pytest
 from gossamer.spec.constants import SPEC_VERSION, WIRE_VERSION
 
 ROOT = Path(__file__).parents[2]
-TEXT = (ROOT / "SPEC.md").read_text("utf-8")
+TEXT = "".join((ROOT / name).read_text("utf-8") for name in ("SPEC.md", "SPEC-fleets.md"))
 RULES = re.findall(r"^(?:### )?(\d+\.\d+) ", TEXT, re.MULTILINE)
 TABLE = [
     [cell.strip() for cell in line.strip("|").split(" | ")]
@@ -34,6 +34,17 @@ def named(rules):
 
 def test_the_versions():
     assert f"Spec version **{SPEC_VERSION}** · wire version **{WIRE_VERSION}**" in TEXT
+
+
+def test_each_rule_has_a_number_of_its_own():
+    assert len(set(RULES)) == len(RULES) and {"1.1", "14.1", "15.1", "16.18"} <= set(RULES)
+
+
+def test_the_table_of_older_firmware_names_rules_and_releases():
+    rows = re.findall(r"^\| (\d\S*) \| (\S+) \|", TEXT.partition("\n## Older firmware")[2], re.MULTILINE)
+    releases = re.findall(r"^## (\S+),", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
+    assert len(rows) > 20
+    assert [(rule, since) for rule, since in rows if rule not in RULES or since not in releases] == []
 
 
 def test_every_rule_is_in_the_table():
