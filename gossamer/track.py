@@ -16,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._results.standing import standing_scores
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.record import Run
@@ -48,7 +49,7 @@ class Tracker:
             from mlflow import MlflowClient, entities
             from mlflow.exceptions import MlflowException
         except ImportError as error:
-            raise GossamerError("MLflow is not installed", mend='pip install "gossamer-twin[track]"') from error
+            raise GossamerError("MLflow is not installed", mend=install_extra("track")) from error
         self.uri, self._entities, self._error = uri, entities, MlflowException
         with self._telling():
             self._client = MlflowClient(tracking_uri=uri)

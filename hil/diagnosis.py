@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.hil.bench import Port
 from gossamer.hil.stream import in_use, user_of
@@ -28,7 +29,7 @@ _GONE: Final = _Sign(
 # The first that fits tells; esptool's words stand ahead of the board's, which are those of the chip's ROM.
 # Boot codes: ESP32-S3 Technical Reference Manual, "Chip Boot Control".
 _SIGNS: Final = (
-    _Sign("not installed", "{error}", 'pip install "esptool>=5.4"'),
+    _Sign("not installed", "{error}", "{install}"),
     _Sign("it is an ", "{error}", "that chip is not supported; use an ESP32-S3"),
     _Sign("has taken its place", "{error}", "leave the cables as they are"),
     _Sign(
@@ -96,6 +97,7 @@ def explain(port: Port, error: EsptoolError, heard: bytes) -> RunError:
         (sign for sign in _SIGNS if re.search(sign.pattern, everything)), _Sign("", "{error}", "press RESET, try again")
     )
     facts = {"error": error.what, "path": port.path, "boot": boot[1] if boot else "of its program"}
+    facts["install"] = install_extra("hil")
     what, seen = sign.what.format(**facts), readable(board) or readable(error.what) or "nothing"
     return RunError(what if seen == what else f"{what}; seen: {seen}", str(port), sign.mend.format(**facts))
 

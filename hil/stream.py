@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from gossamer._system import IS_LINUX, IS_WINDOWS, system
+from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.hil._devices import usb_ids
 from gossamer.link.lines import Stream
@@ -33,7 +34,7 @@ class SerialStream:
             from esp_pylib import serial_reset
         except ImportError as missing:
             package = "esp-pylib" if "esp_pylib" in str(missing) else "pyserial"
-            raise RunError(f"{package} is not installed", path, 'pip install "gossamer-twin[hil]"') from missing
+            raise RunError(f"{package} is not installed", path, install_extra("hil")) from missing
         self.path = path
         # A CP2102C asserts RTS while it receives. Only with DTR asserted is that no reset.
         self._has_flow_control = serial_reset.uses_hardware_flow_control(usb_ids(path))

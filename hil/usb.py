@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from gossamer._system import system
+from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.hil._devices import renamed
 from gossamer.hil.bench import VENDORS, Contents, Port, as_mac, likeliest_first
@@ -220,7 +221,7 @@ def _list_ports() -> list[Any]:
     try:
         from serial.tools import list_ports
     except ImportError as missing:
-        mend = 'pip install "gossamer-twin[hil]"'
+        mend = install_extra("hil")
         raise RunError("pyserial is not installed", "boards", mend) from missing
     for _ in range(_LISTINGS):
         with contextlib.suppress(TypeError):  # pyserial 3.5 raises it if a USB device goes away during the listing

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 
 
@@ -19,7 +20,7 @@ def tensorflow() -> Any:
     try:
         import tensorflow as tf
     except ImportError as error:
-        raise GossamerError("TensorFlow is not installed", mend='pip install "gossamer-twin[tf]"') from error
+        raise GossamerError("TensorFlow is not installed", mend=install_extra("tf")) from error
     tf.config.experimental.enable_op_determinism()
     return tf
 

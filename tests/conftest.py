@@ -52,16 +52,16 @@ if hasattr(typer.main, "get_params_from_function"):
 
 # Packages that some tests need, and that not every machine has a build of -> how to get them.
 OPTIONAL: Final = {
-    "tflite_micro": "pip install 'gossamer-twin[check]'",
-    "ai_edge_litert": "pip install 'gossamer-twin[dev]'",
-    "playwright": "pip install 'gossamer-twin[dev]'",
-    "xgboost": "pip install 'gossamer-twin[forests]'",
-    "lightgbm": "pip install 'gossamer-twin[forests]'",
-    "paho": "pip install 'gossamer-twin[emu]'",
-    "amqtt": "pip install 'gossamer-twin[emu]'",
-    "docker": "pip install 'gossamer-twin[emu]'",
-    "esptool": "pip install 'gossamer-twin[hil]'",
-    "serial": "pip install 'gossamer-twin[hil]'",
+    "tflite_micro": "pip install -e '.[check]'",
+    "ai_edge_litert": "pip install -e '.[dev]'",
+    "playwright": "pip install -e '.[dev]'",
+    "xgboost": "pip install -e '.[forests]'",
+    "lightgbm": "pip install -e '.[forests]'",
+    "paho": "pip install -e '.[emu]'",
+    "amqtt": "pip install -e '.[emu]'",
+    "docker": "pip install -e '.[emu]'",
+    "esptool": "pip install -e '.[hil]'",
+    "serial": "pip install -e '.[hil]'",
 }
 PROGRAMS: Final = {"cc", "gcc", "g++", "clang", "nm", "objdump", "openssl", "mosquitto", "mosquitto_passwd", "pkill"}
 # Another library's plans for its next version are no reason for a user's tests to fail. DEPRECATIONS=error, which CI

@@ -16,7 +16,7 @@ def local_ray(monkeypatch: pytest.MonkeyPatch, home: Path) -> Any:
     Even if usage reports are off, a head node asks the metadata services of clouds which one it is in, unless a file
     describes the cluster, and reports that they are off, unless it has no address for that.
     """
-    ray = pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
+    ray = pytest.importorskip("ray", reason="Ray is not installed: pip install -e '.[scale]'")
     home.mkdir()
     (home / "ray_bootstrap_config.yaml").write_text("provider: {type: local}\n")
     monkeypatch.setenv("XDG_CACHE_HOME", str(cache_folder().parent))

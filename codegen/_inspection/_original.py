@@ -6,6 +6,7 @@ import importlib.util
 from collections.abc import Sequence
 from pathlib import Path
 
+from gossamer._util.installing import pip_install
 from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._formats.model_file import load
 from gossamer.codegen._formats.read import parse_model
@@ -26,7 +27,7 @@ def compare_with_original(
     if isinstance(content, Graph) or not (graph := parse_model(content, str(model))).is_rewritten:
         return []
     if importlib.util.find_spec("ai_edge_litert") is None:
-        return ["not compared with the original file, which only LiteRT runs: pip install ai-edge-litert"]
+        return [f"not compared with the original file, which only LiteRT runs: {pip_install('ai-edge-litert')}"]
     try:
         invoke = litert.runner(content)
 

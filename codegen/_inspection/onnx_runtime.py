@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer._util.installing import install_extra
 from gossamer.codegen._formats import _onnx
 from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._formats.model_file import find_reader, plain_bytes
@@ -31,7 +32,7 @@ def compare(model: Path, program: Program, samples: int | source.Inputs, fixed: 
     if find_reader(model, plain_bytes(model, "a model")) is not _onnx.READER:
         return []
     if importlib.util.find_spec("onnxruntime") is None:
-        return [f'not compared with {_NAME}, which is not installed: pip install "gossamer-twin[onnx]"']
+        return [f"not compared with {_NAME}, which is not installed: {install_extra('onnx')}"]
     try:
         return source.compare(program, runner(model, read_model(model, fixed=fixed), fixed), _NAME, samples)
     except RuntimeRefusedError as refused:

@@ -25,7 +25,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._system import IS_LINUX, IS_WINDOWS, quoted
+from gossamer._system import IS_LINUX, IS_WINDOWS
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, need_linux
 
 Array = NDArray[Any]
@@ -75,7 +76,7 @@ def is_installed() -> bool:
 
 def _missing(judge: str) -> GossamerError:
     what = f"{judge}, the reference for this check, is not installed"
-    return GossamerError(what, mend=f"pip install {quoted('gossamer-twin[check]')}")
+    return GossamerError(what, mend=install_extra("check"))
 
 
 def run_many(

@@ -17,6 +17,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.installing import pip_install
 from gossamer.codegen._inspection.check import Outcome
 from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestProgram
@@ -129,7 +130,7 @@ def find_library(source: Source, *, votes: bool = False) -> Library:
         library = importlib.import_module(package)
     except ImportError:
         what = f"--check needs {package}, which is not installed"
-        raise ForestError(what, source.file, f"pip install {package}") from None
+        raise ForestError(what, source.file, pip_install(package)) from None
     return partial(_ask_file, library, data, source.file)
 
 

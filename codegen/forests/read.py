@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._util.installing import pip_install
 from gossamer.codegen._formats.model_file import plain_bytes
 from gossamer.codegen.forests.files import PICKLES as PICKLES  # noqa: PLC0414  # It was released in this module.
 from gossamer.codegen.forests.files import is_pickle, library_of, without_mark
@@ -128,10 +129,10 @@ def _unpickled(path: Path) -> Any:
         raise ForestError(
             f"scikit-learn {error.original_sklearn_version} saved it, but {error.current_sklearn_version} is installed",
             str(path),
-            f"pip install scikit-learn=={error.original_sklearn_version}, or fit and save it again",
+            pip_install(f"scikit-learn=={error.original_sklearn_version}") + ", or fit and save it again",
         ) from None
     except ModuleNotFoundError as error:
-        raise ForestError(f"it needs the package {error.name}", str(path), f"pip install {error.name}") from None
+        raise ForestError(f"it needs the package {error.name}", str(path), pip_install(str(error.name))) from None
     except Exception as error:  # a damaged pickle can raise anything
         what = " ".join(str(error).split()) or type(error).__name__
         mend = (

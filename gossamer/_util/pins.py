@@ -8,10 +8,11 @@ from collections.abc import Iterable
 from importlib import metadata
 from typing import Final
 
+from gossamer._util.installing import DISTRIBUTION
+
 CONSTRAINTS: Final = "constraints.txt"
 PYTHON: Final = f"{sys.version_info.major}.{sys.version_info.minor}"
 
-_PACKAGE: Final = "gossamer-twin"
 _REQUIREMENT: Final = re.compile(r"\s*([\w.-]+)\s*(?:\[(.*?)\])?")
 _EXTRA: Final = re.compile(r"""extra\s*==\s*["'](.*?)["']""")
 
@@ -35,7 +36,7 @@ def constraints(requirements: Iterable[str]) -> str:
             continue
         name = re.sub(r"[-_.]+", "-", found[1]).lower()
         # No index has a local build, or what was installed from a folder or an address.
-        if name != _PACKAGE and "+" not in package.version and package.read_text("direct_url.json") is None:
+        if name != DISTRIBUTION and "+" not in package.version and package.read_text("direct_url.json") is None:
             versions[name] = package.version
         extras = {extra.strip() for extra in (found[2] or "").split(",")}
         for needed in package.requires or ():

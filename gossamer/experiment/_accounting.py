@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import ExperimentError, Problem
 
 NOISE_MAX: Final = 4096
@@ -29,7 +30,7 @@ def epsilon_of(spending: Spending, noise: float, delta: float) -> float:
     try:
         import dp_accounting
     except ImportError as error:
-        mend = 'pip install "gossamer-twin[privacy]"'
+        mend = install_extra("privacy")
         raise ExperimentError([Problem("", "train", "private training needs dp-accounting", mend)]) from error
     if not spending.steps:
         return 0.0

@@ -14,6 +14,7 @@ from types import TracebackType
 from typing import Final, Self
 
 from gossamer._util.broker import Address
+from gossamer._util.installing import install_extra
 from gossamer.errors import RunError, need_linux
 from gossamer.link.ports import free_port, listens
 from gossamer.link.processes import die_with
@@ -133,6 +134,6 @@ def require_broker() -> str | None:
     # Debian keeps it where only root looks.
     mosquitto = shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin")
     if mosquitto is None and importlib.util.find_spec("amqtt") is None:
-        mend = 'apt-get install mosquitto, or pip install "gossamer-twin[emu]", or name one: mqtt://HOST:PORT'
+        mend = f"apt-get install mosquitto, or {install_extra('emu')}, or name one: mqtt://HOST:PORT"
         raise RunError("there is no MQTT broker on this machine", "emu.broker = auto", mend)
     return mosquitto

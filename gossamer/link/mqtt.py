@@ -48,6 +48,7 @@ from typing import Any, Final
 from gossamer._util.broker import CA_FILE_VARIABLE as CA_FILE_VARIABLE
 from gossamer._util.broker import PASSWORD_VARIABLE as PASSWORD_VARIABLE
 from gossamer._util.broker import Address
+from gossamer._util.installing import install_extra
 from gossamer.errors import NodeLostError, RunError
 from gossamer.link._mqtt_batch import BATCH_BYTES_MAX
 from gossamer.link._mqtt_client import POLL_S
@@ -300,7 +301,7 @@ def announce_finished(address: Address, run: str) -> None:
 def require_client(broker: str) -> None:
     """Raise RunError where nothing is installed to speak to a broker with."""
     if importlib.util.find_spec("paho") is None:
-        raise RunError("paho-mqtt is not installed", f"broker = {broker}", 'pip install "gossamer-twin[emu]"')
+        raise RunError("paho-mqtt is not installed", f"broker = {broker}", install_extra("emu"))
 
 
 def check_broker(broker: str, mtu: int, wait_s: float = 0.0) -> None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import cache
 
 from gossamer._system import EXE, IS_LINUX, IS_WINDOWS, quoted, system
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, describe_ending
 
 NATIVE = "@native"  # stands for the compiler's flags that allow every instruction of this machine
@@ -70,7 +71,7 @@ def find_compiler(name: str | None = None) -> Compiler:
         f"no C compiler found (tried {tried})",
         "CC" if wanted and not name else "native",
         "install gcc or clang (Debian, Ubuntu: apt install gcc), " * IS_LINUX
-        + 'pip install "gossamer-twin[cc]", set CC, or run with --on sim --engine numpy',
+        + f"{install_extra('cc')}, set CC, or run with --on sim --engine numpy",
     )
 
 

@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 from gossamer._results.moments import Course, History, courses
 from gossamer._results.recorded import Recorded, history_of
 from gossamer._results.references import as_shown, reference_kind, reference_label
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, RunError
 from gossamer.spec import Metric
 
@@ -62,7 +63,7 @@ class Curve:
 def check_matplotlib() -> None:
     """Raise GossamerError if figures cannot be drawn."""
     if find_spec("matplotlib") is None:
-        raise GossamerError("figures need matplotlib", None, 'pip install "gossamer-twin[figures]"')
+        raise GossamerError("figures need matplotlib", None, install_extra("figures"))
 
 
 def along(axis: Axis, histories: Sequence[History]) -> tuple[Values, list[Values]]:

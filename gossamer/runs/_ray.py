@@ -9,6 +9,7 @@ from contextlib import nullcontext, suppress
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
 from gossamer.runs._parcels import Delivery, Sender, remove_copies
@@ -33,7 +34,7 @@ class RayWorkers:
         try:
             import ray
         except ImportError as error:
-            mend = 'install it with: pip install "gossamer-twin[scale]"'
+            mend = install_extra("scale")
             raise RunError("Ray is not installed", "--engine ray", mend) from error
         self._ray = ray
         _knock(address)

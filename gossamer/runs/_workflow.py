@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from urllib.request import url2pathname
 
 from gossamer._util.git import add_lines
+from gossamer._util.installing import DISTRIBUTION
 from gossamer._util.pins import CONSTRAINTS, PYTHON, constraints
 
 REQUIREMENTS: Final = "requirements.txt"
@@ -86,7 +87,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: python3 -m venv .venv && echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
-      - run: pip install -r requirements.txt "gossamer-twin[hil]"
+      - run: pip install -r requirements.txt
       - run: gossamer toolchain install
       - run: exec gossamer run {file} --on hil --max-restarts 0 --out runs/boards --junit runs/boards.xml
       - uses: actions/upload-artifact@v4
@@ -108,7 +109,7 @@ def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: b
         if has_chip_job:
             jobs.append(_job("chip", _CHIP.format(file=file), setup=_WITH_IDF))
     add_lines(folder / ".gitignore", "Python writes this beside the tests.", ["__pycache__/"])
-    package = "gossamer-twin[emu]" if thresholds is None else "gossamer-twin"
+    package = f"{DISTRIBUTION}[emu,hil]" if thresholds is None else DISTRIBUTION
     files = {
         ".github/workflows/ci.yml": _HEAD + "".join(jobs),
         REQUIREMENTS: f"{package} @ {_source() or f'git+{NO_ADDRESS}'}\npytest>=8\n-c {CONSTRAINTS}\n",
@@ -129,7 +130,7 @@ def _job(name: str, steps: str, *, setup: str = _WITH_PYTHON) -> str:
 def _source() -> str | None:
     """Return an address from which another machine can install this Gossamer, if pip has recorded one (PEP 610)."""
     try:
-        origin = json.loads(metadata.distribution("gossamer-twin").read_text("direct_url.json") or "{}")
+        origin = json.loads(metadata.distribution(DISTRIBUTION).read_text("direct_url.json") or "{}")
     except (metadata.PackageNotFoundError, ValueError):
         return None
     url = origin.get("url", "")

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from gossamer._util.installing import install_extra
 from gossamer.toolchain._error import ToolchainError
 
 _CHILD: Final = "gossamer.toolchain._esptool_child"
@@ -63,7 +64,7 @@ def esptool(
         child.stdout.close()
     if error is not None:
         missing = "not installed" in error
-        raise EsptoolError(error, where, 'pip install "esptool>=5.4"' if missing else None, "\n".join(said))
+        raise EsptoolError(error, where, install_extra("hil") if missing else None, "\n".join(said))
 
 
 def end_esptool() -> None:

@@ -16,6 +16,7 @@ from typing import Final, Self
 
 from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer._util.files import write_whole
+from gossamer._util.installing import install_extra
 from gossamer._util.keys import guarding
 from gossamer.errors import RunError
 from gossamer.experiment import NodeLink
@@ -93,7 +94,7 @@ class Network:
             from esp_idf_nvs_partition_gen import nvs_partition_gen as nvs
         except ImportError as missing:
             what = "esp-idf-nvs-partition-gen is not installed"
-            raise RunError(what, None, 'pip install "gossamer-twin[hil]"') from missing
+            raise RunError(what, None, install_extra("hil")) from missing
         packed = io.BytesIO()
         with nvs.nvs_open(packed, partition_bytes - SECTOR_BYTES, nvs.Page.VERSION2) as pages:  # it adds a spare page
             nvs.write_entry(pages, "gossamer", "namespace", "", "")

@@ -14,6 +14,7 @@ from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
 from typing import Any
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks._keras_versions import code_in, keras2_config
 from gossamer.models._frameworks.steps import (
@@ -82,7 +83,7 @@ def _library_for(tf: Any, path: Path) -> Any:
             "hard_sigmoid|time_major|DepthwiseConv|SeparableConv|OpLambda", config
         ):
             what = "Keras 2 saved it, and Keras 3 refuses or changes some of its layers"
-            raise ConversionError(what, str(path), 'install tf_keras: pip install "gossamer-twin[tf]"') from None
+            raise ConversionError(what, str(path), install_extra("tf")) from None
         return tf.keras
     return tf_keras
 

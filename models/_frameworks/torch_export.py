@@ -14,6 +14,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks.pytorch import evaluating, is_model
 from gossamer.models._frameworks.steps import first_sentence, packages_of
@@ -72,7 +73,7 @@ class TorchModel:
 
         if not all(map(importlib.util.find_spec, ("onnx", "onnxscript"))):
             what = "PyTorch's exporter needs the packages onnx and onnxscript"
-            raise GossamerError(what, "source", 'pip install "gossamer-twin[torch]"')
+            raise GossamerError(what, "source", install_extra("torch"))
         is_script = isinstance(self._source, torch.jit.ScriptModule)  # which only the older exporter reads
         example = tuple(one.clone() for one in self.example)
         try:

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.installing import install_extra
 from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, Table
 from gossamer.models.files._bytes import BYTES_MAX
 from gossamer.models.files._findings import Findings, UnreadableError
@@ -79,7 +80,7 @@ def _pyarrow(findings: Findings) -> Iterator[tuple[Any, Any]]:
         import pyarrow as pa
         from pyarrow import parquet
     except ImportError as error:
-        findings.say("needs pyarrow", 'pip install "gossamer-twin[parquet]", or save the table as .csv')
+        findings.say("needs pyarrow", f"{install_extra('parquet')}, or save the table as .csv")
         raise UnreadableError from error
     try:
         yield pa, parquet

@@ -164,6 +164,6 @@ def test_refusals(source: Any, example: Any, said: str, tmp_path: Path, capfd: p
 def test_a_missing_exporter_is_named(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     find = importlib.util.find_spec
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None if name == "onnxscript" else find(name))
-    with pytest.raises(gs.GossamerError, match=r"gossamer-twin\[torch\]"):
+    with pytest.raises(gs.GossamerError, match=r"extra 'torch'"):
         gs.export(nn.Linear(3, 2), torch.zeros(8, 3))
     assert mentions(capsys.readouterr().err, "axis of 8", "x[:1]")

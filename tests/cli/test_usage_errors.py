@@ -37,7 +37,7 @@ def test_a_missing_extra_is_named_before_a_folder_is_made(
     monkeypatch.setattr("gossamer.toolchain.find_emulator", lambda: None)
     monkeypatch.setitem(sys.modules, "paho", None)
     assert main(["run", str(EXAMPLE), "--on", "emu", "--set", "emu.broker=auto"]) == 2
-    assert mentions(capsys.readouterr().err, "paho-mqtt", "gossamer-twin[emu]")
+    assert mentions(capsys.readouterr().err, "paho-mqtt", "extra 'emu'")
     assert not Path("runs").exists()
 
 

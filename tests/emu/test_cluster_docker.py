@@ -32,7 +32,7 @@ from tests.conformance.random_experiments import RULES
 from tests.emu.test_cluster import EXAMPLE, SETS, SMALL
 from tests.link.test_mqtt import MOSQUITTO, needs_mosquitto
 
-docker = pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
+docker = pytest.importorskip("docker", reason="Docker's Python package is missing: pip install -e '.[emu]'")
 pytestmark = [
     pytest.mark.long,
     pytest.mark.usefixtures("daemon"),

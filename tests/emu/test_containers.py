@@ -30,7 +30,7 @@ from tests.conformance.test_equal import first_difference, prepare, run
 from tests.emu.test_place import all_rounds, short
 from tests.messages import mentions
 
-docker = pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
+docker = pytest.importorskip("docker", reason="Docker's Python package is missing: pip install -e '.[emu]'")
 pytestmark = [
     pytest.mark.long,
     pytest.mark.usefixtures("chain", "daemon"),
@@ -354,7 +354,7 @@ def test_no_package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
 
     monkeypatch.setattr(builtins, "__import__", without_docker)
     assert run_on_docker(tmp_path / "run") == 2
-    assert 'pip install "gossamer-twin[emu]"' in capsys.readouterr().err
+    assert "extra 'emu'" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("reason", "calls"), [("unable to freeze", 3), ("no such cgroup", 1)])

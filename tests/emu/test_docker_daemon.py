@@ -16,7 +16,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.twin_emu._containers import _docker
 
-pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
+pytest.importorskip("docker", reason="Docker's Python package is missing: pip install -e '.[emu]'")
 # Docker's package leaves a socket open where no daemon answers.
 pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 

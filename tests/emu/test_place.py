@@ -351,7 +351,7 @@ def test_nodes_end_with_us_however_that_is(tmp_path: Path) -> None:
 
 
 def test_equal_to_the_simulation_over_mqtt_with_links_that_take_time(tmp_path: Path) -> None:
-    pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+    pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install -e '.[emu]'")
     tables = short("gist", 8, emu={"broker": "auto", "shaping": "gateway"})
     tables["link"] = {**tables.get("link", {}), "delay_ms": 5.0, "bandwidth_kbps": [2000, 3000]}
     job = prepare(tables, tmp_path)

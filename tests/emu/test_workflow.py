@@ -14,7 +14,7 @@ from gossamer.twin_emu._containers import _docker
 from tests.link.test_mqtt import until
 from tests.new.workflows import commands, edit_experiment, steps_of
 
-pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
+pytest.importorskip("docker", reason="Docker's Python package is missing: pip install -e '.[emu]'")
 pytestmark = [
     pytest.mark.long,
     pytest.mark.usefixtures("daemon", "chain"),

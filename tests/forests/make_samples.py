@@ -1,6 +1,6 @@
 """Train small models with XGBoost and LightGBM and keep their files with what they predict.
 
-Run: python -m tests.forests.make_samples   (pip install 'gossamer-twin[forests]')
+Run: python -m tests.forests.make_samples   (pip install -e '.[forests]')
 """
 
 from __future__ import annotations

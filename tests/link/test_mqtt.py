@@ -37,7 +37,7 @@ from tests.paho_client import listening
 
 pytestmark = pytest.mark.long
 
-pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install -e '.[emu]'")
 MOSQUITTO = shutil.which("mosquitto", path=f"{os.environ['PATH']}:/usr/sbin")
 needs_mosquitto = pytest.mark.skipif(MOSQUITTO is None, reason="no mosquitto: apt-get install mosquitto")
 PROBE = 100
@@ -115,7 +115,7 @@ def a_broker(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
         pytest.skip("no mosquitto: apt-get install mosquitto")
     if request.param == "amqtt":
         if importlib.util.find_spec("amqtt") is None:
-            pytest.skip("no amqtt: pip install 'gossamer-twin[emu]'")
+            pytest.skip("no amqtt: pip install -e '.[emu]'")
         monkeypatch.setattr(broker, "require_broker", lambda: None)
     return str(request.param)
 

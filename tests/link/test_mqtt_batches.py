@@ -178,7 +178,7 @@ def test_a_batch_waits_for_answers_and_requests_keep_their_order(linger_s, frame
 
 
 def test_a_message_that_paho_has_no_room_for_is_not_dropped_silently(monkeypatch):
-    pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+    pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install -e '.[emu]'")
     monkeypatch.setattr(Client, "_connect", lambda *_: None)
     monkeypatch.setattr(_mqtt_client, "_BROKER_PATIENCE_S", 0.05)
     client = Client(SimpleNamespace(user=None, tls=False), "run", "end", probe_bytes=None)

@@ -20,7 +20,7 @@ from gossamer.link import _mqtt_end, broker
 from gossamer.link.mqtt import Client, End
 from tests.link.test_mqtt import MOSQUITTO, PROBE, ends, mosquitto, needs_mosquitto, receive, until
 
-paho = pytest.importorskip("paho.mqtt.client", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+paho = pytest.importorskip("paho.mqtt.client", reason="paho-mqtt is missing: pip install -e '.[emu]'")
 pytestmark = [pytest.mark.long, needs_mosquitto]
 
 BURST = [number.to_bytes(2, "little") * 50 for number in range(400)]

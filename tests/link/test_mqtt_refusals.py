@@ -13,7 +13,7 @@ from gossamer.link._mqtt_client import _tls_refusal
 from gossamer.link.mqtt import Client
 from tests.link.test_mqtt import mosquitto, needs_mosquitto
 
-pytest.importorskip("paho.mqtt.client", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+pytest.importorskip("paho.mqtt.client", reason="paho-mqtt is missing: pip install -e '.[emu]'")
 pytestmark = [
     pytest.mark.long,
     needs_mosquitto,

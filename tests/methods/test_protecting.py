@@ -138,7 +138,7 @@ def test_epsilon_solves_the_equation_of_the_gaussian_mechanism(tmp_path: Path) -
 def test_without_the_accountant_the_warning_names_the_extra(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "dp_accounting", None)
     (warning,) = experiment(tmp_path, "dp_gaussian").warnings()
-    assert "protects nobody on real boards" in warning and "gossamer-twin[privacy]" in warning
+    assert "protects nobody on real boards" in warning and "extra 'privacy'" in warning
     with pytest.raises(GossamerError, match="0 < delta < 1"):
         epsilon(1.0, 10, delta=0)
 

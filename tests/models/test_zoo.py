@@ -148,7 +148,7 @@ def test_without_tensorflow(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> 
     monkeypatch.setitem(sys.modules, "tensorflow", None)
     (tmp_path / "digits_mlp.keras").touch()
     for make in (train.train, quantize.quantize):
-        with pytest.raises(GossamerError, match=r"TensorFlow.*gossamer-twin\[tf\]"):
+        with pytest.raises(GossamerError, match=r"TensorFlow.*extra 'tf'"):
             make("digits_mlp", tmp_path)
 
 

@@ -144,7 +144,7 @@ def test_too_many_operators(refusal: Refusal) -> None:
 def test_without_the_package(refusal: Refusal, monkeypatch: pytest.MonkeyPatch) -> None:
     find = importlib.util.find_spec
     monkeypatch.setattr(importlib.util, "find_spec", lambda name, *more: None if name == "onnx" else find(name, *more))
-    assert 'pip install "gossamer-twin[onnx]"' in refusal(dense().model())
+    assert "extra 'onnx'" in refusal(dense().model())
 
 
 @pytest.mark.long

@@ -19,9 +19,7 @@ from gossamer.track import Tracker
 EXAMPLE = Path(__file__).parents[2] / "examples" / "digits_gist.toml"
 SMALL = ["experiment.nodes=5", "experiment.rounds=3", "train.local_steps=2", "topology.degree=2"]
 
-needs_mlflow = pytest.mark.skipif(
-    importlib.util.find_spec("mlflow") is None, reason="pip install 'gossamer-twin[track]'"
-)
+needs_mlflow = pytest.mark.skipif(importlib.util.find_spec("mlflow") is None, reason="pip install -e '.[track]'")
 
 
 @pytest.fixture
@@ -129,7 +127,7 @@ def test_a_store_that_is_none() -> None:
 
 def test_without_mlflow(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(__import__("sys").modules, "mlflow", None)
-    with pytest.raises(GossamerError, match=r"MLflow.*gossamer-twin\[track\]"):
+    with pytest.raises(GossamerError, match=r"MLflow.*extra 'track'"):
         Tracker("sqlite:///x.db")
 
 

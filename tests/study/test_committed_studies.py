@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import gzip
+import re
 import shutil
 import struct
 from collections.abc import Sequence
@@ -42,7 +43,7 @@ def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> No
     assert len(rows) == len(study.trials)
     number, trial = min(enumerate(study.trials), key=lambda pair: work(pair[1].experiment))
     outcome = _study.run_trial(trial.experiment, trial.place)
-    if isinstance(outcome, str) and "pip install" in outcome:
+    if isinstance(outcome, str) and re.search(r"pip .*install ", outcome):
         pytest.skip(outcome)
     assert isinstance(outcome, Outcome), outcome
     (found,) = read(table([(trial, outcome.priced(trial.experiment))], study.target))

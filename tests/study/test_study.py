@@ -365,7 +365,7 @@ def test_a_cluster_gives_the_same_table(finished: Path, tmp_path: Path, monkeypa
 
 @pytest.mark.long
 def test_a_cluster_that_is_not_there_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
+    pytest.importorskip("ray", reason="Ray is not installed: pip install -e '.[scale]'")
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = f"127.0.0.1:{server.getsockname()[1]}"
     words = ["study", str(write(tmp_path)), "--out", str(tmp_path / "out"), "--engine", "ray", "--ray-address", address]

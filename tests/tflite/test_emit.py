@@ -264,7 +264,7 @@ def test_files_are_written_together_or_not_at_all(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    pytest.importorskip("tflite_micro", reason="tflite_micro is not installed; pip install 'gossamer-twin[check]'")
+    pytest.importorskip("tflite_micro", reason="tflite_micro is not installed; pip install -e '.[check]'")
     words = ["codegen", str(model), "-o", str(tmp_path / "out"), "--name", "net"]
     assert main([*words, "--check", "--samples", "7", "--ram-limit", "2k"]) == 0
     said = capsys.readouterr().out

@@ -131,7 +131,7 @@ def test_a_large_model_gets_a_larger_arena() -> None:
 
 def test_it_says_how_to_get_tflite_micro(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(GossamerError, match=r"gossamer-twin\[check\]"):
+    with pytest.raises(GossamerError, match=r"extra 'check'"):
         oracle.run(write(doubling()), INPUT)
 
 

@@ -80,7 +80,7 @@ def test_bytes_are_taken_as_they_are() -> None:
 @pytest.mark.parametrize("on", ["sim", "host"])
 def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFixture[str]) -> None:
     """Whether the place tells its weights or they are computed again, the same file comes out."""
-    pytest.importorskip("tflite_micro", reason="tflite_micro is not installed; pip install 'gossamer-twin[check]'")
+    pytest.importorskip("tflite_micro", reason="tflite_micro is not installed; pip install -e '.[check]'")
     run, out = tmp_path / "run", tmp_path / "out"
     words = ["--set", "experiment.rounds=3", "--set", "experiment.nodes=6"]
     assert main(["run", str(ROOT / "examples/digits_gist.toml"), *words, "--on", on, "--out", str(run)]) == 0

@@ -184,7 +184,7 @@ def test_a_model_of_keras(model: Path, tmp_path: Path, monkeypatch: pytest.Monke
 def test_keras_without_tensorflow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "tensorflow", None)
     (tmp_path / "m.keras").write_bytes(b"of Keras")
-    with pytest.raises(GossamerError, match=r"gossamer-twin\[tf\]"):
+    with pytest.raises(GossamerError, match=r"extra 'tf'"):
         read_model(tmp_path / "m.keras")
 
 

@@ -27,7 +27,7 @@ from tests.tflite.single import int8, int32, of_operators, one_operator
 
 schema = pytest.importorskip(
     "tflite_micro.tensorflow.lite.micro.python.schema_py_generated",
-    reason="tflite_micro is not installed; pip install 'gossamer-twin[check]'",
+    reason="tflite_micro is not installed; pip install -e '.[check]'",
 )
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.tflite"))

@@ -21,7 +21,7 @@ from tests.tflite.single import int8, int32, random_inputs
 
 schema = pytest.importorskip(
     "tflite_micro.tensorflow.lite.micro.python.schema_py_generated",
-    reason="tflite_micro is not installed; pip install 'gossamer-twin[check]'",
+    reason="tflite_micro is not installed; pip install -e '.[check]'",
 )
 
 ROW = (1, 1, 4)

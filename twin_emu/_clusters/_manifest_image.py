@@ -169,7 +169,7 @@ def requirements(extras: Sequence[str]) -> Iterator[str]:
     try:
         needed = importlib.metadata.requires("gossamer-twin") or []
     except importlib.metadata.PackageNotFoundError as error:
-        mend = 'install it: pip install "gossamer-twin[emu]"'
+        mend = "install it with the extra 'emu' (docs/start/installing.md)"
         raise RunError("it is not installed, so its dependencies are unknown", "gossamer", mend) from error
     for requirement in needed:
         package, _, marker = requirement.partition(";")

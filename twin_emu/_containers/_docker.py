@@ -18,6 +18,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.twin_emu._machines.boot import RUN_FOLDER
 
@@ -39,7 +40,7 @@ def connect() -> Any:
     try:
         import docker
     except ImportError as error:
-        mend = f'pip install "gossamer-twin[emu]", {INSTEAD}'
+        mend = f"{install_extra('emu')}, {INSTEAD}"
         raise RunError("Docker's Python package is missing", 'emu.backend = "docker"', mend) from error
     where = _local_address()
     try:

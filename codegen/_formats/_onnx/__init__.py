@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.installing import install_extra
 from gossamer.codegen._formats._reader import Reader
 from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen.ir import Graph
@@ -23,7 +24,7 @@ _BEGINNING: Final = re.compile(rb"\x08[\x03-\x1f][\x12\x1a\x22\x28\x3a\x42]")
 
 def _read(data: bytes, path: Path, fixed: Fixed | None = None, *, is_for_cut: bool = False) -> Graph:
     if importlib.util.find_spec("onnx") is None:
-        raise GossamerError("reading ONNX needs the package onnx", str(path), 'pip install "gossamer-twin[onnx]"')
+        raise GossamerError("reading ONNX needs the package onnx", str(path), install_extra("onnx"))
     from gossamer.codegen._formats._onnx.convert import read_graph
 
     return read_graph(data, path, fixed, is_for_cut=is_for_cut)

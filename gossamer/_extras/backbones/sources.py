@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._extras.backbones import timm
+from gossamer._util.installing import install_extra
 from gossamer.codegen import plain_bytes
 from gossamer.errors import GossamerError
 
@@ -19,7 +20,6 @@ _IN_PACKAGE: Final = "openwakeword/resources/models/embedding_model.tflite"
 _MEMBER_BYTES_MAX: Final = 1 << 24
 _IMAGENET: Final = "Its training set, ImageNet, is for non-commercial research. Whether that binds weights is unclear."
 _TIMM: Final = "The author of timm advises assuming that it does."
-_EXTRA: Final = 'pip install "gossamer-twin[hub]"'
 
 
 @dataclass(frozen=True)
@@ -131,7 +131,7 @@ def _download(source: Source) -> Path:
     try:
         from huggingface_hub import hf_hub_download
     except ImportError:
-        raise GossamerError("needs the Hugging Face client", source.name, _EXTRA) from None
+        raise GossamerError("needs the Hugging Face client", source.name, install_extra("hub")) from None
     try:
         return Path(hf_hub_download(source.name, source.file))
     except Exception as error:  # the client passes on the errors of whichever HTTP library it uses

@@ -13,6 +13,7 @@ from typing import Final
 import numpy as np
 
 from gossamer._extras.backbones.layers import PICTURE, Layers
+from gossamer._util.installing import install_extra
 from gossamer.codegen.ir import (
     Activation,
     Array,
@@ -90,7 +91,7 @@ def _load(content: bytes, where: str) -> Mapping[str, Array]:
         from safetensors import SafetensorError
         from safetensors.numpy import load
     except ImportError:
-        raise GossamerError("needs the safetensors package", where, 'pip install "gossamer-twin[hub]"') from None
+        raise GossamerError("needs the safetensors package", where, install_extra("hub")) from None
     try:
         return dict(load(content))
     except (SafetensorError, KeyError) as error:  # KeyError: a type that numpy lacks

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.installing import install_extra
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.front import front_sources
 from gossamer.native import FIRMWARE, BuildError, Compiler, core_sources, executable, find_zig, fleet_sources
@@ -29,7 +30,7 @@ def need_zig() -> Compiler:
     zig = find_zig()
     if zig is None:
         what = "the page runs the firmware as WebAssembly, and building that needs the compiler Zig"
-        raise BuildError(what, None, 'install it with: pip install "gossamer-twin[cc]"')
+        raise BuildError(what, None, install_extra("cc"))
     return Compiler((*zig.command, *_TARGET))
 
 

@@ -13,6 +13,7 @@ from typing import IO, TYPE_CHECKING, Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.installing import pip_install
 from gossamer.errors import RunError
 from gossamer.fleet._traces.decoders import decode_with_ffmpeg, needs_ffmpeg
 from gossamer.fleet._traces.entries import Entry
@@ -95,7 +96,7 @@ def _soundfile() -> Any:
     try:
         import soundfile
     except OSError as error:  # It was installed from the wheel that expects the system's library.
-        mend = "run `pip install --force-reinstall --no-deps soundfile`, or `sudo apt install libsndfile1`"
+        mend = f"run `{pip_install('--force-reinstall', '--no-deps', 'soundfile')}`, or `sudo apt install libsndfile1`"
         raise RunError("cannot load libsndfile, which reads and writes sound files", "soundfile", mend) from error
     return soundfile
 

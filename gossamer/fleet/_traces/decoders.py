@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Final
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 
 PHONE_AUDIO: Final = (".m4a", ".aac", ".mp4", ".3gp", ".amr", ".caf", ".opus", ".webm", ".wma")
@@ -70,7 +71,7 @@ def heif_formats(content: bytes, where: str) -> tuple[str, ...]:
     try:
         from pillow_heif import register_heif_opener
     except ImportError as error:
-        fix = 'run `pip install "gossamer-twin[heic]"`, or convert it to JPEG'
+        fix = f"{install_extra('heic')}, or convert it to JPEG"
         raise NoDecoderError("needs a decoder for HEIC", where, fix) from error
     register_heif_opener()
     return ("HEIF",)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
+from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 
 DELTA: Final = 1e-5
@@ -24,5 +25,5 @@ def epsilon(noise: float, rounds: int, delta: float = DELTA) -> float:
     try:
         from dp_accounting import get_epsilon_gaussian
     except ImportError as error:
-        raise GossamerError("epsilon needs dp-accounting", None, 'pip install "gossamer-twin[privacy]"') from error
+        raise GossamerError("epsilon needs dp-accounting", None, install_extra("privacy")) from error
     return float(get_epsilon_gaussian(noise / 2 / math.sqrt(rounds), delta))

@@ -21,7 +21,7 @@ from gossamer._extras.browser.starters import starter_fleet
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.synthetic.voices import _spoken
 
-needs_zig = pytest.mark.skipif(not importlib.util.find_spec("ziglang"), reason="pip install 'gossamer-twin[cc]'")
+needs_zig = pytest.mark.skipif(not importlib.util.find_spec("ziglang"), reason="pip install -e '.[cc]'")
 needs_node = pytest.mark.skipif(not shutil.which("node"), reason="Node.js is not installed")
 RATE_HZ = 8000
 TURN_MS = 4000

@@ -70,7 +70,7 @@ def test_live_serves_the_owners_fleet_at_a_fixed_port_or_warns(
     [
         ([str(EXAMPLES / "door/door.toml")], ["microphone", "motion", "leave out --live"]),
         ([WORDS, "--seconds", "5", "--json"], ["--seconds, --json"]),
-        ([WORDS], ["Zig", 'pip install "gossamer-twin[cc]"']),
+        ([WORDS], ["Zig", "extra 'cc'"]),
     ],
     ids=["sensor", "options", "no Zig"],
 )

@@ -100,7 +100,7 @@ def test_a_memo_of_uneven_sounds_gets_a_warning(run: Import) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "brand", "fix"), [("1.m4a", b"M4A ", "install ffmpeg`"), ("1.HEIC", b"heic", '"gossamer-twin[heic]"')]
+    ("name", "brand", "fix"), [("1.m4a", b"M4A ", "install ffmpeg`"), ("1.HEIC", b"heic", "extra 'heic'")]
 )
 def test_without_a_decoder_the_last_line_has_the_command(
     run: Import, name: str, brand: bytes, fix: str, monkeypatch: pytest.MonkeyPatch

@@ -192,6 +192,6 @@ class Desk:
 
 @pytest.fixture
 def desk(tmp_path: Path) -> Iterator[Desk]:
-    pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+    pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install -e '.[emu]'")
     with ExitStack() as stack:
         yield Desk(tmp_path, stack)

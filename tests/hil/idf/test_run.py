@@ -35,7 +35,7 @@ from tests.timing.test_cost import cost_of
 
 pytestmark = pytest.mark.long
 
-pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install 'gossamer-twin[emu]'")
+pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install -e '.[emu]'")
 KEY = bytes(range(32))
 RUN = "tuesday"
 
