@@ -1,4 +1,8 @@
-"""Draw the stand-ins with which boards rehearse what their starting weights know (SPEC.md 16.11, TRUSTS_GIVEN)."""
+"""Draw the stand-ins with which boards rehearse what their starting weights know (SPEC.md 16.11, TRUSTS_GIVEN).
+
+An experiment's nodes do not rehearse. Instead, their samples are mixed with these, which the starting weights have
+labelled.
+"""
 
 from __future__ import annotations
 

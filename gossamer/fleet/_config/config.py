@@ -89,12 +89,14 @@ class FleetSection(LearnerOptions):
     `examples` and a speech model with a text encoder, such as `english_3`."""
     say: dict[str, Texts] = {}
     """What is said for a class instead of its name, such as `{ lamp = ["lights on", "lamp on"] }`. A class with `[]`
-    is only taught."""
+    is only taught. Each wording takes 194 bytes of RAM."""
     pronounce: dict[str, str] = {}
     """Phonemes in ARPAbet for words whose pronunciation is guessed wrongly, such as `{ luna = "L UW N AH" }`."""
     variants: bool | None = None
     """Also understand the usual wordings of typed commands, such as "turn on the lights" for "lights on", and reject
-    opposites that are no class. It is on by default with the speech model `english_3`."""
+    opposites that are no class. It is on by default with the speech model `english_3`. The build warns if it leaves
+    some out to stay within 64 wordings and 96 opposites, or if two classes are wordings of one command. Each opposite
+    takes 96 bytes of RAM."""
     margin: Annotated[float, Field(ge=0, le=MARGIN_MAX)] | None = None
     """A board does nothing unless a typed command is this much nearer than any other. `english_3` brings its own
     default; with other models it is 0, and 0.04 is a good start."""
@@ -161,7 +163,7 @@ class FleetSection(LearnerOptions):
     spacing_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """The least time between two events of any class, in seconds. Windows that are closer belong to one event.
     0 stands for the duration of a window. With this option, `debounce_s` drops the events of any class whose
-    confidence is below 0.8, and no others."""
+    confidence is below 0.8, and no others, because the end of a long gesture can resemble a short one."""
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None

@@ -65,7 +65,8 @@ class DeviceSection(Section):
     scale: Annotated[float, Field(ge=0.001, le=65536)] = 1
     """For `i2c`: the device sends a reading times this, such as 16 for twelve bits that are aligned to the left."""
     register_mask: _Byte = 0xFF
-    """For `i2c`: the bits of the first written byte that select the register."""
+    """For `i2c`: the bits of the first written byte that select the register. Use 0x7f if the top bit only asks for
+    consecutive registers, as on an LIS3DH."""
     initial: tuple[RegisterBits, ...] = ()
     """For `i2c`: registers that are not 0 at power-up, such as an identity."""
     needs: tuple[RegisterBits, ...] = ()

@@ -1,4 +1,8 @@
-"""Fit a new project into the RAM of all common chips, where storing fewer lessons does that."""
+"""Fit a new project into the RAM of all common chips, where storing fewer lessons does that.
+
+`fleet.keep` never falls below 50 samples, or ten per class. The starting weights are not affected, and blank boards
+keep room for all their lessons.
+"""
 
 from __future__ import annotations
 

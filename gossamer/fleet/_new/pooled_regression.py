@@ -1,4 +1,7 @@
-"""Train a fleet's regression network on the PC, which fits a precise curve far more closely than one burst does."""
+"""Train a fleet's regression network on the PC, which fits a precise curve far more closely than one burst does.
+
+Boards start from that network if it validates clearly better, unless it then fails on the test rows.
+"""
 
 from __future__ import annotations
 

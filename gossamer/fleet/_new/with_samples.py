@@ -1,4 +1,8 @@
-"""Put training samples into a new project, for `gossamer new --with-samples`."""
+"""Put training samples into a new project, for `gossamer new --with-samples`.
+
+Classes get places in proportion to their size, but a rare one gets at least a quarter of an equal share, if it has so
+many samples.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Play tables in which each row is one sample, so that a row's label names that row and no other."""
+"""Play tables in which each row is one sample, so that a row's label names that row and no other.
+
+With bursts, the test rows wait up to ten more minutes for all boards to have the result, and a warning names the boards
+that still lack it. With the front end `raw`, a table that has a column `truth` keeps its own times instead.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.details import Detail
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import CLASSES_TESTED
@@ -126,11 +131,11 @@ def deal_rows(
         traces[path] = replace(trace, tested_from_ms=first_test * 1000 // front.rate_hz)
     part = f"{len(asked):,} rows" if len(asked) == len(tests) else f"{len(asked):,} of {len(tests):,} rows"
     sizes = [len(rows) for rows in taught.values() if len(rows)]
-    told = (
-        f"each row is a sample, played for {row_ticks / front.rate_hz:g} s: "
-        f"{sum(sizes):,} rows teach {counted(len(sizes) or teachers, 'board')}, and {part} ({source}) test all"
-    )
-    return traces, told + ("; fleet.traces.boards deals the table to several" if is_undivided else "")
+    told = f"{sum(sizes):,} rows teach {counted(len(sizes) or teachers, 'board')}, and {part} ({source}) test all"
+    if is_undivided:
+        told += "; fleet.traces.boards deals the table to several"
+    played = f"each row is a sample, played for {row_ticks / front.rate_hz:g} s"
+    return traces, Detail(f"{played}: {told}", f"each row is a sample: {told}")
 
 
 def _names(paths: Sequence[Path]) -> list[str]:

@@ -3,6 +3,9 @@
 The export has one row per change, entity after entity: `entity_id,state,last_changed`. A thermostat, a humidifier or a
 water heater adds headings for its attributes, which may repeat, and only its own rows have cells below them. For the
 days that the recorder has purged, a sensor has hourly means instead of its changes.
+
+Hourly means are left out, with a warning. A state such as `unavailable` begins a gap, which lasts until the next
+number. Attributes are channels, with names such as `climate.hall.current_temperature`.
 """
 
 from __future__ import annotations

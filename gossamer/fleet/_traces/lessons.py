@@ -2,6 +2,8 @@
 
 Each board first senses its share of the teaching recordings and is told the class of each, as if its owner pressed a
 button. Then all boards sense the same test recordings, which none was taught, and only these are scored.
+
+The options `boards` and `labels_per_class` do not change the image, because the scaling is measured on all recordings.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Find and read the traces of sound and pictures in a folder."""
+"""Find and read the traces of sound and pictures in a folder.
+
+Their feature scaling is measured on 512 evenly spread windows.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Bring pictures to a model's size, and read a board's folder of them with its index, pictures.csv."""
+"""Bring pictures to a model's size, and read a board's folder of them with its index, pictures.csv.
+
+Transparent parts become white, and 16 bits are scaled to 8.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Measure the sample rate of a recording, and bring it to the fleet's."""
+"""Measure the sample rate of a recording, and bring it to the fleet's.
+
+A recording may be up to 200 times as fast as the fleet, or 10 % slower. If over a quarter of its rows repeat the
+previous time, `fleet.traces.rate_hz` must replace the times.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Store long arrays in temporary files, so that memory does not grow with a trace's length."""
+"""Store long arrays in temporary files, so that memory does not grow with a trace's length.
+
+A row of three channels takes 32 bytes there, and 20 in the run folder.
+"""
 
 from __future__ import annotations
 

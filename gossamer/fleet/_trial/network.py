@@ -1,4 +1,9 @@
-"""Set up the radio of a trial: its options, and which boards receive each other."""
+"""Set up the radio of a trial: its options, and which boards receive each other.
+
+In a timed trial, a board stops learning while it sends. Training takes the modelled time of an ESP32-S3, and other
+computing next to none. While boards exchange data, a frame reaches them within 25 ms of its transmission. A sketch's
+trial always uses ESP-NOW, and spends no time on a journal, which sketches do not write.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 Each board runs on this PC with the user's application, and has a double on an emulated processor. The double receives
 the same sensor readings and the same calls from the application, so it must give the same results. Doubles have their
 own flash, and receive frames only from other doubles.
+
+The counts leave out the waits for flash and network.
 """
 
 from __future__ import annotations

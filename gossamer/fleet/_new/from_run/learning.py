@@ -1,4 +1,8 @@
-"""Translate how a run learned into the tables of a fleet file."""
+"""Translate how a run learned into the tables of a fleet file.
+
+With momentum, the limit of the learning rate is lower. A batch normalization is folded into its layer, and is frozen if
+that layer is.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Cut logs of repeated gestures into single ones, and keep track of the order in which everything was recorded."""
+"""Cut logs of repeated gestures into single ones, and keep track of the order in which everything was recorded.
+
+Movements of a very different length are left out. Rest is never cut, and no log is if one class moves without pauses.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Score a board that reports anomalies (docs/fleets/machines.md)."""
+"""Score a board that reports anomalies (docs/fleets/machines.md).
+
+The states `changed` and `louder` both count as reports. A report is false if it begins in normal time. The time that a
+report needs to end after a fault is exempt, which is 20 s with the defaults. A false alarm that was already on finds no
+fault. The JSON of `fleet try` has the counts under `faults`.
+"""
 
 from __future__ import annotations
 

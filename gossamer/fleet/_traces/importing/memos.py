@@ -1,6 +1,9 @@
 """Find the utterances in a voice memo, in which one word or sound is repeated with pauses.
 
 Every limit is relative to the memo's own noise, loudness and pace, so neither the gain nor the kind of sound matters.
+
+A file is taken for a memo if it lasts over four windows (5.1 s), or over two if it is a person's only file of its
+class.
 """
 
 from __future__ import annotations

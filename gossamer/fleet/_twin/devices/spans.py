@@ -1,4 +1,7 @@
-"""Judge the deliveries of a driver during some seconds in which nobody has disturbed its board."""
+"""Judge the deliveries of a driver during some seconds in which nobody has disturbed its board.
+
+A span lasts 10 s, or 128 readings of a slow sensor.
+"""
 
 from __future__ import annotations
 
