@@ -5,15 +5,18 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
 from gossamer.cli import main
-from tests.docs.tutorials import follow_text, gain_over_silence
-from tests.emu.conftest import chain  # noqa: F401
+from tests.docs.tutorials import follow_text
+from tests.emu.conftest import chain, daemon  # noqa: F401
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text("utf-8")
+ACTIVATE = "$ . .venv/bin/activate\n"
+DOCKER = " --set emu.backend=docker"
 
 
 def code_lines(text):
@@ -57,22 +60,42 @@ def test_the_demo_ends_with_the_shown_summary(clone):
 
 @pytest.mark.long
 @pytest.mark.usefixtures("chain")
-def test_the_commands_take_an_algorithm_to_a_library(clone):
-    steps = between("## From your algorithm", "## Boards that").replace("$ . .venv/bin/activate\n", "")
-    output = follow_text(steps, clone)
-    assert "warning:" not in output and gain_over_silence(clone / "reader/fleet.toml", output) > 0.1
+def test_the_commands_take_an_algorithm_to_emulators_and_boards(clone):
+    steps = between("## Write an algorithm", "## Let boards").replace(ACTIVATE, "")
+    assert "omit `--set`" in steps and "add `--virtual 8`" in steps
+    output = follow_text(steps.replace(DOCKER, "").replace(" --on hil ", " --on hil --virtual 8 "), clone)
+    assert "warning:" not in output and output.count("passed: the same bits") == 2
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("chain", "daemon")
+def test_the_cluster_runs_in_docker(clone):
+    steps = between("## Write an algorithm", "## Flash boards").replace(ACTIVATE, "")
+    assert DOCKER in steps and "warning:" not in follow_text(steps, clone)
+    assert ElementTree.parse(clone / "runs/cluster.xml").getroot().get("failures") == "0"
+
+
+@pytest.mark.long
+def test_a_fleet_learns_the_digits_of_the_run(clone):
+    simulate = between("## Write an algorithm", "## Run it").replace(ACTIVATE, "")
+    new = re.search("`(gossamer new reader .*?)`", README)[1]
+    then = "".join(f"{line}\n" for line in code_lines(README) if "wand/" in line).replace("wand/", "reader/")
+    output = follow_text(f"{simulate}```console\n$ {new}\n{then}```", clone)
+    right, rows = map(int, re.findall(r"never taught.*? (\d+) of (\d+)", output)[-1])
+    assert "warning:" not in output and right / rows > 0.85  # Each teacher has only four of the ten digits.
+    assert "fedprox.py:FedProx" in (clone / "reader/fleet.toml").read_text("utf-8")
     assert (clone / "libraries/reader_fleet/library.properties").is_file()
 
 
 def test_the_shown_algorithm_is_that_of_its_file():
     shown = between("```python", "```").split()
-    assert (ROOT / "examples/rules/in_turn.py").read_text("utf-8").split()[-len(shown) :] == shown
+    assert (ROOT / "examples/rules/fedprox.py").read_text("utf-8").split()[-len(shown) :] == shown
 
 
 def test_the_gestures_have_lines_of_their_tutorial_in_their_order():
-    shown = code_lines(between("## Boards that", "## Try it"))
+    shown = code_lines(between("## Let boards", "## Results"))
     tested = iter(code_lines((ROOT / "docs/start/arduino.md").read_text("utf-8")))
-    assert len(shown) >= 8 and [line for line in shown if line not in tested] == []
+    assert len(shown) == 3 and [line for line in shown if line not in tested] == []
 
 
 def test_the_results_have_the_figures_of_their_sections():
