@@ -83,13 +83,13 @@ def test_a_fleet_learns_the_digits_of_the_run(clone):
     output = follow_text(f"{simulate}```console\n$ {new}\n{then}```", clone)
     right, rows = map(int, re.findall(r"never taught.*? (\d+) of (\d+)", output)[-1])
     assert "warning:" not in output and right / rows > 0.85  # Each teacher has only four of the ten digits.
-    assert "fedprox.py:FedProx" in (clone / "reader/fleet.toml").read_text("utf-8")
+    assert "fed_prox.py:FedProx" in (clone / "reader/fleet.toml").read_text("utf-8")
     assert (clone / "libraries/reader_fleet/library.properties").is_file()
 
 
 def test_the_shown_algorithm_is_that_of_its_file():
     shown = between("```python", "```").split()
-    assert (ROOT / "examples/rules/fedprox.py").read_text("utf-8").split()[-len(shown) :] == shown
+    assert (ROOT / "examples/rules/fed_prox.py").read_text("utf-8").split()[-len(shown) :] == shown
 
 
 def test_the_gestures_have_lines_of_their_tutorial_in_their_order():
