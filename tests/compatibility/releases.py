@@ -51,6 +51,7 @@ RELEASED = (
     "52be21fd",
     "fb8cdc32",
     "1de418d1",
+    "88474c75",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
