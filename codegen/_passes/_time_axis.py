@@ -2,6 +2,10 @@
 
 Time is a tensor's first axis that is longer than 1, and a row is one index of it. An operator streams if shifting its
 input by whole rows shifts its output, so that earlier output rows need not be computed again.
+
+That holds for convolutions and pools with VALID padding in time, elementwise operators, dense layers per row,
+concatenated channels and cropped skip connections. Causal padding is refused unless the outputs do not depend on it.
+Padding at the end of time is always refused, and so are variables, LSTM, SVDF and the signal operators.
 """
 
 from __future__ import annotations

@@ -1,4 +1,17 @@
-"""Write a forest as C into a folder; the one way in for the command line and for programs."""
+"""Write a forest as C into a folder; the one way in for the command line and for programs.
+
+`--check` compares the C with the library on samples at and just above the thresholds, or on the user's. With `--target
+esp32s3`, it also counts instructions for up to 500 samples on the emulated chip, except for regressions that call
+`expf`. `--plan` shows each tree's size and depth, and for a table the cache lines that it touches. An integer `--input`
+gets a warning if it leaves some leaves unreachable.
+
+A model from an XGBoost or LightGBM file returns a class if its objective is `binary...` or `multi...`, and a number
+otherwise. A LightGBM model with a custom objective returns the raw sum.
+
+The readers refuse other ensembles (AdaBoost, bagging, isolation forests), categorical splits, multi-output models,
+linear models in leaves, pipeline steps other than a scaler, a few losses, and pickles from another version of
+scikit-learn.
+"""
 
 from __future__ import annotations
 

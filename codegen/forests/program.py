@@ -1,4 +1,13 @@
-"""Turn a forest into tables, ready to be written as C."""
+"""Turn a forest into tables, ready to be written as C.
+
+A forest becomes a `table` that a loop walks, `code` with one comparison per split, or an `index` (boxes.py). For a
+random forest classifier, the layout `auto` combines table and code, in about 8 bytes per split, or 14 with float input.
+Other models become code if it fits the ESP32-S3's instruction cache, and otherwise a table. To meet a limit on the
+flash, `auto` generates less code, or a table.
+
+For the ESP32-S3, assembly is written for random forest classifiers with integer input, and for other trees up to depth
+4 where the index is estimated to be smaller and faster. The report's line `code` says which form was chosen.
+"""
 
 from __future__ import annotations
 

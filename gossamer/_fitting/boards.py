@@ -1,4 +1,8 @@
-"""Train models for several boards that answer together: variants that vote, or shards whose logits add up."""
+"""Train models for several boards that answer together: variants that vote, or shards whose logits add up.
+
+Variants are complete classifiers that start from different random weights. Each votes with the probabilities of its two
+best classes. During training, each shard is absent from a quarter of the steps, so the others learn to do without it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,15 @@
-"""Write the folder of a search (docs/models/fit.md)."""
+"""Write the folder of a search (docs/models/fit.md).
+
+| file | contents |
+|---|---|
+| model.c, model.h, model_io.h, model_vector.S | what `codegen model.tflite --target esp32s3 --fast-bytes 0` writes |
+| model_scaling.h | for tables, the function that scales the features |
+| model.toml, weights.npy | the table [model] and the float weights |
+| weights.npz | the same with class names, scaling and outlines; not for built-in sets whose scaling is unknown |
+| finalists/N, boards/N | the same files for the other finalists, and for each board |
+| report.html, candidates.jsonl, fit.json | the report, a line per candidate, and what `--json` prints |
+| cache | the trained candidates, from which an interrupted search continues; it may be deleted |
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Make a problem of a fleet's labelled traces, seen through its front end."""
+"""Make a problem of a fleet's labelled traces, seen through its front end.
+
+With a `background` class, windows that touch no event belong to it. In a trace without `truth`, they must also be
+quieter than all its labelled events. About a quarter of the traces is set aside for validation. If that would leave out
+a class, stretches of time are set aside instead.
+"""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import oracle
 from gossamer.codegen.ir import DenseOptions, DType, FusedOptions, Graph, Operator, Options, Tensor, Variable
 from tests.outside import outside
-from tests.pages import read_section
+from tests.pages import DOCS, read_section
 from tests.tflite.single import int8, quantized
 
 PAGE = read_section("models/camera.md", "Audio models and wake words")
@@ -42,7 +42,8 @@ def test_it_wakes_when_tflite_micro_does(tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.chdir(tmp_path)
     shutil.copyfile(front, "audio_preprocessor_int8.tflite")
     Path("hey_jarvis.tflite").write_bytes(write(loudness()))
-    Path("listen.c").write_text(re.findall(r"```c\n(.*?)```", PAGE, re.DOTALL)[0])
+    (program,) = re.findall(r"\]\((\S+/listen\.c)\)", PAGE)
+    shutil.copyfile(DOCS / "models" / program, "listen.c")
     assert [main(line.split()) for line in re.findall(r"\$ gossamer (.*)", PAGE)] == [0, 0]
     (arguments,) = re.findall(r"\$ cc (.*)", PAGE)
     subprocess.run(f"{os.environ.get('CC', 'cc')} -Wall -Wextra -Werror {arguments}", shell=True, check=True)
