@@ -31,7 +31,8 @@ class _Protocol:
 # ESP-NOW: IEEE 802.11b at 1 Mbit/s, action frames (ESP-IDF Programming Guide), fragments as in gs_radio.h. The ESP-FAQ
 # measured 214 kbit/s in an open environment, and 555 in a shielded box.
 # Wi-Fi: IEEE 802.11n at MCS 7, TCP segments. The ESP-IDF Programming Guide measured 20 Mbit/s in the air of a lab.
-# That includes TCP's acknowledgements: with one for each segment, these timings give 21 Mbit/s.
+# That includes TCP's acknowledgements: with one for each segment, these timings give 21 Mbit/s. In a shielded box, the
+# guide measured 83 Mbit/s. Its chip was an ESP32-S3, and the ESP-FAQ's an ESP32.
 _PROTOCOLS: Final = {
     "esp_now": _Protocol(
         room_bytes=ESP_NOW_DATA_BYTES, own_bytes=8, header_bytes=43, ack_us=10 + 304, measured_kbps=214

@@ -3,6 +3,19 @@
 It holds what the file's own text does not: the files of the built-in classes that it imports, and the constants that
 only running it would give. It comes last, so the lines keep their numbers, and it applies only to the text for which
 it was written, so a constant that someone edits is never overridden.
+
+The text above the block has the original's bytes. The block is never executed, and has these lines:
+
+    # gossamer: stored with this copy, format 1    the start, followed by a line of explanation
+    # text DIGEST                                  the text above the block
+    # parent MODULE                                a built-in file; its lines follow after `# |`, with Python's escapes
+    # value ["file", NAME, VALUE]                  a constant in JSON; a parent's has its module instead of "file"
+    # end DIGEST                                   the lines between the start and this one
+
+A digest is the first 16 hexadecimal digits of the SHA-256, without trailing white space. A NAME is like `MIXING` or
+`Mine.WEIGHTS`. A tuple is `{"tuple": [...]}`, and an array is `{"dtype": "f8", "shape": [6, 6], "base64": "..."}`,
+little-endian and row by row; a numpy scalar has no shape. A declaration is `{"declared": {"home": "option", "type":
+"f32", "value": 0.1, ...}}`.
 """
 
 from __future__ import annotations
