@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from statistics import fmean
 from typing import Final, NamedTuple, Self
 
+from gossamer._util.details import Detail, as_details
+
 _STANDARD_ERRORS: Final = 1.645  # Luck gains more in one case of twenty.
 _WEAK: Final = 0.15  # A weak class's recall or precision is this far below the accuracy.
 _SAME: Final = 0.01
@@ -22,6 +24,16 @@ class ClassCount(NamedTuple):
     tested: int
     found: int
     alarms: int
+
+    @property
+    def recall(self) -> float:
+        """The share of the class's samples that were found."""
+        return self.found / self.tested
+
+    @property
+    def precision(self) -> float:
+        """The share of right ones among the answers that name the class, or 1 if there are none."""
+        return self.found / (self.found + self.alarms) if self.alarms else 1.0
 
 
 @dataclass(frozen=True)
@@ -69,7 +81,7 @@ class ClassScores:
     @property
     def balanced(self) -> float:
         """The balanced accuracy, which is the mean of the classes' recalls."""
-        return fmean(one.found / one.tested for one in self.counts)
+        return fmean(one.recall for one in self.counts)
 
     @property
     def beats_constant(self) -> bool:
@@ -92,19 +104,24 @@ class ClassScores:
         weak = sorted((one for one in self.counts if _quality(one) < self.accuracy - _WEAK), key=_quality)
         if not weak:
             return []
-        lines = []
-        for one in weak[:_LISTED]:
-            alarms = f"{self._mean(one.alarms)} false alarm{'s' * (one.alarms != self.models)}"
-            among = "" if unit == "events" else f" in {self._mean(self.samples - one.tested)} others"
-            found = f"{self._mean(one.found)} of {self._mean(one.tested)} {unit} found ({one.found / one.tested:.1%})"
-            lines.append(f"weak class {one.name!r}{whose}: {found}, with {alarms}{among}")
-        if weak[_LISTED:]:
-            lines.append(f"also weak: {', '.join(f'{one.name!r}' for one in weak[_LISTED:])}")
+        first, *rest = (f"weak class {one.name!r}{whose}: {self._describe(one, unit)}" for one in weak[:_LISTED])
+        brief = f"weak class{'es' if rest else ''}: {', '.join(map(_weakness, weak[:_LISTED]))}"
+        if unlisted := weak[_LISTED:]:
+            rest.append(f"also weak: {', '.join(map(_weakness, unlisted))}")
+            brief += f" and {len(unlisted)} more"
+        lines = [Detail(first, brief), *as_details(rest)]
         if abs(self.balanced - self.accuracy) < _SAME:
             return lines
         beside = [f"{name} {scores.balanced:.1%}" for name, scores in (others or {}).items()]
         beside.append(f"a constant answer {1 / len(self.counts):.1%}")
-        return [*lines, f"if each class counts equally, {self.balanced:.1%} are right ({', '.join(beside)})"]
+        return [*lines, f"balanced accuracy: {self.balanced:.1%} ({', '.join(beside)})"]
+
+    def _describe(self, one: ClassCount, unit: str) -> str:
+        alarms = f"{self._mean(one.alarms)} false alarm{'s' * (one.alarms != self.models)}"
+        among = "" if unit == "events" else f" in {self._mean(self.samples - one.tested)} others"
+        found = f"{self._mean(one.found)} of {self._mean(one.tested)} {unit} found ({one.recall:.1%})"
+        precision = f" (precision {one.precision:.1%})" if one.alarms else ""
+        return f"{found}, with {alarms}{among}{precision}"
 
     def _mean(self, count: int) -> str:
         return f"{count / self.models:,.1f}".removesuffix(".0")
@@ -112,7 +129,12 @@ class ClassScores:
 
 def _quality(count: ClassCount) -> float:
     """Return the lower of a class's recall and precision."""
-    return count.found / max(count.tested, count.found + count.alarms)
+    return min(count.recall, count.precision)
+
+
+def _weakness(count: ClassCount) -> str:
+    """Name a class with the figure that makes it weak."""
+    return f"{count.name!r} ({'precision' if count.precision < count.recall else 'recall'} {_quality(count):.1%})"
 
 
 def stored_class_scores(stored: object) -> ClassScores | None:

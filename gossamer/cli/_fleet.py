@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from gossamer._util.details import Detail, as_details, printer
 from gossamer._util.quantities import duration, significant
-from gossamer._util.text import counted
+from gossamer._util.text import aligned, counted
 from gossamer.cli._printing import print_table
 from gossamer.cli._trial_progress import TrialProgress
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RADIO
 from gossamer.fleet._scoring.error_table import all_estimates
 from gossamer.fleet._scoring.events import LIMITS
+from gossamer.fleet._scoring.headlines import result_lines
 from gossamer.fleet._scoring.limits import weigh_limits
 from gossamer.fleet._scoring.machines.notices import notice_rows
 from gossamer.fleet._scoring.score import Score
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
     from gossamer.fleet._trial.on_emulator import Costs
 
 _INSTRUCTIONS_A_MS: Final = 240_000
+_BOARDS_LISTED: Final = 5  # The summary of a larger fleet leaves out the table of boards.
 _CAUSES: Final = {
     INBOX: "the inbox was full while the board was sending or writing flash",
     OPEN_FRAMES: "too many neighbours' frames were incomplete at once",
@@ -43,28 +46,24 @@ _CAUSES: Final = {
 }
 
 
-def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tuple[Verdict, dict[str, Any]]:
+def print_tried(
+    request: TryRequest, thresholds: Thresholds, logs: bool, is_verbose: bool
+) -> tuple[Verdict, dict[str, Any]]:
     """Run boards with traces, and print how well they answer; return the verdict and the figures.
 
     What the boards do is printed too, but in a terminal only with `logs` or at a given speed.
     """
-    narrator = Narrator()
+    narrator, say = Narrator(), printer(is_verbose)
     request = replace(request, weighs_lessons=True, thresholds=thresholds)
     if logs or request.speed is not None or not sys.stdout.isatty():
-        tried = try_boards(request, print, partial(_tell, narrator))
+        tried = try_boards(request, say, partial(_tell, narrator))
     else:
         with TrialProgress(narrator) as progress:
-            tried = try_boards(request, print, progress.see, progress.start)
+            tried = try_boards(request, say, progress.see, progress.start)
     assert tried.strain is not None
-    print_scores(tried.fleet, tried.traces, tried.scores)
-    if tried.lessons:
-        print(f"\n{tried.lessons}")
-    limits = print_limits(tried.fleet, tried.scores)
     rows = [_row(trace, score) for trace, score in zip(tried.traces, tried.scores, strict=True)]
     for number, row in enumerate(rows):
         row["pins"] = narrator.pin_changes[number]
-    for number, asked in enumerate(print_asked(tried.fleet, tried.asked)):
-        rows[number]["asked"] = asked
     for number, took in enumerate(tried.costs):
         _print_costs(number, tried.scores[number].rounds, took)
         rows[number]["emulated"] = {"rounds": tried.scores[number].rounds, **vars(took)}
@@ -74,11 +73,10 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
     for row, draw in zip(rows, tried.draws, strict=True):
         row["energy"] = {"modelled": True, **vars(draw)}
     is_measured = tried.origins is not None and tried.origins.has_measurements
-    _print_draws(tried.draws)
+    _print_draws(tried.draws, say)
     found: dict[str, Any] = {
         "boards": rows,
-        "esp_now": tried.radio and _report_radio(tried.radio, is_measured=is_measured),
-        "unknown_below": limits,
+        "esp_now": tried.radio and _report_radio(tried.radio, say, is_measured=is_measured),
         "lessons": tried.lessons and tried.lessons.figures,
     }
     if tried.origins is not None:
@@ -89,6 +87,14 @@ def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tupl
     for warning in *narrator.warnings(tried.fleet), *tried.strain.warnings():
         print(f"warning: {warning}")
     print(f"report: {write_trial_report(tried)}")
+    print_scores(tried.fleet, tried.traces, tried.scores, say)
+    if tried.lessons:
+        print(f"\n{tried.lessons}")
+    found["unknown_below"] = print_limits(tried.fleet, tried.scores, say)
+    for number, asked in enumerate(print_asked(tried.fleet, tried.asked)):
+        rows[number]["asked"] = asked
+    for line in result_lines(tried.fleet, tried.scores):
+        print(line)
     if estimates := all_estimates(tried.scores):
         found["references"] = dict(estimates.references)
     found["timed"] = tried.strain.is_timed
@@ -104,23 +110,30 @@ def _row(trace: str, score: Score) -> dict[str, Any]:
     return row | {"faults": score.faults and vars(score.faults), "notices": score.notices and asdict(score.notices)}
 
 
-def _report_radio(radio: RadioReport, *, is_measured: bool = False) -> dict[str, Any]:
-    """Print what the model of ESP-NOW found, and return it."""
+def _report_radio(
+    radio: RadioReport, say: Callable[[str], None] = print, *, is_measured: bool = False
+) -> dict[str, Any]:
+    """Print what the model of ESP-NOW found, and return it. That is a detail unless there is something to fix."""
     lost, is_on = sum(radio.lost.values()), radio.options.is_on
+    lines = []
     if radio.messages:
         share = f" ({lost / radio.messages:.0%})" if lost else ""
         outcome = f"{lost} of {counted(radio.messages, 'message')}{share} {'were' if is_on else 'would be'} lost"
         basis = "predicted" if is_measured else "modelled, not measured"
-        print(f"ESP-NOW ({basis}): {outcome} in buffers; the channel is busy for {radio.air_s:.1f} s")
+        lines.append(f"ESP-NOW ({basis}): {outcome} in buffers; the channel is busy for {radio.air_s:.1f} s")
     for name, count in radio.lost.items():
         if count:
-            print(f"  {count}: {_CAUSES[name]} ({name} is {radio.sizes[name]}, the peak was {radio.needed[name]})")
+            lines.append(
+                f"  {count}: {_CAUSES[name]} ({name} is {radio.sizes[name]}, the peak was {radio.needed[name]})"
+            )
     if radio.fix:
-        print(f"  fix: {radio.fix}")
+        lines.append(f"  fix: {radio.fix}")
     if radio.collided:
-        print(f"  in addition, {radio.collided} of {counted(radio.broadcasts, 'broadcast')} collided in the air")
+        lines.append(f"  in addition, {radio.collided} of {counted(radio.broadcasts, 'broadcast')} collided in the air")
     if lost and not is_on:
-        print(f"  the results above are without this loss, because the project does not set CONFIG_{RADIO}=y")
+        lines.append(f"  the results are without this loss, because the project does not set CONFIG_{RADIO}=y")
+    for line in lines if radio.fix else as_details(lines):
+        say(line)
     return {
         "modelled": True,
         "applied": is_on,
@@ -137,7 +150,7 @@ def _report_radio(radio: RadioReport, *, is_measured: bool = False) -> dict[str,
     }
 
 
-def _print_draws(draws: Sequence[Draw]) -> None:
+def _print_draws(draws: Sequence[Draw], say: Callable[[str], None]) -> None:
     """Print the mean current and the battery life of the board that draws the most."""
     draw = max(draws, key=lambda own: own.mean_ma)
     life = duration(3600 * draw.battery_life_h)
@@ -146,7 +159,7 @@ def _print_draws(draws: Sequence[Draw]) -> None:
         f"so {draw.battery_mah:,g} mAh last {life}"
     )
     computing = f"computing adds up to {significant(draw.computing_ma)} mA, and " if draw.computing_ma else ""
-    print(f"  its radio always listens; {computing}the sensor and the rest of the board are not included")
+    say(Detail(f"  its radio always listens; {computing}the sensor and the rest of the board are not included"))
 
 
 def _print_costs(board: int, rounds: int, costs: Costs) -> None:
@@ -173,25 +186,27 @@ def _tell(narrator: Narrator, event: Event, fleet: Fleet) -> None:
         print(line)
 
 
-def print_scores(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> None:
+def print_scores(
+    fleet: Fleet, traces: Sequence[str], scores: Sequence[Score], say: Callable[[str], None] = print
+) -> None:
     """Print one row per board, and the reasons for missing figures."""
     for number, score in enumerate(scores):
         if score.notices and len(rows := notice_rows(score.notices)) > 1:
             print(f"\nboard {number} gives a notice when its state changes to {fleet.own.classes[-1]!r}:")
             print_table(rows)
-    print(f"\nguesses are scored {scored_time(scores)}:")
-    print_table(score_rows(fleet, traces, scores))
-    for line in score_notes(fleet, scores):
-        print(line)
+    table = [f"\nguesses are scored {scored_time(scores)}:", *aligned(score_rows(fleet, traces, scores))]
+    if len(scores) > _BOARDS_LISTED and result_lines(fleet, scores):
+        table = as_details(table)
+    for line in *table, *score_notes(fleet, scores):
+        say(line)
 
 
-def print_limits(fleet: Fleet, scores: Sequence[Score]) -> dict[str, Any] | None:
+def print_limits(fleet: Fleet, scores: Sequence[Score], say: Callable[[str], None] = print) -> dict[str, Any] | None:
     """Print the events found against the false alarms for several values of `unknown_below`; return those of all."""
     if (limits := weigh_limits(scores, fleet.own.unknown_below)) is None:
         return None
-    print(f"\n{limits.basis}:")
-    print_table(limits.rows())
-    print(limits.advice)
+    for line in *as_details([f"\n{limits.basis}:", *aligned(limits.rows())]), limits.advice:
+        say(line)
     return {
         "suggested": None if limits.best is None else LIMITS[limits.best],
         "events": limits.events,

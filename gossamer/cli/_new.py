@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 from gossamer._starters import STARTS, begin
+from gossamer._util.details import Detail, printer
 from gossamer._util.files import bundled
 from gossamer.cli._new_label import ask_label
 from gossamer.cli._new_quantity import learn_quantity
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
+from gossamer.cli._next_step import print_next
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._esp_idf.cmake import link_project
 from gossamer.fleet._new.boards import board_notes
@@ -51,8 +53,11 @@ def new(
     network: str | None = None,
     with_samples: bool = False,
     specimen: str | None = None,
+    *,
+    is_verbose: bool = False,
 ) -> None:
-    """Write the folder and print what to do next."""
+    """Write the folder, and print how the data were read, the result and what to do next."""
+    say = printer(is_verbose)
     is_table = taken_as in ("classes", "number")
     if taken_as == "number" and (rate_hz or spares or network):
         fix = "compute features of the signal in your sketch, and name a table of those"
@@ -78,8 +83,10 @@ def new(
         if option and find_run(files):
             raise RunError("does not apply to a run", option, "leave it out")
         if (made := new_from_run(folder, kind, boards, files, request, is_blank, with_samples)) is not None:
-            _print_project(folder, kind, [*made[0], *describe_samples(folder, None)])
-            _print_next(folder, made[1])
+            _announce(folder, kind, say)
+            for line in *describe_samples(folder, None), *made[0]:
+                say(line)
+            print_next(made[1])
             return
     plan, tables, request, guess = _read_asking(kind, files, request, taken_as, specimen)
     if signal_option and plan is None:
@@ -100,33 +107,29 @@ def new(
     report = (
         learn_signals(folder / STARTS[kind].file, plan, is_blank, network, with_samples=with_samples) if plan else []
     )
-    _print_project(folder, kind, [*board_notes(kind, boards), *report])
+    _announce(folder, kind, say)
+    for line in board_notes(kind, boards):
+        say(line)
     if tables is not None:
         learn = learn_quantity if tables.samples.target else learn_tables
-        learn(folder / STARTS[kind].file, tables, is_blank, with_samples=with_samples)
+        report = learn(folder / STARTS[kind].file, tables, is_blank, say, with_samples=with_samples)
+        report += specimen_warnings(tables.samples, tables.taught, tables.tests)
     helped = _SPARE_LESSONS if spares else _TABLE_LESSONS if files and tables and not tables.samples.target else None
-    for line in describe_samples(folder, None if is_blank else helped):
-        print(line)
+    for line in *describe_samples(folder, None if is_blank else helped), *report:
+        say(line)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
-    _print_next(folder, commands)
-    if tables is not None:
-        for warning in specimen_warnings(tables.samples, tables.taught, tables.tests):
-            print(warning)
     if guess:
         print(guess.warning())
+    print_next(commands)
 
 
-def _print_project(folder: Path, kind: str, report: Sequence[str]) -> None:
+def _announce(folder: Path, kind: str, say: Callable[[str], None]) -> None:
     link_project(folder / STARTS[kind].file)
-    for line in *sorted(folder.iterdir()), *report:
-        print(line)
-
-
-def _print_next(folder: Path, commands: Sequence[str]) -> None:
+    files = "\n".join(map(str, sorted(folder.iterdir())))
+    say(Detail(files, f"created the project {folder}, with its settings in {folder / STARTS[kind].file}"))
     if NO_ADDRESS in (folder / REQUIREMENTS).read_text("utf-8"):
-        print(f"For CI, replace {NO_ADDRESS} in {folder / REQUIREMENTS} with the URL of Gossamer's repository.")
-    print("next:", *(f"  {command}" for command in commands), sep="\n")
+        print(f"For CI, replace {NO_ADDRESS} in {folder / REQUIREMENTS} with Gossamer's git URL.")
 
 
 class _Data(NamedTuple):

@@ -18,12 +18,15 @@ def ask_label(choice: LabelChoice) -> str | None:
         return None
     print(f"{choice.files[0].name} has these columns:", *choice.listing(), sep="\n")
     default = "" if choice.guess is None else f", or Enter for {choice.guess_text}"
-    print(f"Which should boards learn? Type its number or name{default} (--label skips this): ", end="", flush=True)
-    if not (line := sys.stdin.readline()):
-        print()
-        return None
-    answer = line.strip()
     # The list shows positions, so here they win over names that are numbers.
     listed = {str(number): name for number, name, _ in choice.columns()}
-    label = listed.get(answer, answer)
-    return "" if label == choice.guess else label
+    while True:
+        print(f"Which should boards learn? Type its number or name{default} (--label skips this): ", end="", flush=True)
+        if not (line := sys.stdin.readline()):
+            print()
+            return None
+        answer = line.strip()
+        label = listed.get(answer, answer)
+        if not label or choice.offers(label):
+            return "" if label == choice.guess else label
+        print(f"There is no column {answer!r}.")

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._starters import STARTS, begin
+from gossamer._util.details import Detail, as_details, prefixed
 from gossamer._util.text import counted
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.weights import WEIGHTS_FILE
@@ -29,6 +30,7 @@ from gossamer.fleet._new.signals import (
     write_project,
 )
 from gossamer.fleet._new.tables import listed, write_weights
+from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.fleet._weights.starting import read_given
 
@@ -66,11 +68,13 @@ def learn_signals(
         return [*lines, "boards start blank, so expect false alarms; `gossamer fleet try` teaches one, and scores all"]
     found, choice = _learn(fleet_file, plan, network, seed, with_samples)
     write_checks(fleet_file, plan, max(0, found.board - _MARGIN))
-    lines += [*choice, *_scores(plan, found)]
-    if plan.has_events:
-        lines += [*_repeats(plan), *_false_alarms(found)]
-    lines.append(f"boards start from what was learned, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
-    return [*lines, *fit_chips(fleet_file)]
+    lines += as_details(
+        [*choice, f"boards start from what was learned, which is in {fleet_file.with_name(WEIGHTS_FILE)}"]
+    )
+    lines += fit_chips(fleet_file)
+    if not plan.has_events:
+        return [*lines, *_scores(plan, found)]
+    return [*lines, *_repeats(plan), *_rest_notes(found), *_scores(plan, found), *_false_alarms(found)]
 
 
 def fails_on_postures(plan: Plan) -> bool:
@@ -138,16 +142,27 @@ def _repeats(plan: Plan) -> list[str]:
     ]
 
 
+def _rest_notes(found: Preview) -> list[str]:
+    """Say what limits the count of false alarms."""
+    lines = [prefixed("note: a board ", note) for note in found.score.notes]
+    if not found.everyday or found.everyday.quiet_h < _EVERYDAY_MIN_H:
+        lines.append(
+            Detail(
+                f"note: most of the rest is made up, so the count of false alarms shows little; {_RECORD_REST}",
+                "note: to count real false alarms, record five minutes of everyday movement as rest.csv",
+            )
+        )
+    return lines
+
+
 def _false_alarms(found: Preview) -> list[str]:
     """Say what the false alarms mean for a board that is carried around."""
     everyday = found.everyday
-    lines = [f"note: a board {note}" for note in found.score.notes]
+    lines = []
     if everyday:
         lines.append(
             f"your held-out rest gives {counted(everyday.alarms, 'false alarm')} in {3600 * everyday.quiet_h:.0f} s"
         )
-    if not everyday or everyday.quiet_h < _EVERYDAY_MIN_H:
-        lines.append(f"note: most of the rest is made up, so the count of false alarms shows little; {_RECORD_REST}")
     rates = [score.alarms / score.quiet_h for score in (found.score, everyday) if score and score.alarms]
     if max(rates, default=0) > _ALARMS_PER_HOUR_MAX:
         fix = "record more of the movement that is no gesture as rest, or raise fleet.unknown_below"
@@ -160,12 +175,12 @@ def _describe(plan: Plan) -> list[str]:
     return [
         plan.origin,
         f"If that is wrong, add --as {'states' if plan.has_events else 'events'} or --as rows.",
-        *(f"note: {note}" for note in plan.notes),
+        *note_lines(plan.notes),
         *(f"warning: {warning}" for warning in plan.warnings),
         f"{counted(len(plan.channels), 'channel')} at {plan.rate_hz} Hz: {listed(plan.channels)}",
         f"{len(classes)} classes: {listed(classes)}",
-        f"front end: motion, on windows of {plan.window} readings ({plan.window / plan.rate_hz:.1f} s)",
-        f"held out: {plan.split.method} (to choose, put files into a folder `test`)",
+        Detail(f"front end: motion, on windows of {plan.window} readings ({plan.window / plan.rate_hz:.1f} s)"),
+        Detail(f"held out: {plan.split.method} (to choose, put files into a folder `test`)"),
     ]
 
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import textwrap
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._results.classes import ClassScores
 from gossamer._system import quoted
 from gossamer._util.text import counted
+from gossamer.cli._new_reading import describe_tables
 from gossamer.errors import GossamerError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.weights import WEIGHTS_FILE
@@ -19,51 +20,46 @@ from gossamer.fleet._new.with_samples import write_samples
 _SCORES: Final = {
     "alone": "alone: each board learns only its own rows",
     "together": "together: the boards share weights, with Gist and AdaStair",
-    "pooled": "pooled: the same network in scikit-learn has all rows",
-    "forest": "forest: a random forest of scikit-learn has all rows",
+    "pooled": "pooled: the same network in scikit-learn, trained on the rows of all boards",
+    "forest": "forest: a random forest of scikit-learn, trained on the rows of all boards",
 }
-_WIDTH: Final = 100
-_NAMES_SHOWN: Final = 48  # One of the features may give the class away.
 _MARGIN: Final = 0.1  # The project's checks fail this far below the simulated accuracy.
 _FAR_BEHIND: Final = 0.05
 _FAR_BEHIND_ROWS: Final = 2.5  # One or two test rows are chance.
 _FOREST_FILE: Final = "forest.joblib"
 
 
-def learn_tables(fleet_file: Path, tables: BoardTables, is_blank: bool, *, with_samples: bool = False) -> None:
-    """Print how the tables were read and their preview. Boards start from its weights unless `is_blank`."""
-    samples = tables.samples
-    for note in samples.notes:
-        print(f"note: {note}")
-    print(textwrap.fill(tables.origin, _WIDTH))
-    print(f"{counted(len(samples.features), 'feature')}: {listed(samples.features, _NAMES_SHOWN)}")
-    print(f"{len(samples.classes)} classes: {listed(samples.classes)}")
-    print(f"rows per board: {listed([str(len(rows)) for rows in tables.boards])}")
+def learn_tables(
+    fleet_file: Path, tables: BoardTables, is_blank: bool, say: Callable[[str], None], *, with_samples: bool = False
+) -> list[str]:
+    """Say how the tables were read, and return the lines of the result. Unless `is_blank`, boards start from it."""
+    for line in describe_tables(tables):
+        say(line)
     try:
         scores, forest, chip_notes = _learn(fleet_file, tables, is_blank, with_samples)
     except GossamerError as error:
-        print(f"warning: the tables could not be learned: {error}")
-        return
-    print(f"simulated accuracy on {counted(len(tables.tests), 'test row')}:")
-    for name, meaning in _SCORES.items():
-        if name in scores:
-            print(f"  {scores[name].accuracy:6.1%}  {meaning}")
+        return [f"warning: the tables could not be learned: {error}"]
     boards = scores.get("together", scores["pooled"])
-    print(f"  {boards.constant:6.1%}  for comparison: always answering the commonest class")
-    for line in boards.weak_lines("rows", others={"the forest": scores["forest"]}):
-        print(line)
-    if untested := sorted(set(samples.classes) - {one.name for one in boards.counts}):
-        print(
-            f"warning: no test row is of {listed(untested)}, so nothing shows that boards find it; add more such rows"
-        )
-    _warn_of_no_gain(boards, tables)
-    _offer_forest(forest, boards, scores["forest"], fleet_file.parent)
     write_min_accuracy(fleet_file.parent, max(0, boards.accuracy - _MARGIN))
+    lines = [*chip_notes]
     if not is_blank:
         source = "what they learned together" if "together" in scores else "the pooled network"
-        print(f"boards start from {source}, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
-    for note in chip_notes:
-        print(note)
+        lines.append(f"boards start from {source}, which is in {fleet_file.with_name(WEIGHTS_FILE)}")
+    lines += [
+        f"simulated accuracy on {counted(len(tables.tests), 'test row')}:",
+        *(f"  {scores[name].accuracy:6.1%}  {meaning}" for name, meaning in _SCORES.items() if name in scores),
+        f"  {boards.constant:6.1%}  for comparison: always answering the commonest class",
+        *boards.weak_lines("rows", others={"the forest": scores["forest"]}),
+    ]
+    if untested := sorted(set(tables.samples.classes) - {one.name for one in boards.counts}):
+        lines.append(
+            f"warning: no test row is of {listed(untested)}, so nothing shows that boards find it; add more such rows"
+        )
+    return [
+        *lines,
+        *_no_gain_warnings(boards, tables),
+        *_offer_forest(forest, boards, scores["forest"], fleet_file.parent),
+    ]
 
 
 def _learn(
@@ -102,10 +98,10 @@ def _has_learned(scores: ClassScores) -> bool:
     return scores.beats_constant or scores.tells_classes_apart
 
 
-def _warn_of_no_gain(boards: ClassScores, tables: BoardTables) -> None:
+def _no_gain_warnings(boards: ClassScores, tables: BoardTables) -> Iterator[str]:
     """Warn if the boards do not beat the constant answer, and name the likeliest cause."""
     if (constant := boards.constant) == 1:
-        print("warning: all test rows have the same class, so the accuracy says little; test on rows of every class")
+        yield "warning: all test rows have the same class, so the accuracy says little; test on rows of every class"
         return
     if _has_learned(boards):
         return
@@ -114,19 +110,18 @@ def _warn_of_no_gain(boards: ClassScores, tables: BoardTables) -> None:
         fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
     if len(tables.samples.classes) > 2 and has_numbers_as_classes(tables.samples):
         fix += "; if the classes are measured values, add --as number"
-    print(f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}")
+    yield f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}"
 
 
-def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder: Path) -> None:
+def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder: Path) -> list[str]:
     """Save the forest, and say how to export it, if the boards are far behind its balanced accuracy."""
     import joblib
 
     lead = scores.balanced - boards.balanced
     one_row = 1 / (min(one.tested for one in scores.counts) * len(scores.counts))
     if not _has_learned(scores) or lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS * one_row):
-        return
+        return []
     joblib.dump(forest, folder / _FOREST_FILE, compress=True)
     command = quoted("gossamer", "codegen", folder / _FOREST_FILE, "-o", folder / "forest", "--name", "forest")
-    behind = f"{100 * lead:.0f} points behind the forest if each class counts equally"
-    print(f"warning: the boards are {behind}; this exports it as C that learns no more:")
-    print(f"  {command}")
+    behind = f"{100 * lead:.0f} points behind the forest in balanced accuracy"
+    return [f"warning: the boards are {behind}; this exports it as C that learns no more:", f"  {command}"]

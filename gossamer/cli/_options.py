@@ -8,6 +8,8 @@ from typing import Annotated, Any
 
 import typer
 
+from gossamer.cli._placeholders import hide_type
+
 ERROR_EXIT = 2
 PARTED_EXIT = 1
 INTERRUPTED_EXIT = 130
@@ -71,7 +73,13 @@ class Workers(StrEnum):
 
 
 class Commands(typer.core.TyperGroup):
-    """List commands with the whole first line of what they do."""
+    """List commands with the whole first line of what they do, and their parameters without Python's types."""
+
+    def __init__(self, **settings: Any) -> None:
+        super().__init__(**settings)
+        for command in self.commands.values():
+            for parameter in command.params:
+                hide_type(parameter)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         command = super().get_command(ctx, cmd_name)
@@ -184,6 +192,7 @@ RayAddress = Annotated[
 Json = Annotated[
     bool, typer.Option("--json", help="Print the result as one JSON object, and all other output to standard error.")
 ]
+Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Print all details, instead of a summary.")]
 Folders = Annotated[list[Path], typer.Argument(metavar="RUN", help="Run folders.", show_default=False)]
 Figures = Annotated[
     bool,

@@ -82,12 +82,11 @@ def read_bursts(folder: Path) -> list[Burst] | None:
         raise RunError(f"is damaged: {error.errors()[0]['msg']}", str(folder / _FILE), "delete it") from error
 
 
-def bursts_section(bursts: Sequence[Burst], boards: int) -> str:
+def bursts_section(bursts: Sequence[Burst], boards: int, has_classes: bool = True) -> str:
     """Return a table of the bursts, and the details of the latest ones. The last one with a result is unfolded."""
     if not bursts:
-        return (
-            "<h2>Bursts</h2><p>No burst has begun. One follows new lessons; a blank classifier needs two classes.</p>"
-        )
+        condition = "; a blank classifier needs two classes" if has_classes else ""
+        return f"<h2>Bursts</h2><p>No burst has begun. One follows new lessons{condition}.</p>"
     head = ["burst", "began at", "boards that trained", "boards reached", "within", "learning rate", "sent by all"]
     notes = [f"the last {_BURSTS_DRAWN} are drawn below"] if len(bursts) > _BURSTS_DRAWN else []
     table = ScoreTable([head, *(_row(burst, boards, burst is bursts[-1]) for burst in bursts)], _ABOUT, notes)

@@ -216,11 +216,11 @@ def log_axes(first: float, last: float, least: float, greatest: float) -> tuple[
 
 
 def equal_axes(least: float, greatest: float) -> tuple[Axis, Axis]:
-    """Return an x and a y axis that span the same round numbers."""
-    marks = ticks(least, greatest)
-    return Axis(marks[0], marks[-1], _LEFT, _WIDTH - _RIGHT, marks), Axis(
-        marks[0], marks[-1], _HEIGHT - _BOTTOM, _TOP, marks
-    )
+    """Return an x and a y axis that both span a range, with a small margin."""
+    margin = 0.03 * (greatest - least or abs(greatest) or 1.0)
+    first, last = least - margin, greatest + margin
+    marks = tuple(mark for mark in ticks(first, last, 7) if first <= mark <= last)
+    return Axis(first, last, _LEFT, _WIDTH - _RIGHT, marks), Axis(first, last, _HEIGHT - _BOTTOM, _TOP, marks)
 
 
 def framed_plot(

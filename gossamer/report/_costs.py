@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.moments import courses
 from gossamer._results.recorded import history_of
+from gossamer._util.details import Detail
 from gossamer._util.quantities import duration, joules, significant, time_unit
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import Series, measured_chart, scale_note, spread
@@ -145,7 +146,7 @@ def cost_lines(cost: Cost) -> list[str]:
         f"  at {figures['mean current']}, {battery}{flash}",
         *([] if cost.fits_a_module else [f"  {_NO_MODULE}"]),
         *([f"  {_FLASH_REMEDY}"] if flash and cost.flash_life_h[first] < _FLASH_ENOUGH_H else []),
-        f"  {time_line(cost)}",
+        Detail(f"  {time_line(cost)}"),
         *([f"  {IDEALIZED}"] if cost.is_idealized else []),
         *(f"  {line}" for line in (cost.origins.lines() if cost.origins else ())),
     ]

@@ -372,7 +372,7 @@ def _bytes_on_boards(run: Run) -> str:
 
 
 def _conclude(run: Run, watcher: Watcher) -> None:
-    """Write the report and tell what came out."""
+    """Write the report and tell what came out, with the scores last."""
     folder = run.folder
     write_report([run], folder / "report.html")
     watcher.conclude(
@@ -381,6 +381,14 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     for event in read_events(folder):
         if event.get("event") in _TOLD_AGAIN:
             watcher.conclude(in_words(event["round"], event["event"], event))
+    for line in cost_lines(run.cost) if run.cost is not None else ():
+        watcher.conclude(line)
+    for text in run.cost.notes if run.cost is not None else ():
+        watcher.say(f"note: {text}")
+    for text in run.warnings:
+        if text not in run.info.get("warnings", ()):  # those were told before the run
+            watcher.warn(text)
+    watcher.conclude(f"record: {folder}\nreport: {folder / 'report.html'}")
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
     if run.experiment.data.kind == "fleet" and run.experiment.burst.on:
         watcher.conclude(f"  {_bytes_on_boards(run)}")
@@ -394,11 +402,3 @@ def _conclude(run: Run, watcher: Watcher) -> None:
             watcher.conclude(line)
     if run.extra:
         watcher.conclude(", ".join(f"{name} {node_means(own[-1:])[0]:.4g}" for name, own in run.extra.items()))
-    for line in cost_lines(run.cost) if run.cost is not None else ():
-        watcher.conclude(line)
-    for text in run.cost.notes if run.cost is not None else ():
-        watcher.say(f"note: {text}")
-    for text in run.warnings:
-        if text not in run.info.get("warnings", ()):  # those were told before the run
-            watcher.warn(text)
-    watcher.conclude(f"record: {folder}\nreport: {folder / 'report.html'}")

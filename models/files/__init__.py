@@ -42,7 +42,7 @@ from gossamer.models.files._finding import (
     refuse_sensors,
     without_projects,
 )
-from gossamer.models.files._findings import Findings, UnreadableError
+from gossamer.models.files._findings import Findings, LeftOut, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._layout import with_file_groups, with_newest_held_out
 from gossamer.models.files._leaf import read_leaf

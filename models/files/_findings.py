@@ -4,12 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Self
 
 from gossamer.errors import Problem
 from gossamer.models.files._remedies import Remedies
 
 _COLUMNS_SHOWN = 12
 _ROWS_SHOWN = 5
+
+
+class LeftOut(str):
+    """A note which says that a `column` is not used."""
+
+    column: str
+
+    def __new__(cls, text: str, column: str = "") -> Self:
+        note = super().__new__(cls, text)
+        note.column = column
+        return note
 
 
 @dataclass

@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
-from gossamer.models.files._findings import Findings, UnreadableError
+from gossamer.models.files._findings import Findings, LeftOut, UnreadableError
 
 _LABEL: Final = "label"  # what data.label is if nothing is said
 WORDS: Final = "holds no numbers"
@@ -170,9 +170,10 @@ class Columns:
             findings.say("there are no feature columns", "add columns of numbers")
         if findings:
             raise UnreadableError
-        findings.notes += [
-            f"column {name or names.index(name) + 1} {why}: left out" for name, why in left if why and not data.features
-        ]
+        for name, why in left:
+            if why and not data.features:
+                shown = name or str(names.index(name) + 1)
+                findings.notes.append(LeftOut(f"column {shown} {why}: left out", shown))
         unused = tuple((name, why) for name, why in left if why)
         unused += tuple((name, "the task has no labels") for name in answers if labels is Labels.UNUSED)
         if labels is Labels.CLASSES and len(answers) == 1:

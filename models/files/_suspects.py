@@ -9,7 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.models.files._findings import Findings
+from gossamer.models.files._findings import Findings, LeftOut
 from gossamer.models.files._meaning.clocks import ROWS_MIN, Series, counts_rows
 from gossamer.models.files._meaning.roles import CLOCK
 from gossamer.models.files._raw import Raw, bare
@@ -31,7 +31,8 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
         return raw
     for place in counts:
         if raw.guessed:
-            findings.note(f"{raw.columns[place]} is a row counter and was skipped{findings.remedies.to_keep_column}")
+            what = f"{raw.columns[place]} is a row counter and was skipped"
+            findings.note(LeftOut(what + findings.remedies.to_keep_column, bare(raw.columns[place])))
         else:
             findings.note(f"{raw.columns[place]} is a row counter, so a model may learn the file's order from it")
     if not raw.guessed:

@@ -10,7 +10,7 @@ import typer
 _ARGUMENTS: Final = "Arguments"
 _OTHERS: Final = "Options"
 _PURPOSES: Final = {
-    "Results": "--out --json --junit --live --track --references --figures",
+    "Results": "--out --json --junit --live --track --references --figures --verbose",
     "Thresholds": "--min-accuracy --target --stop-at-target --equal-to "
     "--max-bytes --max-seconds --max-joules --max-lost --max-restarts --check-boards --accept",
     "Boards (--on hil)": "--port --boards --virtual --no-flash --wifi --broker --yes",

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds
+from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds, Verbose
 from gossamer.cli.groups._thresholds import (
     Accept,
     CheckBoards,
@@ -141,6 +141,7 @@ def try_fleet(
     check_boards: CheckBoards = False,
     accept: Accept = None,
     target: FleetError = None,
+    verbose: Verbose = False,
 ) -> None:
     """Run a fleet on this PC, with recorded sensor data.
 
@@ -169,6 +170,7 @@ def try_fleet(
             "--accept": bool(accept),
             "--junit": junit is not None,
             "--logs": logs,
+            "--verbose": verbose,
         }
         if given := [name for name, is_given in for_traces.items() if is_given]:
             raise typer.BadParameter(f"--live plays no traces and writes no results; leave out {', '.join(given)}")
@@ -176,6 +178,7 @@ def try_fleet(
         return
     from gossamer._util.obstacle import OF_FLEETS
     from gossamer.cli._fleet import print_tried
+    from gossamer.cli._next_step import after_trial, print_next
     from gossamer.cli._verdicts import judging
     from gossamer.fleet._trial.request import TryRequest
     from gossamer.runs import Thresholds, of_boards
@@ -205,7 +208,9 @@ def try_fleet(
             chip=on is Machine.CHIP,
             accepted=tuple(accept or ()) if check_boards else None,
         )
-        results.append(print_tried(request, thresholds, logs))
+        results.append(print_tried(request, thresholds, logs, verbose))
+    if not json_:
+        print_next([after_trial(fleet, set_ or [])])
 
 
 @app.command("traces")
@@ -299,21 +304,24 @@ def build_fleet(
         FleetPackage | None,
         typer.Option(help="Write an Arduino library with an example sketch, which is the same for every board."),
     ] = None,
+    verbose: Verbose = False,
 ) -> None:
     """Write the files to flash onto the boards.
 
     These are the partition table, the fleet's image, and one identity per board.
     """
+    from gossamer._util.details import printer
     from gossamer.cli._fleet_owner import build_library, build_partitions
 
+    say = printer(verbose)
     if package is not None:
         if boards is not None or flash_mb is not None:
             raise typer.BadParameter("a library suits any number and size of boards; leave out --boards and --flash-mb")
-        build_library(fleet, set_ or [], out, replace=replace, rescale=rescale, new_key=new_key)
+        build_library(fleet, set_ or [], out, say, replace=replace, rescale=rescale, new_key=new_key)
         return
     if flash_mb not in (None, 4, 8):
         raise typer.BadParameter("--flash-mb is 4 or 8")
-    build_partitions(fleet, set_ or [], boards, out, flash_mb, replace=replace, rescale=rescale, new_key=new_key)
+    build_partitions(fleet, set_ or [], boards, out, flash_mb, say, replace=replace, rescale=rescale, new_key=new_key)
 
 
 @app.command("flash")

@@ -21,6 +21,7 @@ from gossamer.cli._options import (
     Overwrite,
     Ports,
     Tracked,
+    Verbose,
     Virtual,
     Where,
 )
@@ -149,6 +150,7 @@ def new(
             show_default=False,
         ),
     ] = None,
+    verbose: Verbose = False,
 ) -> None:
     """Create a project folder from a template.
 
@@ -170,6 +172,7 @@ def new(
         network,
         with_samples,
         specimen,
+        is_verbose=verbose,
     )
 
 
@@ -250,12 +253,14 @@ def run(
     check_boards: CheckBoards = False,
     accept: Accept = None,
     max_restarts: MaxRestarts = None,
+    verbose: Verbose = False,
 ) -> None:
     """Run an experiment and record the results.
 
     Given a run folder instead, it runs nothing and judges the recorded results.
     """
     from gossamer._util.obstacle import OF_EXPERIMENTS
+    from gossamer.cli._next_step import after_run, print_next
     from gossamer.cli._run import (
         RunRequest,
         check_needs,
@@ -310,10 +315,12 @@ def run(
         if check_boards:
             job = check_needs(thresholds, experiment, sets)
             request = replace(request, gives_up=watch_rounds(thresholds.accept))
-        ending = run_experiment(replace(request, stop_at=stop_at, references=references))
+        ending = run_experiment(replace(request, stop_at=stop_at, references=references), verbose)
         results.append(judged(ending.read(), thresholds, ending.may_lose, job))
         if figures and ending.finished:
             write_figures(ending.read())
+    if ending.finished and not json_:
+        print_next([after_run(request, ending.read())])
 
 
 def worst(

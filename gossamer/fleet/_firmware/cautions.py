@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.details import as_details
 from gossamer.experiment import idle_in_fleet
 from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._config.front import SPEECH_MODELS
@@ -53,7 +54,7 @@ def cautions(fleet: Fleet, image: bytes, boards: int, untaught: int = 0) -> Iter
         yield f"warning: {warning.replace('experiment.rounds', 'model.burst_rounds')}"
     yield from burst_cautions(fleet, boards)
     yield from receiver_warnings(fleet, boards - untaught)
-    yield from receiver_notes(fleet, boards - untaught)
+    yield from as_details(receiver_notes(fleet, boards - untaught))
     yield from protection_warnings(fleet, image)
     yield from sample_cautions(fleet, image)
     yield from range_warnings(fleet, scaling_of(image))

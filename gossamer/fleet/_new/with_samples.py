@@ -14,6 +14,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.details import Detail
 from gossamer._util.git import add_lines
 from gossamer.fleet._esp_idf.cmake import OUT
 from gossamer.fleet._image.samples_file import SAMPLES_FILE, dump_samples
@@ -52,7 +53,8 @@ def describe_samples(project: Path, lessons: str | None) -> list[str]:
         ]
     if lessons is None:
         return []
-    return [f"hint: with --with-samples, {lessons}; boards then hold up to 64 kB of your samples, and {_READERS}"]
+    risk = f"boards then hold up to 64 kB of your samples, and {_READERS}"
+    return [Detail(f"hint: with --with-samples, {lessons}; {risk}")]
 
 
 def _replace(file: Path, pattern: str, template: str) -> None:

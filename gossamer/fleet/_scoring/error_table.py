@@ -33,7 +33,9 @@ def add_references(fleet: Fleet, folder: Path | None, scores: Sequence[Score]) -
     if len(taught) >= _LESSONS_MIN:
         references = reference_errors(taught, max((one.rows for one in scored), key=len))
         for score in scores:
-            score.estimates = score.estimates and replace(score.estimates, references=references)
+            score.estimates = score.estimates and replace(
+                score.estimates, references=references, reference_rows=len(taught)
+            )
 
 
 def all_estimates(scores: Sequence[Score]) -> Estimates | None:
@@ -50,7 +52,8 @@ def error_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     untaught = [number for number, score in enumerate(scores) if score.estimates and not score.told]
     if 0 < len(untaught) < len(scores) and (own := all_estimates([scores[number] for number in untaught])):
         figures[f"never taught: board{'s' * (len(untaught) > 1)} {ranges(untaught)}"] = own.rmse
-    return [f"RMSE of {fleet.own.target}:", *error_lines(figures, boards.references), *error_warnings(boards)]
+    errors = error_lines(figures, boards.references, boards.reference_rows)
+    return [f"RMSE of {fleet.own.target}:", *errors, *error_warnings(boards)]
 
 
 def error_headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:

@@ -10,6 +10,7 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._system import quoted
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet._traces.targets import TARGET, rows_in
@@ -17,8 +18,8 @@ from gossamer.spec import F32
 
 F64 = NDArray[np.float64]
 REFERENCES: Final = {
-    "linear": "a ridge regression of scikit-learn has all rows",
-    "forest": "a random forest of scikit-learn has all rows",
+    "linear": "a ridge regression of scikit-learn, trained on {rows:,} rows",
+    "forest": "a random forest of scikit-learn, trained on {rows:,} rows",
     "mean": "always answering the mean",
 }
 _TREES: Final = 30
@@ -36,6 +37,7 @@ class Estimates:
     answers: F64
     mean: float
     references: Mapping[str, float] = field(default_factory=dict)  # The RMSE of each of `REFERENCES`.
+    reference_rows: int = 0  # They were trained on so many rows.
 
     @classmethod
     def of_trace(cls, trace: Trace, ms: Sequence[int], values: Sequence[float], from_ms: int, mean: float) -> Self:
@@ -52,7 +54,7 @@ class Estimates:
     def pooled(cls, parts: Sequence[Self]) -> Self:
         """Join the answers of several boards, of which there must be one."""
         rows, answers = np.concatenate([part.rows for part in parts]), np.concatenate([part.answers for part in parts])
-        return cls(rows, answers, parts[0].mean, parts[0].references)
+        return cls(rows, answers, parts[0].mean, parts[0].references, parts[0].reference_rows)
 
     @property
     def truths(self) -> F64:
@@ -108,15 +110,20 @@ def error_text(error: float | None) -> str:
     return "-" if error is None else f"{error:,.0f}" if 1e3 <= error < 1e9 else f"{error:.4g}"
 
 
-def error_lines(figures: Mapping[str, float], references: Mapping[str, float]) -> list[str]:
-    """List errors by what they mean, and then those of the references."""
-    errors = {**figures, **{f"{name}: {REFERENCES[name]}": error for name, error in references.items()}}
+def error_lines(figures: Mapping[str, float], references: Mapping[str, float], rows: int) -> list[str]:
+    """List errors by what they mean, and then those of the references, which were trained on so many `rows`."""
+    errors = dict(figures)
+    for name, error in references.items():
+        errors[f"{name}: {REFERENCES[name].format(rows=rows)}"] = error
     width = max(len(error_text(error)) for error in errors.values())
     return [f"  {error_text(error):>{width}}  {meaning}" for meaning, error in errors.items()]
 
 
-def error_warnings(boards: Estimates) -> Iterator[str]:
-    """Count the unknown rows, and warn if the boards are no better than the mean or far behind another model."""
+def error_warnings(boards: Estimates, clocks: Sequence[str] = ()) -> Iterator[str]:
+    """Count the unknown rows, and warn if the boards are no better than the mean or far behind another model.
+
+    `clocks` are the columns that were left out as times or counters.
+    """
     if boards.unknown:
         is_many = boards.unknown >= max(2, _MANY_UNKNOWN * len(boards.answers))
         count = f"{boards.unknown:,} of {len(boards.answers):,} answers were unknown, and count as the mean"
@@ -125,6 +132,9 @@ def error_warnings(boards: Estimates) -> Iterator[str]:
         return
     if boards.rmse > _GAIN_MIN * references["mean"]:
         fix = "check that the features tell the target, and that the tests lie within the range of the lessons"
+        if clocks:
+            options = " ".join(f"--column {quoted('+' + name)}" for name in clocks)
+            fix = f"if a board knows {' and '.join(clocks)}, add {options}; otherwise {fix}"
         yield f"warning: the boards do hardly better than the mean, or worse; {fix}"
     elif boards.rmse > _BEHIND * references["linear"]:
         features = boards.rows.shape[1] + TARGET

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from gossamer._util.files import write_whole
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._scoring.score import Score, _Runs
-from gossamer.fleet._scoring.score_table import unit_of
+from gossamer.fleet._scoring.score_table import shared_tests, unit_of
 from gossamer.fleet._scoring.scoring import Answers, follows_reports, has_events
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.report import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
@@ -47,6 +47,8 @@ def write_guesses(
     unit = "event" if has_events(fleet) else unit_of(fleet).removesuffix("s")
     confusion = sorted((truth, guess, count) for (truth, guess), count in counts.items())
     remark = "Windows that span a gap or a change in the truth are not scored." * fleet.learner.learns_normal
+    if (sharing := shared_tests(fleet, [score for *_, score in boards])) > 1:
+        remark = f"These are the answers of {sharing} boards to the same {counts.total() // sharing:,} {unit}s."
     content = FleetGuesses(list(own.truths), quiet, unit, confusion, end_ms, len(boards), timelines, remark)
     write_whole(
         folder / GUESSES, json.dumps({"format": GUESSES_FORMAT, **vars(content)}, separators=(",", ":"), default=vars)

@@ -8,6 +8,7 @@ from statistics import fmean
 from typing import Final
 
 from gossamer._results.classes import ClassScores
+from gossamer._util.details import Detail, prefixed
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._scoring.error_table import error_notes
 from gossamer.fleet._scoring.errors import error_text
@@ -54,7 +55,9 @@ def _class_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
         unit = "events" if has_events(fleet) else unit_of(fleet)
         lines += by_class.weak_lines(unit, ", on the average board" * (by_class.models > 1))
     if fleet.own.unknown_below and any(score.accuracy >= 0 for score in scores):
-        lines.append('"held-out" is the accuracy that on_round reports, before fleet.unknown_below rejects any answer')
+        lines.append(
+            Detail('"held-out" is the accuracy that on_round reports, before fleet.unknown_below rejects any answer')
+        )
     return lines
 
 
@@ -63,7 +66,7 @@ def board_notes(scores: Sequence[Score]) -> list[str]:
     lines = []
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         who = _boards(scores, lambda score: text in score.notes)  # noqa: B023 (called at once)
-        lines.append(f"warning: {who}: {text}" if text.startswith(NO_RESULT) else f"{who}: {text}")
+        lines.append(f"warning: {who}: {text}" if text.startswith(NO_RESULT) else prefixed(f"{who}: ", text))
     return lines
 
 
@@ -71,6 +74,22 @@ def class_scores(fleet: Fleet, scores: Sequence[Score]) -> ClassScores:
     """Count by class what the scored boards of a classifying fleet found."""
     pairs = [score.confusion.events if has_events(fleet) else score.confusion.windows for score in scores]
     return ClassScores.of(sum(pairs, Counter[tuple[int, int]]()), fleet.own.classes, sum(map(bool, pairs)))
+
+
+def shared_tests(fleet: Fleet, scores: Sequence[Score]) -> int:
+    """Return how many boards were tested on the same rows, or 1 if they have tests of their own.
+
+    The sums of their counts must be divided by this to be counts of rows.
+    """
+    tested = [[(one.name, one.tested) for one in class_scores(fleet, [score]).counts] for score in scores]
+    tested = [counts for counts in tested if counts]
+    is_shared = bool(fleet.own.features and tested) and all(counts == tested[0] for counts in tested)
+    return len(tested) if is_shared else 1
+
+
+def mean_text(count: int, boards: int) -> str:
+    """Write a sum over some boards as their mean, with a decimal only if it has one."""
+    return f"{count / boards:,.1f}".removesuffix(".0")
 
 
 def _boards(scores: Sequence[Score], is_meant: Callable[[Score], bool]) -> str:
@@ -182,7 +201,7 @@ def _constant_warning(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
         balanced = fmean(own.balanced for _, own in others)
         yield (
             f"note: {_beside_constant(scores, others)}; but the answers do tell the classes apart, "
-            f"and {balanced:.1%} are right if each class counts equally"
+            f"with a balanced accuracy of {balanced:.1%}"
         )
 
 

@@ -14,6 +14,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.details import Detail
 from gossamer._util.text import counted
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._protocol.messages import Line
@@ -338,7 +339,7 @@ def _reasons(
     elif not fleet.has_distance and not has_learned:
         yield f"no round was completed; one begins after {own.round_new} new samples or {own.round_every_s} s"
     elif fleet.learner.trains and own.held_out and score.accuracy < 0:
-        yield '"held-out" is missing, as none of its own samples is held out'
+        yield Detail('"held-out" is missing, as none of its own samples is held out')
     elif not has_learned:
         needed = "a sample" if own.unknown_below else "samples of two classes"
         yield f"learned nothing: it needs {needed}, its own or its neighbours'"

@@ -63,6 +63,9 @@ class Narrator:
         where = f"{'board' if len(boards) == 1 else 'boards'} {ranges(boards)}"
         widening = "set fleet.ranges" if fleet.rules.model.weights is None else "run `gossamer new` on such rows"
         fix = f"use the units and the order of the fleet's tables, or {widening}"
+        if fleet.own.target:  # Such boards report any value that is clipped, however slightly.
+            what = f"some rows were outside the scaling, and were clipped in {values}"
+            return [f"on {where}, {what}; if those are not just a few extreme values, {fix}"]
         return [f"on {where}, some rows were far outside the scaling, and were clipped in {values}; {fix}"]
 
     def _count_text(self, event: Event) -> int:

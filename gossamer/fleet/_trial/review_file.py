@@ -14,24 +14,26 @@ from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._scoring.error_table import all_estimates, error_headlines, scatter_of
 from gossamer.fleet._scoring.errors import error_warnings
 from gossamer.fleet._scoring.guess_file import confusion_of
+from gossamer.fleet._scoring.headlines import headlines_of
 from gossamer.fleet._scoring.lesson_summary import LessonSummary
-from gossamer.fleet._scoring.limits import Limits, duration_text, limit_in_use, weigh_limits
+from gossamer.fleet._scoring.limits import Limits, limit_in_use, weigh_limits
 from gossamer.fleet._scoring.machines.notices import Notices, notice_rows
 from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import (
     board_notes,
-    count_text,
+    mean_text,
     score_notes,
     score_rows,
     scored_time,
     share_text,
+    shared_tests,
     unit_of,
 )
 from gossamer.fleet._scoring.scoring import Answers, count_lessons, has_events
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.fleet._trial.clip_choice import choose_clips, count_dark
 from gossamer.fleet._trial.cutting import frame_url
-from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, RegionView, Review, ScoreTable, Spread, SpreadBoard
+from gossamer.report import REVIEW, REVIEW_FORMAT, RegionView, Review, ScoreTable, Spread, SpreadBoard
 
 _FRAMES_SHOWN: Final = 4
 
@@ -76,6 +78,7 @@ def _of_classes(
     scores = [score for *_, score in boards]
     pairs = sum((confusion_of(fleet, score) for score in scores), Pairs())
     lessons = count_lessons(answers for _, answers, _ in boards)
+    sharing = shared_tests(fleet, scores)
     limits = weigh_limits(scores, fleet.own.unknown_below)
     rows = score_rows(fleet, [trace.name for trace, *_ in boards], scores)
     notices = {board: score.notices for board, score in enumerate(scores) if score.notices}
@@ -87,13 +90,13 @@ def _of_classes(
         advice = _state_next(fleet, list(notices.values()))
     else:
         dark = sum((count_dark(fleet, answers, score) for _, answers, score in boards), Pairs())
-        advice = _class_next(fleet, pairs - dark, lessons, has_dark=bool(dark))
+        advice = _class_next(fleet, pairs - dark, lessons, sharing, has_dark=bool(dark))
     notes = [note for note in score_notes(fleet, scores) if not (caveat and note.endswith(caveat))]
     return Review(
-        [] if caveat else [*_headlines(fleet, scores), limit_in_use(fleet, sure)],
+        [] if caveat else [*headlines_of(fleet, scores), limit_in_use(fleet, sure)],
         *advice,
         ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", notes),
-        None if fleet.learner.learns_normal else _class_table(fleet, pairs, lessons),
+        None if fleet.learner.learns_normal else _class_table(fleet, pairs, lessons, sharing),
         None if limits is None else _limit_table(limits),
         choose_clips(fleet, boards),
         _notice_table(fleet, notices),
@@ -149,7 +152,9 @@ def _beside_start(fleet: Fleet, after: Mapping[int, Score], before: Mapping[int,
     )
     if now == then:
         return "as many as with the starting weights alone"
-    return f"{abs(now - then):,} {'more' if now > then else 'fewer'} than the {then:,} of the starting weights"
+    sharing = shared_tests(fleet, list(after.values()))
+    change = f"{mean_text(abs(now - then), sharing)} {'more' if now > then else 'fewer'}"
+    return f"{change} than the {mean_text(then, sharing)} of the starting weights"
 
 
 def _achieved(fleet: Fleet, scores: Sequence[Score]) -> str:
@@ -161,56 +166,29 @@ def _achieved(fleet: Fleet, scores: Sequence[Score]) -> str:
         events = sum(score.events for score in scores)
         return f"found {sum(score.found for score in scores):,} of {counted(events, 'event')}" if events else ""
     windows = sum(score.windows for score in scores)
-    return f"got {sum(score.right for score in scores):,} of {windows:,} {unit_of(fleet)} right" if windows else ""
-
-
-def _headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
-    """Return the figures of all boards together. The page leaves out those that are "-"."""
-    if fleet.learner.learns_normal:
-        faults = [score.faults for score in scores if score.faults]
-        found, total = sum(own.faults_found for own in faults), sum(own.faults for own in faults)
-        alarms = sum(len(own.false_alarms_ms) for own in faults)
-        hours = sum(own.normal_ms for own in faults) / 3_600_000
-        return [("faults found", count_text(found, total), ""), _alarm_rate(alarms, hours, "of normal running")]
-    if notices := [score.notices for score in scores if score.notices and score.notices.later]:
-        right, total = sum(own.right for own in notices), sum(own.later for own in notices)
-        strays = sum(len(own.strays_ms) for own in notices)
-        share = ("runs with one right notice", count_text(right, total), share_text(right, total))
-        return [share, ("stray notices", f"{strays:,}", "when no run had just ended")]
-    if has_events(fleet):
-        found, total = sum(score.found for score in scores), sum(score.events for score in scores)
-        alarms, hours = sum(score.alarms for score in scores), sum(score.quiet_h for score in scores)
-        share = ("events found", share_text(found, total), f"{found:,} of {total:,}")
-        return [share, _alarm_rate(alarms, hours, "without events")]
-    right, total = sum(score.right for score in scores), sum(score.windows for score in scores)
-    headlines = [(f"{unit_of(fleet)} right", share_text(right, total), f"{right:,} of {total:,}")]
-    shares = {number: score.right / score.windows for number, score in enumerate(scores) if score.windows}
-    if len(set(shares.values())) > 1:
-        worst = min(shares, key=shares.__getitem__)
-        headlines.append(("worst board", share_text(scores[worst].right, scores[worst].windows), f"board {worst}"))
-    return headlines
-
-
-def _alarm_rate(alarms: int, hours: float, when: str) -> Headline:
-    rate = f"{alarms / hours:,.1f}" if hours else "-"
-    return "false alarms per hour", rate, f"{alarms:,} in {duration_text(hours)} {when}"
+    sharing = shared_tests(fleet, scores)
+    counts = f"{mean_text(sum(score.right for score in scores), sharing)} of {mean_text(windows, sharing)}"
+    return f"got {counts} {unit_of(fleet)} right{' on average' if sharing > 1 else ''}" if windows else ""
 
 
 def _tested(pairs: Pairs, label: int) -> int:
     return sum(count for (truth, _), count in pairs.items() if truth == label)
 
 
-def _class_table(fleet: Fleet, pairs: Pairs, lessons: Counter[int]) -> ScoreTable:
+def _class_table(fleet: Fleet, pairs: Pairs, lessons: Counter[int], sharing: int) -> ScoreTable:
+    """`sharing` boards were tested on the same rows."""
     by_events = has_events(fleet)
     rows = [["class", "lessons", "events found" if by_events else f"{unit_of(fleet)} right"]]
     rows[0].append("false alarms" if by_events else "share")
     for label, name in enumerate(fleet.own.classes):
         right, tested = pairs[label, label], _tested(pairs, label)
         last = str(pairs[NOBODY, label]) if by_events else share_text(right, tested)
-        rows.append([name, str(lessons[label]), count_text(right, tested), last])
+        counts = f"{mean_text(right, sharing)} of {mean_text(tested, sharing)}" if tested else "-"
+        rows.append([name, str(lessons[label]), counts, last])
     background = fleet.own.background
     notes = [f'boards learn the background "{background}" without lessons'] if background else []
-    return ScoreTable(rows, "All boards together. A lesson is one label that a board accepted.", notes)
+    whose = f"Lessons of all boards, and the mean score of {sharing}" if sharing > 1 else "All boards together"
+    return ScoreTable(rows, f"{whose}. A lesson is one label that a board accepted.", notes)
 
 
 def _limit_table(limits: Limits) -> ScoreTable:
@@ -242,7 +220,7 @@ def _state_next(fleet: Fleet, notices: Sequence[Notices]) -> tuple[str, str]:
     return "", "Every run after the lessons ended with exactly one notice."
 
 
-def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], has_dark: bool) -> tuple[str, str]:
+def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], sharing: int, has_dark: bool) -> tuple[str, str]:
     """Choose a class without lessons, or else the one that goes wrong most often; of equals, the least taught."""
     names = fleet.own.classes
     labels = [label for label, name in enumerate(names) if name != fleet.own.background]
@@ -259,8 +237,11 @@ def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], has_dark: boo
         unit = "events" if has_events(fleet) else unit_of(fleet)
         guesses = Counter({guess: count for (truth, guess), count in pairs.items() if truth == label != guess})
         guess, count = guesses.most_common(1)[0]
-        missed = f"It has {has}, and the boards missed {wrong[label]:,} of its {tested[label]:,} {unit}."
-        return names[label], f'{missed} They took {count:,} for "{names[guess]}".' if guess < len(names) else missed
+        share = f"{mean_text(wrong[label], sharing)} of its {mean_text(tested[label], sharing)} {unit}"
+        reason = f"It has {has}, and the boards missed {share}{' on average' if sharing > 1 else ''}."
+        if guess < len(names):
+            reason += f' They took {mean_text(count, sharing)} for "{names[guess]}".'
+        return names[label], reason
     if has_dark:
         return "", "The boards missed only pictures that were too dark. They need light, not lessons."
     if not any(tested.values()):

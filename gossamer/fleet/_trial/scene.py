@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.details import Detail
 from gossamer._util.obstacle import Obstacle
 from gossamer.experiment._room import wifi_block_bytes
 from gossamer.fleet._config.fleet import Fleet
@@ -25,7 +26,7 @@ from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet._traces.targets import check_lessons
 from gossamer.fleet._traces.trace import Trace
 from gossamer.fleet._trial.request import TryRequest
-from gossamer.fleet._trial.sketches import tests_follow_lessons
+from gossamer.fleet._trial.sketches import is_of_sketch, tests_follow_lessons
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP, lesson_warnings
 from gossamer.fleet._weights.starting import describe_start, image_of
 from gossamer.runs._judging.boards import require_fit
@@ -46,7 +47,8 @@ def read_scene(
     app = request.app or fleet.path.parent / "main"
     if request.app is None and not app.exists():
         taken = "rows" if takes_rows(fleet.own.front) else "signal"
-        say(f"there is no folder {app}, so the boards run an application that only takes the {taken}")
+        line = f"there is no folder {app}, so the boards run an application that only takes the {taken}"
+        say(Detail(line) if is_of_sketch(fleet) else line)
         app = IDLE_APP
     application = Application.read(fleet, app)
     obstacles = _announce(application.obstacles(), request, fleet, say)
@@ -82,7 +84,7 @@ def read_scene(
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces), untaught):
         say(line)
     if fleet.tuning_obstacles:
-        say(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles)))
+        say(Detail(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles))))
     for line in describe_boards(fleet, app):
         say(line)
     return app, image, traces, read.is_synthetic and request.idle_boards is None, [*obstacles, *fit.obstacles()]

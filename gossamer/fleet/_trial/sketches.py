@@ -9,13 +9,14 @@ from gossamer.fleet._protocol.numbers import needs_numbers
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 
 
-def _is_of_sketch(fleet: Fleet) -> bool:
+def is_of_sketch(fleet: Fleet) -> bool:
+    """Tell whether the fleet is of the kind that `gossamer new --from arduino` makes."""
     return bool(fleet.own.features) or fleet.own.traces.scored_from_s is not None
 
 
 def has_sketch_radio(fleet: Fleet, app: Path) -> bool:
     """Tell whether this is the trial of a sketch, which always uses ESP-NOW. Questions may need a broker."""
-    return _is_of_sketch(fleet) and app == IDLE_APP and fleet.own.ask is None
+    return is_of_sketch(fleet) and app == IDLE_APP and fleet.own.ask is None
 
 
 def is_timed(fleet: Fleet, app: Path) -> bool:
@@ -26,7 +27,7 @@ def is_timed(fleet: Fleet, app: Path) -> bool:
 
 def derives_numbers(fleet: Fleet, app: Path) -> bool:
     """Tell whether this is a sketch's fleet, which has no application, and its file names no board."""
-    return _is_of_sketch(fleet) and app == IDLE_APP and not needs_numbers(fleet)
+    return is_of_sketch(fleet) and app == IDLE_APP and not needs_numbers(fleet)
 
 
 def tests_follow_lessons(fleet: Fleet, app: Path) -> bool:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from gossamer._network.shaping import LinkModel
 from gossamer._system import system
+from gossamer._util.details import Detail
 from gossamer._util.keys import new_secret
 from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import counted
@@ -284,7 +285,7 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
         if setup.ids:
             air.set_ids(setup.ids)
             numbers = ", ".join(f"board {board} is {number}" for board, number in enumerate(setup.ids))
-            say(f"the boards' own logs use the numbers that sketches derive from their addresses: {numbers}")
+            say(Detail(f"the boards' own logs use the numbers that sketches derive from their addresses: {numbers}"))
         air.attach_device(pack_device(fleet))
         with air:
             yield Trying(request, setup, air, watcher, key)

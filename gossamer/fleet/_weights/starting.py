@@ -12,6 +12,7 @@ from typing import Final
 import numpy as np
 
 from gossamer._results.recorded import MODEL, is_run, recorded_reading, way_to_weights
+from gossamer._util.details import Detail
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line
 from gossamer.fleet._config.fleet import Fleet
@@ -155,7 +156,7 @@ def describe_start(fleet: Fleet) -> Iterator[str]:
     """Yield what the owner should know about a fleet's given weights, if it has any."""
     if (weights := fleet.rules.model.weights) is None:
         return
-    yield f"boards start from the weights of {weights}, and use their scaling"
+    yield Detail(f"boards start from the weights of {weights}, and use their scaling")
     if fleet.rules.network.frozen:
         yield describe_frozen(fleet.rules.network)
     if (rate := fleet.rules.train.lr) > _RATE_MAX:

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.models.files._dates import is_moment
+from gossamer.models.files._findings import LeftOut
 from gossamer.models.files._meaning import headers
 from gossamer.models.files._meaning.clocks import ROWS_MIN, Series
 from gossamer.models.files._meaning.evidence import are_rare
@@ -152,7 +153,10 @@ def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8] | None)
 
 def column_notes(dropped: Mapping[str, str], doubted: Sequence[Series]) -> list[str]:
     """Say which columns were left out and which of the others resemble a clock, each with its option."""
-    notes = [f"{name} {why}, and is left out; --column {quoted('+' + name)} keeps it" for name, why in dropped.items()]
+    notes: list[str] = [
+        LeftOut(f"{name} {why}, and is left out; --column {quoted('+' + name)} keeps it", name)
+        for name, why in dropped.items()
+    ]
     hint = "if it is a time or a counter, add --column {}, or the accuracy will look better than it is"
     doubts = {column.name: column.doubt() for column in doubted}
     return notes + [f"{name} {why}; {hint.format(quoted('-' + name))}" for name, why in doubts.items() if why]

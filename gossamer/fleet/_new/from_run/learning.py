@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._results.recorded import Recorded
+from gossamer._util.details import Detail
 from gossamer.errors import RunError
 from gossamer.experiment import TAGS, WORKED_OUT, Experiment, Section, assumed_by, names_rules, split
 from gossamer.fleet._config.config import FleetConfig
@@ -45,7 +46,8 @@ class Learning:
 
 def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bool) -> Learning:
     """Copy a run's rule files into a project, and return the settings that name them. Raises RunError, OSError."""
-    experiment, notes = run.experiment, []
+    experiment = run.experiment
+    notes: list[str] = []
     tables = {name: _changed(getattr(experiment, name)) for name in ("train", "policy", "schedule")}
     for name, tag in TAGS.items():
         if names_rules(source := tables[name][tag]):
@@ -61,7 +63,9 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
             "change it in fleet.toml if the policy needs exact values"
         )
     if experiment.policy.chooses_receivers:
-        notes.append("model.broadcast is false, so each message goes to the peer that the policy names, as in the run")
+        notes.append(
+            Detail("model.broadcast is false, so each message goes to the peer that the policy names, as in the run")
+        )
     allowed = FleetConfig.model_fields["train"].annotation
     assert allowed is not None
     train = tables["train"] = {key: value for key, value in tables["train"].items() if key in allowed.model_fields}

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.classes import ClassScores
 from gossamer._results.recorded import Recorded
+from gossamer._util.details import Detail, as_details
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, RunError
 from gossamer.fleet._config.fleet import load_foreign_fleet
@@ -29,6 +30,7 @@ from gossamer.fleet._new.from_run.reading import OWN_FLEET, Places, kept_of, rea
 from gossamer.fleet._new.quantity_files import reword_readme
 from gossamer.fleet._new.signals import Request, inputs_of
 from gossamer.fleet._new.tables import DATA, listed, thinned
+from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.spec import ROW_FEATURES_MAX
 from gossamer.spec.constants import TALLY_TEACHERS_MAX
@@ -36,6 +38,9 @@ from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import Network, blocks, forward
 
 _LOSS_NOTED: Final = 0.01
+_TRAINS_DIFFERENTLY: Final = (
+    "note: boards train differently from the run's nodes; `gossamer fleet try --verbose` says how"
+)
 
 
 @dataclass(frozen=True)
@@ -55,20 +60,21 @@ def write_run_project(
     write_readme(project, run.experiment.experiment.name, warnings, is_blank=is_blank)
     try:
         if run.experiment.data.kind != "fleet" and not run.experiment.network.objective.has_classes:
-            lines = of_regression(fleet_file, run, request, is_blank, with_samples)
+            lines, scores = of_regression(fleet_file, run, request, is_blank, with_samples)
         elif run.experiment.data.kind != "fleet":
-            lines = _of_samples(fleet_file, run, request, is_blank, with_samples)
+            lines, scores = _of_samples(fleet_file, run, request, is_blank, with_samples)
         elif with_samples:
             fix = "leave it out, or name the tables or recordings themselves"
             raise RunError("does not apply to a run on a fleet's file", "--with-samples", fix)
         else:
-            lines = _of_fleet(fleet_file, run, request, is_blank)
+            lines, scores = _of_fleet(fleet_file, run, request, is_blank), []
         fleet = load_foreign_fleet(fleet_file)
         if fleet.own.target:
             reword_readme(project)
         teachers = min(run.nodes, TALLY_TEACHERS_MAX)
         check_receivers(fleet, teachers)
-        lines += receiver_notes(fleet, teachers)
+        if differences := "\n".join(receiver_notes(fleet, teachers)):
+            lines.append(Detail(differences, _TRAINS_DIFFERENTLY))
     except ExperimentError as error:
         reasons = "; ".join(f"{problem.key} {problem.what}".strip() for problem in error.problems)
         raise RunError(f"cannot become a fleet: {reasons}", str(run.folder), _fix_for(error)) from error
@@ -80,7 +86,7 @@ def write_run_project(
     lines += [f"warning from the run: {warning}" for warning in warnings]
     if rule_files := sorted(file.name for file in project.glob("*.py")):
         lines.append(f"copied {listed(rule_files)} from the run; the next commands run that Python code")
-    return Made(tuple(lines), (project / "main").is_dir())
+    return Made((*lines, *scores), (project / "main").is_dir())
 
 
 def _fix_for(error: ExperimentError) -> str | None:
@@ -104,11 +110,13 @@ def _of_fleet(fleet_file: Path, run: Recorded, request: Request, is_blank: bool)
     fit = draft.finish(given, is_blank)
     write_checks(fleet_file, None)
     origin = f"the boards sense and store as those of {run.experiment.data.called}, and have its traces"
-    return [origin, *(f"note: {note}" for note in (*given.notes, *notes, *learning.notes)), fit, *chip_notes]
+    return [origin, *note_lines([*given.notes, *notes, *learning.notes]), *as_details([fit]), *chip_notes]
 
 
-def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: bool, with_samples: bool) -> list[str]:
-    """Write the project of a run on tables or arrays, and return the lines of the report."""
+def _of_samples(
+    fleet_file: Path, run: Recorded, request: Request, is_blank: bool, with_samples: bool
+) -> tuple[list[str], list[str]]:
+    """Write the project of a run on tables or arrays, and return the lines of its description and of its scores."""
     samples = read_samples(run)
     form = choose_form(run.experiment, samples, request)
     if isinstance(form, Rows) and (width := samples.interface.width) > ROW_FEATURES_MAX:
@@ -149,16 +157,16 @@ def _of_samples(fleet_file: Path, run: Recorded, request: Request, is_blank: boo
     board = _board_scores(given, form, tests)
     accuracy = board.accuracy
     write_checks(fleet_file, min(accuracy, run.final_accuracy.mean()) if is_blank else accuracy)
-    return [
+    description = [
         form.describe(),
         f"{len(classes)} classes: {listed(classes)}",
-        f"samples per board: {listed([str(len(places)) for places in boards])}",
-        *(f"note: {note}" for note in notes),
-        fit,
-        *_scores(run, None if is_blank else accuracy, len(tests)),
-        *(() if is_blank else board.weak_lines("samples", ", on a board")),
+        Detail(f"samples per board: {listed([str(len(places)) for places in boards])}"),
+        *note_lines(notes),
+        *as_details([fit]),
         *chip_notes,
     ]
+    weak = [] if is_blank else board.weak_lines("samples", ", on a board")
+    return description, [*_scores(run, None if is_blank else accuracy, len(tests)), *weak]
 
 
 def _mixed(places: Places) -> Places:

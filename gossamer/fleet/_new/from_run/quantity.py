@@ -9,6 +9,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer._results.recorded import Recorded
+from gossamer._util.details import Detail, as_details
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import load_foreign_fleet
@@ -25,6 +26,7 @@ from gossamer.fleet._new.quantity_preview import feature_bytes, quantity_reach, 
 from gossamer.fleet._new.signals import Request
 from gossamer.fleet._new.table_preview import distances_of
 from gossamer.fleet._new.tables import DATA, TEST_FILE, board_file, listed, thinned, write_table
+from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.fleet._scoring.errors import Estimates, error_lines, error_warnings, reference_errors
 from gossamer.fleet._traces.targets import TARGET, full_rows
@@ -33,8 +35,10 @@ from gossamer.spec import F32
 _LOSS_NOTED: Final = 1.03
 
 
-def of_regression(fleet_file: Path, run: Recorded, request: Request, is_blank: bool, with_samples: bool) -> list[str]:
-    """Write the project of a run on tables or arrays, and return the lines of the report. Raises GossamerError."""
+def of_regression(
+    fleet_file: Path, run: Recorded, request: Request, is_blank: bool, with_samples: bool
+) -> tuple[list[str], list[str]]:
+    """Write the project of a run, and return the lines of its description and of its errors. Raises GossamerError."""
     if request.kind not in (None, "rows") or request.rate_hz:
         what = "does not apply to a regression, because only rows can have a numeric target"
         raise RunError(what, "--rate" if request.rate_hz else f"--as {request.kind}", "leave it out")
@@ -73,29 +77,36 @@ def of_regression(fleet_file: Path, run: Recorded, request: Request, is_blank: b
 
     is_known = distances_of(given.scaling[:, :TARGET], tests[:, :TARGET]) <= reach
     answers = np.where(is_known, answers_to(given, tests), np.nan)
-    board = Estimates(tests, answers, float(given.scaling[0, TARGET]), reference_errors(taught, tests))
+    board = Estimates(tests, answers, float(given.scaling[0, TARGET]), reference_errors(taught, tests), len(taught))
     of_nodes = float(np.nanmean(run.final_score))
     write_error_checks(fleet_file, max(board.rmse, of_nodes), "the run")
     notes = [*given.notes, *samples.notes, *learning.notes]
     if longest > most:
         notes.append(f"each board's table has {most} of its up to {longest:,} samples")
-    return [
+    description = [
         form.describe(),
         f"target: {target}",
-        f"samples per board: {listed([str(len(rows)) for rows in boards])}",
-        *(f"note: {note}" for note in notes),
-        fit,
-        *_errors(board, of_nodes, is_blank),
+        Detail(f"samples per board: {listed([str(len(rows)) for rows in boards])}"),
+        *note_lines(notes),
+        *as_details([fit]),
         *chip_notes,
     ]
+    return description, _errors(board, of_nodes, is_blank)
 
 
 def _errors(board: Estimates, of_nodes: float, is_blank: bool) -> list[str]:
     figures = {"the run's nodes, on average": of_nodes}
     if is_blank:
-        return ["boards start blank; RMSE on the test samples:", *error_lines(figures, board.references)]
+        return [
+            "boards start blank; RMSE on the test samples:",
+            *error_lines(figures, board.references, board.reference_rows),
+        ]
     figures[f"a board before any lesson, on {counted(len(board.answers), 'sample')}"] = board.rmse
-    lines = ["RMSE on the test samples:", *error_lines(figures, board.references), *error_warnings(board)]
+    lines = [
+        "RMSE on the test samples:",
+        *error_lines(figures, board.references, board.reference_rows),
+        *error_warnings(board),
+    ]
     if board.rmse > _LOSS_NOTED * of_nodes:
         lines.append(
             "warning: boards start worse than the run's nodes, as they have one model for all; run more rounds"

@@ -11,6 +11,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer._util.details import Detail
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._new.signals.cutting import cut, describe_cuts, find_cuts, labelled_logs
@@ -115,7 +116,8 @@ def make_plan(signals: Signals, request: Request) -> Plan:
         notes.append(f"no recording of {listed(untested)} is held out, so the scores say nothing about that")
     meaning = "events, such as gestures" if has_events else "lasting states"
     layout = "logs that are cut at their pauses" if cuts else signals.layout
-    origin = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning} ({layout})."
+    taken = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning}"
+    origin = Detail(f"{taken} ({layout}).", f"{taken}.")
     sensor = Sensor.of([one for one in split.training if not (has_events and is_long_rest(one, rest, window))])
     report = origin, notes, warnings, len(still) == len(activity) and not cuts, [*logs, *cut_logs], request.spares
     return Plan(split, signals.channels, classes, rest, has_events, rate_hz, window, sensor, *report)

@@ -160,7 +160,7 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     usual = Counter(signals.channels for signals in read.values()).most_common(1)[0][0]
     channels = [name for name in usual if choices.get(name, True)]
     if not 0 < len(channels) <= CHANNELS_MAX:
-        fix = f"keep 1 to {CHANNELS_MAX}; --column -NAME leaves one out"
+        fix = f"keep 1 to {CHANNELS_MAX} with --column -NAME or, to learn from each row by itself, add --as rows"
         raise NotRecordingsError(f"has {len(channels)} channels", str(files[0]), fix)
     if lost := [note for signals in read.values() for note in signals.notes]:
         notes.append(f"left out what is no whole reading: {listed(lost)}")

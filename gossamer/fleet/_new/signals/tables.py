@@ -20,6 +20,7 @@ from gossamer.models.files import (
     F64,
     MISSING,
     Findings,
+    LeftOut,
     Mark,
     Recording,
     Row,
@@ -94,7 +95,8 @@ def find_roles(tables: Sequence[Columns], asked: str | None, choices: Mapping[st
     for name in (name for name in texts if name != label):
         is_time = is_moment(cells[name][0]) and ":" in cells[name][0]
         others[name] = roles.CLOCK if is_time else roles.kind_of_id(name, is_recording=True) or "holds no plain numbers"
-        notes.append(f"{name} {others[name]}, and is left out; if it holds the classes, name it with --label")
+        note = f"{name} {others[name]}, and is left out; if it holds the classes, name it with --label"
+        notes.append(LeftOut(note, name))
     channels = tuple(name for name in first.values if name != label and choices.get(name, name not in others))
     return Roles(label, channels, others, notes)
 

@@ -35,6 +35,7 @@ def without_unmeasurable(samples: Samples, kept: Container[str], doubts: Mapping
         x=samples.x[:, [name not in dropped for name in samples.features]],
         features=tuple(name for name in samples.features if name not in dropped),
         class_copies=tuple(name for name, why in dropped.items() if why in (roles.COPY, roles.CONSTANT)),
+        clocks=tuple(name for name, why in dropped.items() if why == roles.CLOCK),
         is_log=samples.is_log or roles.CLOCK in reasons.values(),
         notes=(*(note for note in samples.notes if note not in settled), *notes),
     )

@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer._system import quoted
 from gossamer.fleet._new.tables.samples import listed
-from gossamer.models.files import FILENAME, NAMELESS, find_column, first_columns, is_empty, later_cells, roles
+from gossamer.models.files import FILENAME, NAMELESS, find_column, first_columns, is_empty, later_cells, layouts, roles
 
 _EXAMPLES: Final = 3
 _EXAMPLE_LETTERS: Final = 16
@@ -44,6 +44,11 @@ class LabelChoice:
             for number, (name, cells) in enumerate(columns, 1)
             if not NAMELESS.fullmatch(name) and (name not in empty or name in later)
         ]
+
+    def offers(self, label: str) -> bool:
+        """Tell whether a label names a column of the first file, or a part of the paths."""
+        names = [name for name, _ in first_columns(self.files[0], label)]
+        return column_named(label, self.files[0]) in names or bool(layouts.PATH_LABEL.fullmatch(label))
 
     def listing(self) -> list[str]:
         """Return a line for each column, with its number and a few of its values."""

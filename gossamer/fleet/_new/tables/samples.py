@@ -33,6 +33,7 @@ class Samples:
     guessed_label: str | None = None  # The column that was taken for the label, or empty if the paths were.
     specimen_column: str = ""  # The user has said that this column names what was measured.
     specimens: Mapping[str, NDArray[np.int64]] = field(default_factory=dict)  # By each column that may name them.
+    clocks: tuple[str, ...] = ()  # These columns were left out as times or counters.
 
 
 def listed(names: Sequence[str], least: int = 1) -> str:
