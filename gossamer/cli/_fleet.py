@@ -194,7 +194,8 @@ def print_scores(
         if score.notices and len(rows := notice_rows(score.notices)) > 1:
             print(f"\nboard {number} gives a notice when its state changes to {fleet.own.classes[-1]!r}:")
             print_table(rows)
-    table = [f"\nguesses are scored {scored_time(scores)}:", *aligned(score_rows(fleet, traces, scores))]
+    title = f"guesses are scored {scored_time(scores)}:"
+    table = [Detail(f"\n{title}", title), *aligned(score_rows(fleet, traces, scores))]
     if len(scores) > _BOARDS_LISTED and result_lines(fleet, scores):
         table = as_details(table)
     for line in *table, *score_notes(fleet, scores):

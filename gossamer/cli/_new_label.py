@@ -6,6 +6,7 @@ import sys
 
 from gossamer._system import system
 from gossamer.fleet._new.tables import LabelChoice
+from gossamer.models.files import meant
 
 
 def ask_label(choice: LabelChoice) -> str | None:
@@ -29,4 +30,4 @@ def ask_label(choice: LabelChoice) -> str | None:
         label = listed.get(answer, answer)
         if not label or choice.offers(label):
             return "" if label == choice.guess else label
-        print(f"There is no column {answer!r}.")
+        print(f"there is no column {answer!r}; {meant(answer, list(listed.values()))}")

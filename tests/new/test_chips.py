@@ -65,17 +65,16 @@ def test_a_project_of_the_demos_run_fits_and_a_blank_one_keeps_its_lessons(
     demo = str(Path(__file__).parents[2] / "examples/demo.toml")
     assert main(["run", demo, "--set=experiment.rounds=1", "--engine=numpy", f"--out={tmp_path / 'run'}"]) == 0
 
-    def last_lines(name: str, *options: str) -> str:
+    def notes(name: str, *options: str) -> str:
         assert main(["new", str(tmp_path / name), "--from=arduino", str(tmp_path / "run"), *options]) == 0
-        lines = capsys.readouterr().out.partition("\nnext:")[0].splitlines()
-        return "\n".join([line for line in lines if not line.startswith("warning from the run")][-2:])
+        return "\n".join(line for line in capsys.readouterr().out.splitlines() if line.startswith("note:"))
 
-    ((kept, wanted),) = re.findall(NOTE, last_lines("given"))
+    ((kept, wanted),) = re.findall(NOTE, notes("given"))
     keep, needed = size_of(tmp_path / "given/fleet.toml")
     assert int(wanted) == 394 * 6 // 5  # The largest shard fills five sixths of the places.
     assert 100 <= keep == int(kept) < 200 and needed <= CLASSIC_BLOCK_BYTES
     assert len((tmp_path / "given/data/board_0.csv").read_text().splitlines()) < keep
-    assert "too much for a" in last_lines("blank", "--blank")
+    assert "too much for a" in notes("blank", "--blank")
     assert size_of(tmp_path / "blank/fleet.toml")[0] == int(wanted)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer._results.classes import ClassScores
 from gossamer.cli import main
-from gossamer.cli._new_signals import _choose_network, _false_alarms, _repeats
+from gossamer.cli._new_signals import _choose_network, _false_alarms, _repeats, _rest_notes
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.fleet._image.memory import board_sizes
@@ -200,7 +200,8 @@ def test_the_preview_warns_of_false_alarms(
 ) -> None:
     own = Score(alarms=everyday[0], quiet_h=everyday[1]) if everyday else None
     none = ClassScores(())
-    said = " ".join(_false_alarms(Preview(9, 1, 1, 0.5, Score(alarms=alarms, quiet_h=0.5), own, none, none)))
+    found = Preview(9, 1, 1, 0.5, Score(alarms=alarms, quiet_h=0.5), own, none, none)
+    said = " ".join([*_rest_notes(found), *_false_alarms(found)])
     assert ("rest.csv" in said) == is_doubted and ("warning" in said) == bool(rate) and rate in said
 
 
@@ -241,8 +242,8 @@ def test_a_board_counts_repeats_and_ignores_most_swings(tmp_path: Path, capsys: 
             write(tmp_path / f"in/{name}/{take}.csv", lines(readings))
     write(tmp_path / "in/rest/0.csv", lines(gesture("lift", 0, 2000)))
     fleet = tmp_path / "p/fleet.toml"
-    assert main(["new", str(fleet.parent), "--from", "arduino", str(tmp_path / "in")]) == 0
-    assert mentions(capsys.readouterr().out, "network: narrow", "0 false alarms in 4 s", "rest.csv")
+    assert main(["new", str(fleet.parent), "--from", "arduino", str(tmp_path / "in"), "--verbose"]) == 0
+    assert mentions(capsys.readouterr().out, "network: narrow", "rest.csv", "0 false alarms in 4 s")
     assert load_fleet(fleet).own.keep == 50
 
     def repeats(strengths: np.ndarray) -> list[Stretch]:

@@ -71,7 +71,7 @@ def run_on_table(**tables):
 
 def new(capsys, *options, status=0):
     capsys.readouterr()
-    assert main(["new", "p", "--from", "arduino", "run", *options]) == status
+    assert main(["new", "p", "--from", "arduino", "run", "--verbose", *options]) == status
     assert Path("p").exists() == (status == 0)
     return "".join(capsys.readouterr())
 

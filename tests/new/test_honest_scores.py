@@ -171,15 +171,13 @@ def test_the_weakest_classes_come_first_and_the_rest_are_named():
     assert [re.findall(r"'(\w)'", line) for line in lines] == [["c"], ["f"], ["d"], ["e", "b"], []]
 
 
-def test_the_forest_gains_nothing_by_ignoring_a_class(capsys, tmp_path):
+def test_the_forest_gains_nothing_by_ignoring_a_class(tmp_path):
     finding, ignoring = scores_of([[1700, 232], [12, 55]]), scores_of([[1932, 0], [57, 10]])
-    _offer_forest(None, finding, ignoring, tmp_path)
-    _offer_forest(
-        None, scores_of([[1932, 0], [3, 0]]), scores_of([[1932, 0], [1, 2]]), tmp_path
-    )  # Two rows are chance.
-    assert not capsys.readouterr().out
-    _offer_forest(None, ignoring, finding, tmp_path)
-    assert "28 points behind" in capsys.readouterr().out  # The balanced accuracies are 85.0 and 57.5 %.
+    assert not _offer_forest(None, finding, ignoring, tmp_path)
+    # Two rows are chance.
+    assert not _offer_forest(None, scores_of([[1932, 0], [3, 0]]), scores_of([[1932, 0], [1, 2]]), tmp_path)
+    warning, _ = _offer_forest(None, ignoring, finding, tmp_path)
+    assert "28 points behind" in warning  # The balanced accuracies are 85.0 and 57.5 %.
 
 
 @pytest.mark.parametrize("options", ["features = 1\nranges = [[0, 1]]", "events"])
@@ -194,7 +192,11 @@ def test_a_trial_describes_the_average_board(options):
         confusion = Confusion(events=pairs) if are_events else Confusion(windows=pairs)
         boards.append(Score(told=1, windows=100, right=90 + found, confusion=confusion))
     (line,) = (line for line in score_notes(load_fleet("f.toml"), boards) if "weak" in line)
-    ending = "events found (35.0%), with 1 false alarm" if are_events else "with 0 false alarms in 90 others"
+    ending = (
+        "events found (35.0%), with 1 false alarm (precision 77.8%)"
+        if are_events
+        else "with 0 false alarms in 90 others"
+    )
     assert "'z', on the average board: 3.5 of 10" in line and line.endswith(ending)
 
 
@@ -208,14 +210,14 @@ def write_failures(rows, shift):
 
 def test_a_run_counts_what_its_nodes_find(capsys):
     write_failures(3000, 1.5)
-    assert main(["run", "log.toml", "--out", "run", "--set", "data.hold_out=last"]) == 0
+    assert main(["run", "log.toml", "--out", "run", "--set", "data.hold_out=last", "--verbose"]) == 0
     said, run = capsys.readouterr(), gs.load("run")
     table = np.loadtxt("data/log.csv", str, delimiter=",", skiprows=1)[2400:]
     guesses = np.concatenate([run.predict(table[:, :2].astype(float), node=node) for node in range(3)])
     (found, missed), (alarms, _) = confusion_matrix(np.tile(table[:, 2], 3), guesses) / 3
     figures = re.search(r"'broken', as a mean over 3 of the nodes: (\S+) of (\S+) .* with (\S+) false", said.out)
     assert list(map(float, figures.groups())) == pytest.approx([found, found + missed, alarms], abs=0.05)
-    assert f"{balanced_accuracy_score(np.tile(table[:, 2], 3), guesses):.1%} are right" in said.out
+    assert f"balanced accuracy: {balanced_accuracy_score(np.tile(table[:, 2], 3), guesses):.1%}" in said.out
 
 
 @pytest.mark.parametrize(("found", "is_warned"), [(60, False), (0, True)])
@@ -254,10 +256,10 @@ def test_boards_find_a_rare_class_and_all_commands_say_how_often(capsys):
     table[:3, 2] = "absurd"
     noise = np.random.default_rng(1).normal(size=(6000, 8)).round(2)
     write("data/log.csv", ",".join([*names, "a", "b", "label"]), noise, table)
-    assert main(["new", "mine", "--from", "arduino", "data"]) == 0
+    assert main(["new", "mine", "--from", "arduino", "data", "--verbose"]) == 0
     said = capsys.readouterr().out
     found, tested, alarms = map(int, re.search(r"'broken': (\d+) of (\d+) .* with (\d+) false", said).groups())
     assert found > tested / 2 > 20 and alarms < 80 and "no better" not in said
     assert f"10 features: {', '.join(names)}, a, b\n" in said and "no test row is of absurd" in said
-    assert main(["fleet", "try", "mine/fleet.toml"]) == 0
+    assert main(["fleet", "try", "mine/fleet.toml", "--verbose"]) == 0
     assert mentions(capsys.readouterr().out, f"{found} of {tested} rows found", f"{alarms} false alarms")

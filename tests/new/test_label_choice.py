@@ -25,9 +25,8 @@ EMPTY = [""] * 120
 def _without_learning(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(system, "is_in_background", lambda: False)
-    for name in "learn_tables", "learn_quantity":
-        monkeypatch.setattr(_new, name, lambda *arguments, **options: None)
-    monkeypatch.setattr(_new, "learn_signals", lambda *arguments, **options: [])
+    for name in "learn_tables", "learn_quantity", "learn_signals":
+        monkeypatch.setattr(_new, name, lambda *arguments, **options: [])
     write("soil.csv", "site,raw,noise,moisture", SITE, RAW, NOISE, MOISTURE)
 
 
@@ -48,6 +47,10 @@ def new(monkeypatch, capsys):
 BOTH = ("stdin", "stdout")
 
 
+def before_next(said):
+    return said.partition("\nnext:")[0].splitlines()[-1]
+
+
 def header():
     return Path("p/data/test.csv").read_text().splitlines()[0]
 
@@ -56,7 +59,7 @@ def header():
 def test_a_script_gets_the_guess_and_a_last_warning(new, terminals):
     said, unread = new("soil.csv", typed="4\n", terminals=terminals)
     assert unread == "4\n" and header() == "raw,noise,moisture,label"
-    assert mentions(said.splitlines()[-1], "warning", "'site'", "--label", "raw, noise, moisture.", "--label site")
+    assert mentions(before_next(said), "warning", "'site'", "--label", "raw, noise, moisture.", "--label site")
 
 
 def test_a_job_in_the_background_is_not_asked(new, monkeypatch):
@@ -78,9 +81,17 @@ def test_enter_confirms_the_guess_but_the_end_of_input_does_not(new, typed, warn
     assert header().endswith("label") and ("guessed" in said) == warns
 
 
-def test_a_wrong_answer_writes_nothing(new):
-    said, unread = new("soil.csv", typed="moist\n4\n", terminals=BOTH, code=1)
-    assert mentions(said, "no column 'moist'", "'moisture'") and unread == "4\n" and not Path("p").exists()
+def test_a_wrong_answer_is_asked_for_again(new):
+    said, unread = new("soil.csv", typed="moist\n5\n4\n2\n", terminals=BOTH)
+    assert mentions(said, "no column 'moist'", "'moisture'", "Which", "no column '5'", "Which")
+    assert unread == "2\n" and header() == "raw,noise,moisture"
+
+
+def test_the_names_of_files_are_an_answer(new):
+    for name, rows in ("hall.csv", slice(60)), ("cellar.csv", slice(60, None)):
+        write(name, "noise,moisture", NOISE[rows], MOISTURE[rows])
+    said, unread = new("hall.csv", "cellar.csv", typed="filename\n2\n", terminals=BOTH)
+    assert unread == "2\n" and "no column" not in said and header() == "noise,moisture,label"
 
 
 def test_the_question_also_comes_if_the_guess_cannot_be_learned(new):
@@ -102,7 +113,7 @@ def test_a_stated_label_is_neither_asked_for_nor_doubted(new, name, options, cod
 def test_classes_from_the_names_of_tables_are_a_guess(new):
     for name, rows in ("hall.csv", slice(60)), ("cellar.csv", slice(60, None)):
         write(name, "noise,moisture", NOISE[rows], MOISTURE[rows])
-    last = new("hall.csv", "cellar.csv")[0].splitlines()[-1]
+    last = before_next(new("hall.csv", "cellar.csv")[0])
     assert mentions(last, "warning", "paths", "noise, moisture.", "--label filename")
     assert read_tables([Path("hall.csv"), Path("cellar.csv")], "filename").guessed_label is None
 
@@ -114,7 +125,7 @@ def test_recordings_are_asked_about_only_for_a_guessed_column(new, column):
     for name, wave in zip(("fast", "slow"), waves, strict=True):
         write(f"{name}.csv", f"ax,{column}".strip(","), wave, *[[name] * 3000] * bool(column))
     said, _ = new("fast.csv", "slow.csv", "--as", "states", "--rate", "50", terminals=BOTH)
-    assert ("Which" in said) == mentions(said.splitlines()[-1], "warning", "'mode'", "filename") == (column == "mode")
+    assert ("Which" in said) == mentions(before_next(said), "warning", "'mode'", "filename") == (column == "mode")
 
 
 @pytest.mark.parametrize(
@@ -169,6 +180,6 @@ def test_one_table_without_times_that_is_taken_for_a_recording_is_a_guess(new):
     dose = 2.0 ** (steps // 2) / 10
     density = 2.3 * dose / (dose + 4) + np.random.RandomState(0).normal(0, 0.02, len(dose))
     write("assay.csv", "Run,dose,density", runs + 1, dose, density.round(3))
-    assert mentions(new("assay.csv")[0].splitlines()[-1], "warning", "guessed", "files' paths", "dose", "density")
+    assert mentions(before_next(new("assay.csv")[0]), "warning", "guessed", "files' paths", "dose", "density")
     shutil.rmtree("p")
     assert "was guessed" not in new("assay.csv", "--as", "events")[0]

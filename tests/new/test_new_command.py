@@ -25,7 +25,7 @@ def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("kind", PLAIN)
 def test_the_commands_that_are_printed_work(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["new", "my.first", "--from", kind]) == 0
+    assert main(["new", "my.first", "--from", kind, "--verbose"]) == 0
     before, _, after = capsys.readouterr().out.partition("next:\n")
     assert ("gossamer.cmake" in before) == (kind == "sensor")
     commands = after.splitlines()

@@ -68,7 +68,7 @@ def test_a_far_better_forest_is_named(forest, is_named):
 @pytest.mark.long
 def test_a_table_with_set_points_is_learned_precisely_and_stays_so(capfd):
     assert main(["new", "p", "--from", "arduino", "battery.csv", "--label", "minutes"]) == 0
-    assert mentions(capfd.readouterr().out, "together:", "pooled:", "boards start from the pooled network")
+    assert mentions(capfd.readouterr().out, "boards start from the pooled network", "together:", "pooled:")
     assert load_fleet("p/fleet.toml").own.feature_bytes == 2
     before, after = errors_around_lessons(capfd)
     assert before != after < 1.1 * before < 8

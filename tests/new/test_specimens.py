@@ -100,7 +100,7 @@ def test_the_command_warns_and_its_advice_gives_an_honest_score(capsys):
     write("t.csv", "a,b,c,d,fruit,label", BANDS, NAMES, BRIX)
     assert main(["new", "p", "--from", "arduino", "t.csv"]) == 0
     said = capsys.readouterr().out
-    assert "--specimen fruit" in said.splitlines()[-1] and "hardly better than the mean" not in said
+    assert "--specimen fruit\nnext:" in said and "hardly better than the mean" not in said
     assert main(["new", "q", "--from", "arduino", "t.csv", "--specimen", "fruit"]) == 0
     said = capsys.readouterr().out
     assert "--specimen" not in said and "hardly better than the mean" in said

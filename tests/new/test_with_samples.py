@@ -75,7 +75,7 @@ def test_the_rows_of_a_table_reach_the_image_but_not_git_and_a_clone_warns(capsy
     rows = np.random.default_rng(3).normal(size=(60, 8)).round(2) + 5 * (np.arange(60) % 3 == 0)[:, None]
     lines = [",".join([*map(str, row), "ab"[at % 3 == 0]]) for at, row in enumerate(rows)]
     Path("t.csv").write_text("\n".join([",".join([*"stuvwxyz", "label"]), *lines, ""]))
-    assert mentions(gossamer(capsys, "new plain --from arduino t.csv"), "hint", "--with-samples", "can read")
+    assert mentions(gossamer(capsys, "new plain --from arduino t.csv -v"), "hint", "--with-samples", "can read")
     said = gossamer(capsys, "new p --from arduino t.csv --with-samples")
     assert mentions(said, "samples.npz", "can read", "git ignores") and "--with-samples" not in said
     assert Path("p/weights.npz").read_bytes() == Path("plain/weights.npz").read_bytes()
@@ -111,7 +111,7 @@ def test_the_rows_of_a_table_reach_the_image_but_not_git_and_a_clone_warns(capsy
 @pytest.mark.parametrize(("options", "helps"), [("--spare o", True), ("--spare o --blank", False), ("", False)])
 def test_a_spare_gesture_brings_a_hint(options: str, helps: bool, capsys, monkeypatch) -> None:
     monkeypatch.setattr("gossamer.cli._new.learn_signals", lambda *arguments, with_samples: [])
-    said = gossamer(capsys, f"new p --from arduino {write_blocks(Path('in'))} {options}")
+    said = gossamer(capsys, f"new p -v --from arduino {write_blocks(Path('in'))} {options}")
     assert ("--with-samples" in said) == mentions(said, "hint", "spare class", "can read") == helps
 
 

@@ -174,7 +174,10 @@ def _unknown_answers(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     unit = unit_of(fleet)
     right = sum(score.right for score in scores)
     wrong = sum(score.windows for score in scores) - right - unknown
-    yield f"of all scored {unit}: {right} right, {unknown} unknown, {wrong} wrong"
+    counted_as = (
+        f"the answers of {sharing} boards" if (sharing := shared_tests(fleet, scores)) > 1 else f"scored {unit}"
+    )
+    yield f"of all {counted_as}: {right} right, {unknown} unknown, {wrong} wrong"
     if affected := list(filter(_has_many_unknown, scores)):
         share = share_text(sum(map(count_unknown, affected)), sum(score.windows for score in affected))
         settings = {
@@ -227,4 +230,6 @@ def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     part, whole = sum(part for part, _ in counts), sum(whole for _, whole in counts)
     if whole and len(untaught) < len(scores):
         who = _boards(scores, lambda score: any(score is one for one in untaught))
-        yield f"never taught: {who}; {count_text(part, whole)} {what} ({part / whole:.1%})"
+        sharing = shared_tests(fleet, untaught)
+        mean = f"{mean_text(part, sharing)} of {mean_text(whole, sharing)} {what}{' on average' if sharing > 1 else ''}"
+        yield f"never taught: {who}; {mean} ({part / whole:.1%})"

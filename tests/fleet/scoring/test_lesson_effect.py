@@ -183,7 +183,7 @@ def try_command(capsys: pytest.CaptureFixture[str], *options: str) -> tuple[dict
 
 def test_wrong_lessons_bring_a_warning_and_right_ones_do_not(capsys) -> None:
     write_table_project(low=(-51, -41), high=(41, 51))
-    found, said = try_command(capsys)
+    found, said = try_command(capsys, "--verbose")
     assert found["lessons"]["total"] == {
         "before": {"right": 20, "scored": 30},
         "after": {"right": 30, "scored": 30},
@@ -198,7 +198,7 @@ def test_wrong_lessons_bring_a_warning_and_right_ones_do_not(capsys) -> None:
     assert "do not tune" not in said and "Warning" not in answers_section(read_review(Path("run")))
 
     write_table_project(low=(41, 51), high=(-51, -41))
-    found, said = try_command(capsys, "--set=train.lr=0.1")
+    found, said = try_command(capsys, "--set=train.lr=0.1", "--verbose")
     assert found["lessons"]["worse"] and found["lessons"]["old_classes"]["before"] == {"right": 20, "scored": 20}
     assert mentions(said, "note: boards do not tune", "train.lr", "warning", "worse", "old classes", "--with-samples")
     page = answers_section(read_review(Path("run")))
@@ -231,7 +231,7 @@ def test_an_added_class_without_tests_is_named_and_the_headline_counts_every_unt
     gs.try_fleet("f.toml", set={"fleet.traces.untaught": 2}, out="run")
     assert mentions(capsys.readouterr().err, "note: the tests have no rows of the added class 'new'", "test.csv")
     page = Path("run/report.html").read_text()
-    assert mentions(page, "40 of 40 rows right, as many as with the starting weights alone", "of the added class")
+    assert mentions(page, "2 boards were", "20 of 20 rows right on average, as many as with the", "of the added class")
 
 
 def write_signal(name: str, *stretches: tuple[int, int, str, str]) -> None:

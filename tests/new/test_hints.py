@@ -1,0 +1,56 @@
+"""The messages of `gossamer new` and of its trial name the cause, and a remedy that works."""
+
+import numpy as np
+import pytest
+
+from gossamer.cli import main
+from gossamer.errors import GossamerError
+from gossamer.fleet._new.tables import read_tables
+from tests.messages import mentions
+from tests.new.test_guesses import NOISE, ROW, SHUFFLED, write
+
+
+@pytest.fixture(autouse=True)
+def _elsewhere(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.long
+def test_recordings_with_too_many_channels_can_be_rows(capsys):
+    for seed, name in enumerate(["on", "off"]):
+        write(f"in/{name}.csv", "", seed + np.random.default_rng(seed).normal(size=(40, 18)))
+    assert main(["new", "p", "--from", "arduino", "in", "--as", "states"]) == 2
+    assert mentions(capsys.readouterr().err, "18 channels", "--column -NAME", "--as rows")
+    assert main(["new", "p", "--from", "arduino", "in", "--as", "rows", "--label", "filename"]) == 0
+
+
+def test_empty_cells_of_a_target_are_blamed_instead_of_its_many_values():
+    ozone = np.where(ROW % 4 == 0, "", (3 * SHUFFLED).astype(str))
+    with pytest.raises(GossamerError) as caught:
+        read_tables([write("air.csv", "wind,ozone", NOISE, ozone)], "ozone")
+    assert mentions(str(caught.value), "target 'ozone'", "no value") and "different labels" not in str(caught.value)
+
+
+def test_the_column_of_specimens_is_not_called_unwanted():
+    file = write("t.csv", "fruit,size,noise,label", SHUFFLED % 12, NOISE[::-1], NOISE, NOISE + 0.5)
+    notes = read_tables([file], "label", ["-size"], "number", "fruit").notes
+    assert mentions(notes, "size", "left out") and not mentions(notes, "fruit")
+
+
+@pytest.mark.long
+def test_no_gain_over_the_mean_names_a_time_that_was_left_out(capsys):
+    days = 2 * (ROW % 12)
+    write("t.csv", "Time,noise,weight", days, NOISE, 40.5 + 9 * days + ROW // 12)
+    assert main(["new", "p", "--from", "arduino", "t.csv", "--label", "weight"]) == 0
+    assert mentions(capsys.readouterr().out.splitlines(), "hardly better than the mean", "--column +Time")
+
+
+@pytest.mark.long
+def test_a_slightly_clipped_value_is_not_called_far(capsys):
+    write("rows.csv", "depth,label", NOISE, 2.5 * NOISE)
+    write("test.csv", "depth,label", [*NOISE[:20], NOISE.mean() + 5 * NOISE.std()], 2.5 * NOISE[:21])
+    assert main(["new", "p", "--from", "arduino", "rows.csv", "test.csv", "--as", "number"]) == 0
+    capsys.readouterr()
+    assert main(["fleet", "try", "p/fleet.toml"]) == 0
+    (warning,) = [line for line in capsys.readouterr().out.splitlines() if "clipped" in line]
+    assert mentions(warning, "warning", "'depth'", "extreme values") and "far" not in warning
