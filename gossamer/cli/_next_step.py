@@ -6,8 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from gossamer._system import quoted
-from gossamer.errors import GossamerError
+from gossamer._system import IS_LINUX, IS_WINDOWS, quoted
 
 if TYPE_CHECKING:
     from gossamer.record import Run
@@ -22,26 +21,23 @@ def print_next(commands: Sequence[str]) -> None:
 
 
 def after_run(request: RunRequest, run: Run) -> str:
-    """Return the command that runs the experiment closer to the hardware if it can, or else one that uses the run."""
-    from gossamer.runs.places import check_place
-
-    if where := _NEXT_PLACE.get(request.on):
-        try:
-            check_place(where, run.experiment)
-        except GossamerError:
-            pass
-        else:
-            return quoted("gossamer", "run", request.experiment, "--on", where, *_set_options(request.overrides))
+    """Return the command that gives the same bits closer to the hardware, or else one that uses the run."""
+    where = _NEXT_PLACE.get(request.on)
+    is_supported = IS_LINUX if where == "emu" else not IS_WINDOWS
+    is_portable = run.experiment.experiment.pace == "lockstep" and not run.experiment.virtual_only
+    if where and is_supported and is_portable:
+        return quoted("gossamer", "run", request.experiment, "--on", where, *_set_options(request.overrides))
     if run.weights() is None:
         return quoted("gossamer", "logs", run.folder)
     return quoted("gossamer", "codegen", run.folder, "--target", "esp32s3")
 
 
 def after_trial(fleet_file: Path, overrides: Sequence[str]) -> str:
-    """Return the command that puts a fleet onto boards: its ESP-IDF project if it has one, or else a library."""
+    """Return the command that prepares real boards. A fleet without an application in C is for a sketch."""
     if fleet_file.with_name("CMakeLists.txt").exists():
         return quoted("gossamer", "fleet", "flash", fleet_file, *_set_options(overrides))
-    return quoted("gossamer", "fleet", "build", fleet_file, "--package", "arduino", *_set_options(overrides))
+    package = () if fleet_file.with_name("main").exists() else ("--package", "arduino")
+    return quoted("gossamer", "fleet", "build", fleet_file, *package, *_set_options(overrides))
 
 
 def _set_options(overrides: Sequence[str]) -> list[str]:

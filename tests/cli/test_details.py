@@ -13,7 +13,6 @@ from gossamer._results.classes import ClassScores
 from gossamer._util.details import Detail, as_details, prefixed, printer
 from gossamer.cli._fleet import print_scores
 from gossamer.cli._next_step import after_run, after_trial
-from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet._new.tables import read_tables
 from gossamer.fleet._new.tables.left_out import note_lines
@@ -122,25 +121,29 @@ def test_the_axes_of_a_scatter_plot_hug_its_values(least, greatest):
 
 def test_a_fleet_with_a_project_for_esp_idf_is_flashed_next():
     assert after_trial(Path("f.toml"), []) == "gossamer fleet build f.toml --package arduino"
+    Path("main").mkdir()
+    assert after_trial(Path("f.toml"), []) == "gossamer fleet build f.toml"
     Path("CMakeLists.txt").touch()
     assert after_trial(Path("f.toml"), ["fleet.keep=9"]) == "gossamer fleet flash f.toml --set fleet.keep=9"
 
 
 @pytest.mark.parametrize(
-    ("on", "weights", "expected"),
+    ("platform", "on", "pace", "weights", "expected"),
     [
-        ("sim", [1], "run e.toml --on host --set a.b=1"),
-        ("host", [1], "codegen out --target esp32s3"),
-        ("hil", [1], "codegen out --target esp32s3"),
-        ("emu", None, "logs out"),
+        ("darwin", "sim", "lockstep", [1], "run e.toml --on host --set a.b=1"),
+        ("linux", "host", "lockstep", [1], "run e.toml --on emu --set a.b=1"),
+        ("darwin", "host", "lockstep", [1], "codegen out --target esp32s3"),
+        ("win32", "sim", "lockstep", [1], "codegen out --target esp32s3"),
+        ("linux", "sim", "free", [1], "codegen out --target esp32s3"),
+        ("linux", "sim", "lockstep [duty]", [1], "codegen out --target esp32s3"),
+        ("linux", "hil", "lockstep", [1], "codegen out --target esp32s3"),
+        ("linux", "emu", "lockstep", None, "logs out"),
     ],
 )
-def test_a_run_suggests_only_what_can_follow(monkeypatch, on, weights, expected):
-    def check_place(where, experiment):
-        if where == "emu":
-            raise GossamerError("there is no emulator")
-
-    monkeypatch.setattr("gossamer.runs.places.check_place", check_place)
+def test_a_run_suggests_only_what_can_follow(monkeypatch, platform, on, pace, weights, expected):
+    monkeypatch.setattr("gossamer.cli._next_step.IS_LINUX", platform == "linux")
+    monkeypatch.setattr("gossamer.cli._next_step.IS_WINDOWS", platform == "win32")
     request = SimpleNamespace(on=on, experiment=Path("e.toml"), overrides=("a.b=1",))
-    run = SimpleNamespace(experiment=None, folder=Path("out"), weights=lambda: weights)
+    experiment = SimpleNamespace(experiment=SimpleNamespace(pace=pace.split()[0]), virtual_only=pace.split()[1:])
+    run = SimpleNamespace(experiment=experiment, folder=Path("out"), weights=lambda: weights)
     assert after_run(request, run) == f"gossamer {expected}"

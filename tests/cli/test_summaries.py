@@ -5,13 +5,13 @@ import html
 import io
 import re
 import shlex
+import sys
 from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
 import pytest
 from sklearn.datasets import load_diabetes, load_digits
 
-from gossamer._system import IS_WINDOWS
 from gossamer.cli import main
 from tests.messages import mentions
 from tests.new.test_guesses import write
@@ -59,14 +59,14 @@ def said(readme, monkeypatch):
     return readme[1]
 
 
-@pytest.mark.skipif(IS_WINDOWS, reason="Windows has no --on host")
+@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 def test_a_run_ends_with_its_scores_and_the_next_place(said):
     lines, (command,) = summary(said["run"])
     assert [line.split()[0] for line in lines[-4:]] == ["report:", "accuracy", "for", "weak"]
     assert command == ["run", str(IN_TURN), "--on", "host"]
     on_host, (command,) = summary(printed(*command, "--set", "experiment.seed=2"))
     assert mentions(on_host[0], "on host")
-    assert command[2:] in (["--on", "emu", "--set", "experiment.seed=2"], ["--target", "esp32s3"])  # without QEMU
+    assert command[2:] == ["--on", "emu", "--set", "experiment.seed=2"]
 
 
 def test_a_run_has_details_and_gives_no_next_step_to_programs_or_after_a_failure(said):

@@ -1,5 +1,7 @@
 """The messages of `gossamer new` and of its trial name the cause, and a remedy that works."""
 
+from pathlib import Path
+
 import numpy as np
 import pytest
 
@@ -8,6 +10,15 @@ from gossamer.errors import GossamerError
 from gossamer.fleet._new.tables import read_tables
 from tests.messages import mentions
 from tests.new.test_guesses import NOISE, ROW, SHUFFLED, write
+
+REGRESSION = """
+experiment = { name = "e", seed = 1, nodes = 2, rounds = 2 }
+data = { file = "t.csv" }
+model = { layers = [2, 8, 1] }
+train = { task = "regression", batch = 16, local_steps = 20, lr = 0.02 }
+policy = { name = "dpsgd" }
+topology = { kind = "full" }
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -43,6 +54,19 @@ def test_no_gain_over_the_mean_names_a_time_that_was_left_out(capsys):
     write("t.csv", "Time,noise,weight", days, NOISE, 40.5 + 9 * days + ROW // 12)
     assert main(["new", "p", "--from", "arduino", "t.csv", "--label", "weight"]) == 0
     assert mentions(capsys.readouterr().out.splitlines(), "hardly better than the mean", "--column +Time")
+
+
+@pytest.mark.long
+def test_each_forest_names_the_rows_that_it_was_trained_on(capsys):
+    """The run has 1,200 training rows, but each of its two boards gets only 500."""
+    x = np.random.default_rng(0).normal(size=(1500, 2)).round(3)
+    write("t.csv", "a,b,label", x, (x[:, 0] * x[:, 1]).round(3))
+    Path("e.toml").write_text(REGRESSION)
+    said = []
+    for command in "run e.toml --out run", "new p --from arduino run", "fleet try p/fleet.toml":
+        assert main(command.split()) == 0
+        said.append(capsys.readouterr().out.splitlines())
+    assert mentions(said[1], "forest", "on 1,200 rows") and mentions(said[2], "forest", "on 1,000 rows")
 
 
 @pytest.mark.long
