@@ -19,6 +19,7 @@ from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._scoring.headlines import result_lines
 from gossamer.fleet._scoring.score_table import score_notes
 from gossamer.fleet.score import Confusion, Score
+from gossamer.fleet.trace import NOBODY
 from gossamer.report._chart import equal_axes
 from tests.messages import mentions
 from tests.new.test_guesses import CLASSES, NOISE, ROW, write
@@ -49,7 +50,9 @@ def test_a_summary_shortens_or_drops_details_but_no_warning(shown):
 def test_the_notes_on_left_out_columns_become_one(shown):
     words = np.array(["red", "green", "blue"])[ROW % 3]
     file = write("t.csv", "row,colour,millis,noise,label", ROW, words, 1000 + 37 * ROW + ROW % 3, NOISE, CLASSES)
-    lines = note_lines([*read_tables([file], None).notes, "something else"])
+    samples = read_tables([file], None)
+    assert samples.clocks == ("millis",)
+    lines = note_lines([*samples.notes, "something else"])
     merged, other = shown(lines)
     assert mentions(merged, "note: left out 3 columns", "--verbose", "--column") and other == "note: something else"
     assert set(merged.rpartition(": ")[2].split(", ")) == {"row", "colour", "millis"}
@@ -97,6 +100,13 @@ def test_rows_that_test_several_boards_count_once(fleet):
 def test_several_untaught_boards_count_their_rows_once(fleet):
     scores = [score_of(0), replace(score_of(2), told=0), replace(score_of(4), told=0)]
     assert "never taught: boards 1, 2; 27 of 30 rows right on average (90.0%)" in score_notes(fleet, scores)
+
+
+def test_unknown_rows_are_counted_as_the_answers_of_all_boards(fleet):
+    pairs = Counter({(0, 0): 10, (1, 1): 19, (1, NOBODY): 1})
+    board = Score(told=5, windows=30, right=29, unknown=1, confusion=Confusion(windows=pairs))
+    assert "of all scored rows: 29 right, 1 unknown, 0 wrong" in score_notes(fleet, [board])
+    assert "of all the answers of 2 boards: 58 right, 2 unknown, 0 wrong" in score_notes(fleet, [board] * 2)
 
 
 def test_there_is_no_result_without_a_real_test(fleet):
