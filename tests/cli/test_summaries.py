@@ -110,7 +110,7 @@ def test_the_report_counts_each_test_row_once_and_its_bursts(said):
     assert mentions(text, "of 359, as a mean over 9 boards") and mentions(text, "9 boards to the same 359 rows")
     assert int(re.search(r"missed [\d.]+ of its (\d+) rows on average", text)[1]) < 60  # Each digit has a tenth.
     by_class = re.findall(r"[\d.]+ of (\d+) [\d.]+ ?%", text.partition("Lessons and score of each class")[2])
-    assert sum(map(int, by_class[:10])) == 359
+    assert sum(map(int, by_class[:10])) == 359 and "the mean score of 9" in text
     assert re.search(r"fleet of 9 boards\W+1 burst\W+policy", text)
 
 

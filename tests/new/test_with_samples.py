@@ -76,7 +76,7 @@ def test_the_rows_of_a_table_reach_the_image_but_not_git_and_a_clone_warns(capsy
     lines = [",".join([*map(str, row), "ab"[at % 3 == 0]]) for at, row in enumerate(rows)]
     Path("t.csv").write_text("\n".join([",".join([*"stuvwxyz", "label"]), *lines, ""]))
     assert mentions(gossamer(capsys, "new plain --from arduino t.csv -v"), "hint", "--with-samples", "can read")
-    said = gossamer(capsys, "new p --from arduino t.csv --with-samples")
+    said = gossamer(capsys, "new p --from arduino t.csv --with-samples -v")
     assert mentions(said, "samples.npz", "can read", "git ignores") and "--with-samples" not in said
     assert Path("p/weights.npz").read_bytes() == Path("plain/weights.npz").read_bytes()
     assert not Path("plain/samples.npz").exists() and not image_in("plain")[1].samples

@@ -105,7 +105,7 @@ def test_rules_that_choose_their_receivers_learn_in_one_burst_and_each_in_its_ow
         "topology": {"kind": "ring"},
     }
     gs.run(experiment, engine="numpy", out="run", show=False)
-    assert main(["new", "p", "--from", "arduino", "run", "--blank"]) == 0
+    assert main(["new", "p", "--from", "arduino", "run", "--blank", "--verbose"]) == 0
     differences = "model.burst_rounds", "the one with most lessons", "4 nearest of 6 teachers"
     assert mentions(capsys.readouterr().out, "model.broadcast is false", *differences)
     Path("p/first.py").write_text(FIRST)

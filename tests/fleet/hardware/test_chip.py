@@ -246,7 +246,7 @@ def test_a_fleet_without_an_application_gets_the_idle_one(plan, capsys):
     shutil.rmtree("main")
     Path("CMakeLists.txt").unlink()
     plan(program=str(build_board(IDLE_APP)))
-    assert main([*TRY, "--seconds", "3", "--set=fleet.traces.scored_from_s=0"]) == 0
+    assert main([*TRY, "--seconds", "3", "--set=fleet.traces.scored_from_s=0", "--verbose"]) == 0
     assert mentions(capsys.readouterr().out, "derive from their addresses"), "the chips must have those numbers too"
     assert (IDLE_APP / "main.c").as_posix() in Path("build-chip-app/main/CMakeLists.txt").read_text()
     assert "*" in Path("build-chip-app/.gitignore").read_text().splitlines()

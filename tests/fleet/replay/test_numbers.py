@@ -29,7 +29,7 @@ def run_trial(tmp_path, capfd):
     fleet = write_fleet(tmp_path, "features = 3\ntraces = { untaught = 1 }", **tables)
 
     def run(*options):
-        assert main(["fleet", "try", str(fleet.path), "-o", str(tmp_path / "run"), "--json", *options]) == 0
+        assert main(["fleet", "try", str(fleet.path), "-o", str(tmp_path / "run"), "--json", "-v", *options]) == 0
         printed = capfd.readouterr()
         return json.loads(printed.out), printed.err, FleetFolder.read(tmp_path / "run")
 
