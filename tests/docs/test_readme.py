@@ -99,12 +99,18 @@ def test_the_gestures_have_lines_of_their_tutorial_in_their_order():
 
 
 def test_the_results_have_the_figures_of_their_sections():
-    rows = re.findall(r"^\| \[.*?\]\((\S+)\).*? \| (.*) \|$", between("## Results", "## Limits"), re.MULTILINE)
-    assert len(rows) >= 7
+    rows = re.findall(r"^\| \[.*?\]\((\S+)\).*? \| (.*) \|$", between("## Results", "| [lessons]"), re.MULTILINE)
+    assert len(rows) >= 6
     for address, result in rows:
         assert set(numbers(result)) <= set(numbers(section(address))), address
     page = (ROOT / "docs/results/real-boards.md").read_text("utf-8")
     assert sorted(numbers(between("Our twin ends", "\n"))) == sorted(numbers(between("DFA ends", "A test", page)))
+
+
+def test_the_lessons_have_whole_rows_of_their_section():
+    rows = re.findall(r"^\| [a-z][^|]*(\|.*\|)$", between("| [lessons]", "## Limits"), re.MULTILINE)
+    page = section("docs/results/bursts.md#a-fleets-life")
+    assert len(rows) == 4 and [row for row in rows if f"{row}\n" not in page] == []
 
 
 def test_the_range_on_tables_reaches_from_the_worst_to_the_best():
