@@ -31,7 +31,7 @@ def printed(*arguments, code=0):
 
 def summary(lines):
     """Check the limits, and return the lines before `next:`, without progress and warnings, and the next commands."""
-    lines = [line for line in lines if not (PROGRESS.match(line) or line.startswith("warning"))]
+    lines = [line for line in lines if not (PROGRESS.match(line) or line.startswith(("warning", "not evidence")))]
     assert len(lines) <= 20
     end = lines.index("next:")
     assert max(map(len, lines[:end])) <= 101
@@ -120,9 +120,9 @@ def test_gestures_end_with_their_scores(tmp_path, monkeypatch):
         Path(name).write_bytes(gzip.decompress(outside(f"makers/gestures/{name}.gz").read_bytes()))
     lines, commands = summary(printed("new", "wand", "--from", "arduino", "punch.csv", "flex.csv", "--spare", "circle"))
     assert mentions(lines[-4], "accuracy on 10 held-out events") and mentions(lines, "note", "rest.csv")
-    tried = printed(*commands[0])
-    assert mentions("\n".join(tried), "result: events found", "of 10)\nresult: false alarms per hour", "next:")
-    assert len(tried) <= 20 and not mentions(tried, "in the file") and not set(tried[:-2]) & set(lines)
+    tried, _ = summary(printed(*commands[0]))
+    assert mentions(tried[-2], "result: events found", "of 10)") and mentions(tried[-1], "result: false alarms")
+    assert mentions(tried, "too short") and not mentions(tried, "unknown_below") and not set(tried) & set(lines)
 
 
 def test_a_wide_table_of_classes_ends_with_its_scores(tmp_path, monkeypatch):

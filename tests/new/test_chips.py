@@ -74,7 +74,8 @@ def test_a_project_of_the_demos_run_fits_and_a_blank_one_keeps_its_lessons(
     assert int(wanted) == 394 * 6 // 5  # The largest shard fills five sixths of the places.
     assert 100 <= keep == int(kept) < 200 and needed <= CLASSIC_BLOCK_BYTES
     assert len((tmp_path / "given/data/board_0.csv").read_text().splitlines()) < keep
-    assert "too much for a" in notes("blank", "--blank")
+    assert "too much for a" in notes("blank", "--blank", "--verbose")
+    assert "too much for a" not in notes("short", "--blank")  # `fleet build` says that.
     assert size_of(tmp_path / "blank/fleet.toml")[0] == int(wanted)
 
 
@@ -95,7 +96,10 @@ def test_a_tables_weights_are_learned_before_keep_is_lowered_and_blank_boards_ho
     table = np.c_[np.random.default_rng(0).normal(size=(1500, 64)) + 9 * np.eye(64)[labels], labels]
     header = ",".join([*(f"f{column}" for column in range(64)), "label"])
     np.savetxt(tmp_path / "t.csv", table, "%.4g", ",", header=header, comments="")
-    assert main(["new", str(tmp_path / "p"), "--from=arduino", str(tmp_path / "t.csv"), *["--blank"] * is_blank]) == 0
+    assert (
+        main(["new", str(tmp_path / "p"), "--from=arduino", str(tmp_path / "t.csv"), *["--blank", "-v"] * is_blank])
+        == 0
+    )
     said = capsys.readouterr().out
     keep, needed = size_of(tmp_path / "p/fleet.toml")
     if is_blank:  # Each of three boards has 400 rows, and room for a fifth more.

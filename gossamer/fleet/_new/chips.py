@@ -8,17 +8,18 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from gossamer._util.details import as_details
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._firmware.chip_memory import ChipMemory
 from gossamer.fleet._new.tables import write_keep
 
 
 def fit_chips(fleet_file: Path, least_keep: int = 0) -> list[str]:
-    """Lower `fleet.keep` if that costs little, and return the last lines of the report. Raises GossamerError."""
+    """Lower `fleet.keep` if that costs little, and return the notes for the report. Raises GossamerError."""
     memory = ChipMemory.of(load_fleet(fleet_file))
     keep = memory.choose_keep(least_keep)
     if keep == memory.fleet.own.keep:
-        return list(memory.notes())
+        return as_details(memory.notes())  # `fleet build` prints them.
     write_keep(fleet_file, keep)
     return [fewer_samples_note(keep, memory.fleet.own.keep)]
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer._util.details import Detail
 from gossamer._util.text import counted
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._scoring.events import LIMITS, Outcome, rate_bound, suggest_limit
@@ -103,6 +104,9 @@ def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: fl
     advice = f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet]; {bound}"
     if longest_h >= _ENOUGH_H:
         return advice
-    if LIMITS[best] < own:
-        advice = f"keep unknown_below = {own:g} for now, and do not go below it; {bound} with a lower limit"
-    return f"{advice}\nthe traces are too short to support a rate; {more}"
+    doubt = "the traces are too short to support a rate"
+    brief = f"{doubt} of false alarms; add 30 minutes or more without events"
+    if LIMITS[best] >= own:
+        return Detail(f"{advice}\n{doubt}; {more}", f"{advice}\n{brief}")
+    advice = f"keep unknown_below = {own:g} for now, and do not go below it; {bound} with a lower limit"
+    return Detail(f"{advice}\n{doubt}; {more}", brief)

@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from gossamer._results.recorded import MODEL, Recorded
+from gossamer._util.details import as_details
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment._quantity_layers import narrowed
 from gossamer.fleet._config.fleet import Fleet, load_foreign_fleet
@@ -64,7 +65,7 @@ class Draft:
         memory = self.memory(given, is_blank)
         keep = memory.choose_keep(needed if is_blank else 0)  # Blank boards have nothing but their lessons.
         self._options["keep"] = keep
-        chip_notes = [fewer_samples_note(keep, roomy)] if keep < roomy else list(memory.notes())
+        chip_notes = [fewer_samples_note(keep, roomy)] if keep < roomy else as_details(memory.notes())
         return keep - keep // _SPARE_SHARE, chip_notes
 
     def _keep_that_fits(self, given: Given, most: int, is_blank: bool) -> int:

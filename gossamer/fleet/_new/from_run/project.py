@@ -106,7 +106,7 @@ def _of_fleet(fleet_file: Path, run: Recorded, request: Request, is_blank: bool)
     learning = take_learning(run, fleet_file.parent, int(kept_of(run).config["shard_max"]), is_blank=is_blank)
     draft = Draft(fleet_file, run, learning, options)
     given = draft.read_weights(None)
-    chip_notes = list(draft.memory(given, is_blank).notes())
+    chip_notes = as_details(draft.memory(given, is_blank).notes())
     fit = draft.finish(given, is_blank)
     write_checks(fleet_file, None)
     origin = f"the boards sense and store as those of {run.experiment.data.called}, and have its traces"
