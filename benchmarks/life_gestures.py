@@ -7,8 +7,9 @@ on gestures that no board was taught, and on the right wrists of participants 8 
 - `spare`: one gesture is left out of the recordings and named by `--spare`, and a board gets five lessons of it.
 - `persons`: each of four new persons gives a board three lessons per gesture.
   Both cases score the result of the lessons' own burst, and again after the teacher has sensed two minutes of rest.
-- `life`: such events and smaller ones follow each other in a random order. The references are the starting weights, and
-  the same network trained as by `new` on its recordings and all lessons so far.
+- `life`: such events and smaller ones follow each other in a random order.
+
+The references are the starting weights, and the same network trained as by `new` on its recordings and all lessons.
 """
 
 from __future__ import annotations
@@ -318,8 +319,9 @@ def spare(setting: Setting) -> Trials:
             "old gestures, %": [subject.exam(gestures_in(subject.project.plan.split.tests))],
             "new gesture, %": [subject.exam(takes[SPARE_LESSONS:])],
         }
+        lessons = takes[:SPARE_LESSONS]
         for draw in range(DRAWS):
-            weights = subject.taught(takes[:SPARE_LESSONS], draw)
+            weights = subject.taught(lessons, draw) | {"retrained": subject.retrained(lessons)}
             yield source, name, {when: subject.score(given, exams) for when, given in weights.items()}
 
 
@@ -330,7 +332,8 @@ def persons(setting: Setting) -> Trials:
     for person in NEW_PERSONS:
         subject, lessons, others = new_person(owner, person)
         exams = {"new person, %": [subject.exam(others)], "first person, %": [own]}
-        yield WAND, person, {when: owner.score(given, exams) for when, given in subject.taught(lessons).items()}
+        weights = subject.taught(lessons) | {"retrained": subject.retrained(lessons)}
+        yield WAND, person, {when: owner.score(given, exams) for when, given in weights.items()}
 
 
 @dataclass(frozen=True)

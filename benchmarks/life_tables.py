@@ -1,4 +1,9 @@
-"""The cases of benchmarks/life.py for tables. Each returns its figures, in percent or in points."""
+"""The cases of benchmarks/life.py for tables. Each returns its figures, in percent or in points.
+
+`before` and `board` are the untaught board's accuracy on all test rows, before and after the lessons. `retrained` is
+that of the same network, trained anew by scikit-learn on the project's rows and all lessons, with the board's rounded
+features. `lost` is `before` minus `board`, and `behind` is `retrained` minus `board`.
+"""
 
 from __future__ import annotations
 
@@ -100,54 +105,101 @@ def by_class(rows: Rows) -> dict[int, Rows]:
     return dict(enumerate(rows.at(part) for part in np.array_split(np.argsort(rows.y, kind="stable"), TEACHERS)))
 
 
+def _retrained(project: Project, rows: Rows, seed: int) -> Callable[[Rows], float]:
+    """Train the fleet's network with scikit-learn, as the preview of `gossamer new` does. Return its scorer."""
+
+    def inputs(some: Rows) -> np.ndarray:
+        return (to_bytes(some.x[:, project.columns], *scaling_of(project.image)) - 128.0) / 32
+
+    hidden = [shape.numbers for shape in project.fleet.rules.network.shapes[1:-1]]
+    network = MLPClassifier(hidden, alpha=0.1, learning_rate_init=0.01, random_state=seed)
+    with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):
+        network.fit(inputs(rows), rows.y)
+    return lambda tests: float(100 * network.score(inputs(tests), tests.y))
+
+
+def _compared(before: float, board: float, retrained: float) -> Figures:
+    """Name the three accuracies that every case has, and their differences."""
+    return {
+        "before": before,
+        "board": board,
+        "retrained": retrained,
+        "lost": before - board,
+        "behind": retrained - board,
+    }
+
+
 # --- single situations ------------------------------------------------------------------------------------------------
 
 
 def ordinary(setting: Setting) -> Figures:
     """Teach 5 rows, and then more until there are 30 and 170."""
-    figures = {}
-    with running(setting.project(), 1, setting.seed) as boards:
-        start = boards.percent(setting.tests)
-        for begin, end in (0, 5), (5, 30), (30, 170):
-            boards.teach({0: setting.later.at(slice(begin, end))})
-            figures[f"lost to {end}"] = start - boards.percent(setting.tests)
-    return {"start": start} | figures
+    project, tests, figures = setting.project(), setting.tests, {}
+    lessons = setting.later.at(slice(170))
+    with running(project, 1, setting.seed) as boards:
+        before = boards.percent(tests)
+        for begin, end in (0, 5), (5, 30):
+            boards.teach({0: lessons.at(slice(begin, end))})
+            figures[f"lost to {end}"] = before - boards.percent(tests)
+        boards.teach({0: lessons.at(slice(30, None))})
+        taught = boards.percent(tests)
+    return _compared(before, taught, _retrained(project, joined(setting.first, lessons), setting.seed)(tests)) | figures
 
 
 def one_class(setting: Setting) -> Figures:
     """Teach up to 100 rows of one class."""
-    with running(setting.project(), 1, setting.seed) as boards:
-        start = boards.percent(setting.tests)
-        boards.teach({0: setting.later.at(setting.later.y == setting.chosen).at(slice(100))})
-        return {"lost": start - boards.percent(setting.tests)}
+    project, tests = setting.project(), setting.tests
+    lessons = setting.later.at(setting.later.y == setting.chosen).at(slice(100))
+    with running(project, 1, setting.seed) as boards:
+        before = boards.percent(tests)
+        boards.teach({0: lessons})
+        taught = boards.percent(tests)
+    return _compared(before, taught, _retrained(project, joined(setting.first, lessons), setting.seed)(tests))
 
 
 def added(setting: Setting) -> Figures:
     """Teach 30 rows of a class that the starting weights lack."""
     if setting.classes < 3:
         return {}
-    is_new = setting.tests.y == setting.chosen
-    with running(setting.growing_project(), 1, setting.seed) as boards:
-        start = boards.percent(setting.tests.at(~is_new))
-        boards.teach({0: setting.later.at(setting.later.y == setting.chosen).at(slice(30))})
-        is_right = boards.is_right(setting.tests)
-    return {"lost by the old": start - 100 * is_right[~is_new].mean(), "the new": 100 * is_right[is_new].mean()}
+    project, tests = setting.growing_project(), setting.tests
+    lessons = setting.later.at(setting.later.y == setting.chosen).at(slice(30))
+    with running(project, 1, setting.seed) as boards:
+        was_right = boards.is_right(tests)
+        boards.teach({0: lessons})
+        is_right = boards.is_right(tests)
+    retrained = _retrained(project, joined(setting.first.at(setting.first.y != setting.chosen), lessons), setting.seed)
+    is_new = tests.y == setting.chosen
+    old_before = 100 * was_right[~is_new].mean()
+    return _compared(100 * was_right.mean(), 100 * is_right.mean(), retrained(tests)) | {
+        "lost by the old": old_before - 100 * is_right[~is_new].mean(),
+        "lost by the old if retrained": old_before - retrained(tests.at(~is_new)),
+        "the new": 100 * is_right[is_new].mean(),
+        "the new if retrained": retrained(tests.at(is_new)),
+    }
 
 
 def drift(setting: Setting) -> Figures:
-    """Move all rows, and teach 30 of them."""
-    tests = setting.drifted(setting.tests)
-    with running(setting.project(), 1, setting.seed) as boards:
-        start = boards.percent(tests)
-        boards.teach({0: setting.drifted(setting.later.at(slice(30)))})
-        return {"start": start, "taught": boards.percent(tests)}
+    """Move all rows, and teach 30 of them. A second reference leaves out the rows from before the drift."""
+    project, tests = setting.project(), setting.drifted(setting.tests)
+    lessons = setting.drifted(setting.later.at(slice(30)))
+    with running(project, 1, setting.seed) as boards:
+        before = boards.percent(tests)
+        boards.teach({0: lessons})
+        taught = boards.percent(tests)
+    on_all, on_lessons = (
+        _retrained(project, rows, setting.seed)(tests) for rows in (joined(setting.first, lessons), lessons)
+    )
+    return _compared(before, taught, on_all) | {
+        "retrained on the lessons": on_lessons,
+        "behind that": on_lessons - taught,
+    }
 
 
 def corrections(setting: Setting) -> Figures:
     """Correct six mistakes on two boards, one per burst. Then give a mistaken correction, and undo it."""
-    later, obeyed, corrected = setting.later, [], []
-    with running(setting.project(), 2, setting.seed) as boards:
-        start = boards.percent(setting.tests)
+    project, later, obeyed, corrected = setting.project(), setting.later, [], []
+    with running(project, 2, setting.seed) as boards:
+        before = boards.percent(setting.tests)
         is_right = boards.is_right(later)
         for turn in range(6):
             for row in np.setdiff1d(np.flatnonzero(~is_right), corrected)[:1]:
@@ -155,9 +207,14 @@ def corrections(setting: Setting) -> Figures:
                 is_right = boards.is_right(later)
                 obeyed.append(is_right[row])
                 corrected.append(row)
-        figures = {"lost": start - boards.percent(setting.tests)}
+        retrained = _retrained(project, joined(setting.first, later.at(corrected)), setting.seed)
+        figures = _compared(before, boards.percent(setting.tests), retrained(setting.tests))
         if corrected:
-            figures |= {"obeyed": 100 * np.mean(obeyed), "still obeyed": 100 * is_right[corrected].mean()}
+            figures |= {
+                "obeyed": 100 * np.mean(obeyed),
+                "still obeyed": 100 * is_right[corrected].mean(),
+                "obeyed if retrained": retrained(later.at(corrected)),
+            }
         row = later.at(np.flatnonzero(is_right)[-1:])
         boards.teach({0: Rows(row.x, (row.y + 1) % setting.classes)})
         boards.order(UNDO, {0: row})
@@ -167,40 +224,46 @@ def corrections(setting: Setting) -> Figures:
 
 def grown(setting: Setting) -> Figures:
     """Teach the whole pool to a project of a few rows, and to the same project without its starting weights."""
-    figures = {}
-    for name, is_blank in ("taught", False), ("blank", True):
-        with running(setting.small_project(is_blank), TEACHERS, setting.seed) as boards:
-            boards.teach(dealt(setting.shuffled(setting.pool)))
-            figures[name] = boards.percent(setting.tests)
-    return figures | {"behind": figures["blank"] - figures["taught"]}
+    project, tests, shares = setting.small_project(False), setting.tests, dealt(setting.shuffled(setting.pool))
+    with running(project, TEACHERS, setting.seed) as boards:
+        boards.teach(shares)
+        taught = boards.percent(tests)
+    with running(setting.small_project(True), TEACHERS, setting.seed) as boards:
+        boards.teach(shares)
+        blank = boards.percent(tests)
+    with running(project, 0, setting.seed) as untouched:
+        before = untouched.percent(tests)
+    retrained = _retrained(project, setting.pool, setting.seed)(tests)
+    return _compared(before, taught, retrained) | {"blank": blank, "behind blank": blank - taught}
 
 
 def outgrown(setting: Setting) -> Figures:
-    """Teach 500 lessons to a project of 100 rows, and retrain its network on all of them."""
+    """Teach 500 lessons to a project of 100 rows."""
     first = setting.pool.at(slice(FEWEST_ROWS))
     lessons = setting.shuffled(setting.pool.at(slice(FEWEST_ROWS, None)))
     tests, lessons = (rows.at(np.isin(rows.y, first.y)) for rows in (setting.tests, lessons))
     lessons = lessons.at(slice(MANY_LESSONS))
     project = load_project(make_project(setting.work / "fewest", first, tests, setting.with_samples), setting.seed)
     with running(project, TEACHERS, setting.seed) as boards:
-        start = boards.percent(tests)
+        before = boards.percent(tests)
         boards.teach(dealt(lessons))
         taught = boards.percent(tests)
-    retrained = _retrained_percent(project, joined(first, lessons), tests, setting.seed)
-    return {"start": start, "taught": taught, "retrained": retrained, "behind": retrained - taught}
+    return _compared(before, taught, _retrained(project, joined(first, lessons), setting.seed)(tests))
 
 
 def _absent(setting: Setting, shares: dict[int, Rows]) -> Figures:
-    figures = {}
-    for name, is_on in ("on", True), ("off", False):
-        with running(setting.project(is_blank=True), TEACHERS + 1, setting.seed) as boards:
-            boards.order(TEACH, {TEACHERS: setting.later.at([0])})
+    """`before` is the accuracy with the further board on, and `board` that with it off."""
+    project, lesson, percents = setting.project(is_blank=True), setting.later.at([0]), []
+    for is_on in True, False:
+        with running(project, TEACHERS + 1, setting.seed) as boards:
+            boards.order(TEACH, {TEACHERS: lesson})
             boards.wait(20)
             boards.switch(TEACHERS, is_on)
             boards.wait(0 if is_on else GONE_S)
             boards.teach(shares)
-            figures[name] = boards.percent(setting.tests)
-    return figures | {"lost": figures["on"] - figures["off"]}
+            percents.append(boards.percent(setting.tests))
+    retrained = _retrained(project, joined(lesson, *shares.values()), setting.seed)
+    return _compared(percents[0], percents[1], retrained(setting.tests))
 
 
 def absent(setting: Setting) -> Figures:
@@ -216,14 +279,21 @@ def absent_by_class(setting: Setting) -> Figures:
 def departed(setting: Setting) -> Figures:
     """Switch off the only teacher of a class in a blank fleet, and teach the others as much again."""
     first, later, chosen = setting.shuffled(setting.first), setting.later, setting.chosen
-    own = setting.tests.at(setting.tests.y == chosen)
-    with running(setting.project(is_blank=True), TEACHERS + 1, setting.seed) as boards:
-        boards.teach(dealt(first.at(first.y != chosen)) | {TEACHERS: first.at(first.y == chosen).at(slice(150))})
-        before = boards.percent(own)
+    project, tests = setting.project(is_blank=True), setting.tests
+    own = tests.at(tests.y == chosen)
+    shares = dealt(first.at(first.y != chosen)) | {TEACHERS: first.at(first.y == chosen).at(slice(150))}
+    lessons = later.at(later.y != chosen)
+    retrained = _retrained(project, joined(*shares.values(), lessons), setting.seed)
+    with running(project, TEACHERS + 1, setting.seed) as boards:
+        boards.teach(shares)
+        before, own_before = boards.percent(tests), boards.percent(own)
         boards.switch(TEACHERS, False)
         boards.wait(GONE_S)
-        boards.teach(dealt(later.at(later.y != chosen)))
-        return {"lost by its class": before - boards.percent(own), "all": boards.percent(setting.tests)}
+        boards.teach(dealt(lessons))
+        return _compared(before, boards.percent(tests), retrained(tests)) | {
+            "lost by its class": own_before - boards.percent(own),
+            "lost by its class if retrained": own_before - retrained(own),
+        }
 
 
 def away(setting: Setting) -> Figures:
@@ -231,13 +301,15 @@ def away(setting: Setting) -> Figures:
     pool = Rows(setting.table.values, setting.table.labels).at(setting.table.pool[::2])
     thirds = [np.array_split(np.flatnonzero(pool.y == label), TEACHERS) for label in range(setting.classes)]
     shares = (np.concatenate(parts) for parts in zip(*thirds, strict=True))
-    with running(setting.project(is_blank=True), TEACHERS, setting.seed) as boards:
+    project, tests, lessons = setting.project(is_blank=True), setting.tests, setting.later.at(slice(30))
+    with running(project, TEACHERS, setting.seed) as boards:
         boards.teach({board: setting.shuffled(pool.at(places)) for board, places in enumerate(shares)})
-        before = boards.percent(setting.tests)
+        before = boards.percent(tests)
         boards.switch(setting.seed % TEACHERS, False)
         boards.wait(GONE_S)
-        boards.teach({(setting.seed + 1) % TEACHERS: setting.later.at(slice(30))})
-        return {"lost": before - boards.percent(setting.tests)}
+        boards.teach({(setting.seed + 1) % TEACHERS: lessons})
+        taught = boards.percent(tests)
+    return _compared(before, taught, _retrained(project, joined(pool, lessons), setting.seed)(tests))
 
 
 # --- a life -----------------------------------------------------------------------------------------------------------
@@ -320,17 +392,6 @@ class Life:
         self._boards.wait(BURST_S)
 
 
-def _retrained_percent(project: Project, rows: Rows, tests: Rows, seed: int) -> float:
-    """Train the fleet's network with scikit-learn, as the preview of `gossamer new` does."""
-    taught, tested = (
-        (to_bytes(x[:, project.columns], *scaling_of(project.image)) - 128.0) / 32 for x, _ in (rows, tests)
-    )
-    hidden = project.fleet.rules.network.shapes[1].numbers
-    network = MLPClassifier([hidden], alpha=0.1, learning_rate_init=0.01, random_state=seed)
-    with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):
-        return float(100 * network.fit(taught, rows.y).score(tested, tests.y))
-
-
 def life(setting: Setting) -> Figures:
     """Play twelve events in the seed's order, and compare the untaught board with two references after each."""
     is_growing = setting.classes > 2
@@ -343,7 +404,7 @@ def life(setting: Setting) -> Figures:
         for at in np.random.default_rng(setting.seed).permutation(len(events)):
             events[at](world)
             tests = world.tests
-            retrained = _retrained_percent(project, world.holding, tests, setting.seed)
+            retrained = _retrained(project, world.holding, setting.seed)(tests)
             scores.append((boards.percent(tests), untouched.percent(tests), retrained))
     board, start, retrained = np.array(scores).T
     return {
