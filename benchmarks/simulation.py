@@ -68,6 +68,17 @@ WORKS = {
             "experiment.eval_every=10",
         ),
     ),
+    "W3": Work(
+        "mnist 784-128-10",
+        (
+            "data.set=mnist",
+            "model.layers=[784,128,10]",
+            "train.batch=50",
+            "train.local_steps=9",
+            "experiment.rounds=5",
+            "experiment.eval_every=5",
+        ),
+    ),
     "CNN": Work(
         "digits, two convolutions and a dense layer",
         (
