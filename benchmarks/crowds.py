@@ -5,7 +5,8 @@ Run: python benchmarks/crowds.py DATA [--cases 3 16 rooms ...] [--tables wifi ..
 The tables, the network and the twin are those of benchmarks/tables.py, and the boards have the scattered numbers of
 sketches. The same rows are dealt to the teachers of each case, and an untaught board is scored 75 s after the last
 lesson, or 150 s with walls or failures. `agreed` is the time from that lesson until the last board took the
-result that all boards end with.
+result that all boards end with. If the untaught board has no result when it is scored, that run is left out of the mean
+accuracy, and the line says so.
 """
 
 from __future__ import annotations
@@ -105,6 +106,13 @@ def _results_of(house: House) -> list[tuple[float, int, int]]:
     return found
 
 
+def _had_result(house: House, at_s: float) -> bool:
+    """Return whether the last board, which is untaught, had taken any result by then."""
+    entries = read_journal(house.air.boards[-1].folder / JOURNAL).entries
+    bursts = (entry for entry in entries if entry.kind is Note.BURST and entry.ms <= 1000 * at_s)
+    return any(entry.data[0] == BurstEvent.ADOPTED for entry in bursts)
+
+
 def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> dict[str, float]:
     """Run one fleet, and return its figures."""
     boards = case.teachers + case.untaught
@@ -128,7 +136,7 @@ def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> 
         house.run_until(scored_s + SETTLED_S + QUIET_S)
         times_s, bursts, crcs = zip(*_results_of(house), strict=True)
         return {
-            "untaught": house.percent()[boards - 1][0],
+            "untaught": house.percent()[boards - 1][0] if _had_result(house, scored_s) else np.nan,
             "agreed": np.max(times_s) - TAUGHT_S if len(set(crcs)) == 1 else np.inf,
             "last burst": max(bursts),
             "airtime": air_s,
@@ -138,8 +146,14 @@ def play(table: Table, case: Case, seed: int, overrides: Sequence[str] = ()) -> 
 
 
 def _print(title: str, results: Sequence[dict[str, float]]) -> None:
-    means = ", ".join(f"{key} {np.mean([result[key] for result in results]):5.1f}" for key in results[0])
-    print(f"{title:24} {means}, latest {max(result['agreed'] for result in results):.0f}", flush=True)
+    columns = {key: [result[key] for result in results] for key in results[0]}
+    scored = [percent for percent in columns["untaught"] if not np.isnan(percent)]
+    columns["untaught"] = scored or [np.nan]
+    means = ", ".join(f"{key} {np.mean(values):5.1f}" for key, values in columns.items())
+    line = f"{title:24} {means}, latest {max(columns['agreed']):.0f}"
+    if len(scored) < len(results):
+        line += f"; no result in time, and left out of `untaught`: {len(results) - len(scored)} of {len(results)} runs"
+    print(line, flush=True)
 
 
 def main() -> None:
