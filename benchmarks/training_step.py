@@ -10,6 +10,8 @@ The comparison with AIfES was made as follows. The program that timed AIfES is n
 - Cycles. Both sides are compiled by Debian's GCC 13.3, with code and data in internal RAM, and get float32 batches of
   the real data, with all classes. AIfES's figure is its first step, since its work hardly depends on the data. Ours is
   the mean of the first 27 steps, because skipping zeros makes the steps differ.
+- Flags. Gossamer and tinyGist's setup of AIfES are compiled with -O2. In AIfES's fastest setup, the arithmetic is
+  compiled as one file with -O3 -funroll-loops, and the perceptron has transposed weights.
 - Initial weights. Our CNN's figure is the mean of five seeds with Glorot's initial weights, which range from 7.0 to 7.5
   million. From PyTorch's initial weights, which the experiment uses, the mean is 6.8 million. Our perceptron was timed
   with one seed of PyTorch's. AIfES got other batches.
