@@ -186,7 +186,7 @@ def test_a_slow_radio_shows_in_the_trial_but_not_in_the_image(file, capfd):
     image = (run / "experiment.bin").read_bytes()
     assert code == 0 and "figures" not in plain and "too slow" not in said and not (run / "measured.toml").exists()
     measured = write_measured(file.parent, unicast_kbps=20, broadcast_kbps=20, **slower(training=1.3), **heap(210_000))
-    code, slow, said = tried(file, capfd, *words, f"--set={MEASURED}")
+    code, slow, said = tried(file, capfd, *words, f"--set={MEASURED}", "--verbose")
     assert (run / "experiment.bin").read_bytes() == image
     assert code == 4 and mentions(said, "warning", "too slow", "20 kbit/s", "at least 171", "8.6 times")
     assert mentions(slow["unmet"], "--accept radio")
