@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, Final
 
 import typer
-
-from gossamer.cli._placeholders import hide_type
 
 ERROR_EXIT = 2
 PARTED_EXIT = 1
 INTERRUPTED_EXIT = 130
 SHARED_IMAGE = "gossamer:latest"  # Workflows from before 0.22 build this tag, and do not name it to `emu manifest`.
+_TYPE: Final = re.compile(r" <(?:list\[)?([^<>]+?)(?: range)?\]?>$")
+_PLACEHOLDERS: Final = {"int": "N", "float": "X", "path": "PATH", "str": "TEXT"}
 
 
 class Hurt(StrEnum):
@@ -72,6 +73,22 @@ class Workers(StrEnum):
     RAY = "ray"
 
 
+def _hide_type(parameter: Any) -> None:
+    """Replace a type in the help, such as `<list[Path]>`, by a placeholder or the choices. An argument needs none."""
+    typed_row = parameter.get_help_record
+
+    def row(ctx: Any) -> tuple[str, str] | None:
+        found: tuple[str, str] | None = typed_row(ctx)
+        if found is None or (kind := _TYPE.search(found[0])) is None:
+            return found
+        name = found[0][: kind.start()]
+        if parameter.param_type_name == "argument" and (kind[1] == name or kind[1].lower() in _PLACEHOLDERS):
+            return name, found[1]
+        return f"{name} {_PLACEHOLDERS.get(kind[1].lower(), kind[1])}", found[1]
+
+    parameter.get_help_record = row
+
+
 class Commands(typer.core.TyperGroup):
     """List commands with the whole first line of what they do, and their parameters without Python's types."""
 
@@ -79,7 +96,7 @@ class Commands(typer.core.TyperGroup):
         super().__init__(**settings)
         for command in self.commands.values():
             for parameter in command.params:
-                hide_type(parameter)
+                _hide_type(parameter)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         command = super().get_command(ctx, cmd_name)
