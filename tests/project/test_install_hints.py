@@ -16,6 +16,9 @@ import packaging
 import pytest
 
 from gossamer._util.installing import install_extra
+from gossamer.hil.bench import Port
+from gossamer.hil.diagnosis import explain
+from gossamer.toolchain import EsptoolError
 from tests.docs.test_links import list_files
 from tests.project.sources import ROOT, SOURCES
 
@@ -110,3 +113,8 @@ def test_the_hint_installs_into_the_environment_that_gave_it(tmp_path, has_pip, 
     assert subprocess.run([python, "-c", "import widget"], stderr=subprocess.DEVNULL, **options).returncode == 1
     subprocess.run(command, shell=True, check=True, **options)
     subprocess.run([python, "-c", "import widget"], check=True, **options)
+
+
+def test_flashing_without_esptool_gives_the_hint():
+    error = explain(Port("/nowhere/ttyACM0"), EsptoolError("esptool is not installed", "board", None, ""), b"")
+    assert error.mend.startswith("install the extra 'hil' with `") and "esptool>=" in error.mend

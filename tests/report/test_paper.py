@@ -79,7 +79,7 @@ def test_figures_are_refused_before_any_run_without_matplotlib(
     monkeypatch.setattr(_paper, "find_spec", lambda _: None)
     Path("e.toml").write_text(dump(TABLES))
     assert main(["run", "e.toml", "--figures"]) != 0
-    assert mentions(capsys.readouterr().err, "[figures]") and not Path("runs").exists()
+    assert mentions(capsys.readouterr().err, "extra 'figures'", "matplotlib>=") and not Path("runs").exists()
 
 
 def test_a_run_is_drawn_over_the_mean_bytes_of_a_node_with_a_band_from_worst_to_best() -> None:
