@@ -78,13 +78,13 @@ def test_the_cluster_runs_in_docker(clone):
 @pytest.mark.long
 def test_a_fleet_learns_the_digits_of_the_run(clone):
     simulate = between("## Write an algorithm", "## Run it").replace(ACTIVATE, "")
-    new = re.search("`(gossamer new reader .*?)`", README)[1]
-    then = "".join(f"{line}\n" for line in code_lines(README) if "wand/" in line).replace("wand/", "reader/")
+    new = re.search("`(gossamer new digits .*?)`", README)[1]
+    then = "".join(f"{line}\n" for line in code_lines(README) if "wand/" in line).replace("wand/", "digits/")
     output = follow_text(f"{simulate}```console\n$ {new}\n{then}```", clone)
     right, rows = map(int, re.findall(r"never taught.*? (\d+) of (\d+)", output)[-1])
     assert "warning:" not in output and right / rows > 0.85  # Each teacher has only four of the ten digits.
-    assert "fed_prox.py:FedProx" in (clone / "reader/fleet.toml").read_text("utf-8")
-    assert (clone / "libraries/reader_fleet/library.properties").is_file()
+    assert "fed_prox.py:FedProx" in (clone / "digits/fleet.toml").read_text("utf-8")
+    assert (clone / "libraries/digits_fleet/library.properties").is_file()
 
 
 def test_the_shown_algorithm_is_that_of_its_file():
@@ -104,7 +104,7 @@ def test_the_results_have_the_figures_of_their_sections():
     for address, result in rows:
         assert set(numbers(result)) <= set(numbers(section(address))), address
     page = (ROOT / "docs/results/real-boards.md").read_text("utf-8")
-    assert sorted(numbers(between("Our twin ends", "\n"))) == sorted(numbers(between("DFA ends", "A test", page)))
+    assert sorted(numbers(between("Our simulation ends", "\n"))) == sorted(numbers(between("DFA ends", "A test", page)))
 
 
 def test_the_lessons_have_whole_rows_of_their_section():
