@@ -121,7 +121,7 @@ def begin(
     if not _NAME.fullmatch(name):
         raise RunError("is not a valid experiment name", name, "use up to 64 letters, digits, '.', '_' and '-'")
     if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
-        raise RunError("already exists", str(folder), "choose another name")
+        raise RunError("already exists", str(folder), "delete it, or choose another name")
     for source in filter(None, (start.example, f"start/{kind}")):
         shutil.copytree(_EXAMPLES / source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
     if start.board is not None:

@@ -113,7 +113,7 @@ class ClassScores:
         if abs(self.balanced - self.accuracy) < _SAME:
             return lines
         beside = [f"{name} {scores.balanced:.1%}" for name, scores in (others or {}).items()]
-        beside.append(f"a constant answer {1 / len(self.counts):.1%}")
+        beside.append(f"chance level {1 / len(self.counts):.1%}")
         return [*lines, f"balanced accuracy: {self.balanced:.1%} ({', '.join(beside)})"]
 
     def _describe(self, one: ClassCount, unit: str) -> str:

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.classes import ClassScores
 from gossamer._results.extra_columns import node_means
+from gossamer._results.references import constant_meaning
 from gossamer._results.standing import standing_scores
 from gossamer.experiment import Experiment
 from gossamer.spec import Metric
@@ -59,14 +60,14 @@ def learning_warnings(
     if _has_collapsed(metric, best, final, constant, samples):
         what = (
             f"the {metric.label} collapsed from {metric.show(best)} in round {best_round} to {metric.show(final)}, "
-            f"and a constant answer scores {metric.show(constant)}"
+            f"and a constant answer ({constant_meaning(metric)}) scores {metric.show(constant)}"
         )
         return [f"{what}; {_likely_fix(experiment) or 'lower train.lr, or let a schedule lower it'}"]
     is_decisive = not metric.is_fraction or samples * (1 - constant) >= _FEWEST_MISTAKES
     if is_decisive and not _beats(metric, final, constant):
         what = f"the final {metric.label} of {metric.show(final)} is no real gain over a constant answer"
         fix = _likely_fix(experiment) or f"{_rate_fix(experiment)}, and check that the features can predict the targets"
-        return [f"{what}, which scores {metric.show(constant)}; {fix}"]
+        return [f"{what} ({constant_meaning(metric)}), which scores {metric.show(constant)}; {fix}"]
     if fall := _lasting_fall(metric, means[measured].tolist(), constant, samples):
         peak, low = (f"{metric.show(means[measured[at]])} in round {measured[at]}" for at in fall)
         what = f"the {metric.label} collapsed from {peak} to {low}, and may not have recovered at {metric.show(final)}"

@@ -6,12 +6,19 @@ from collections.abc import Mapping
 from typing import Final, TypeVar
 
 from gossamer._results.guarantee import NOT_PRIVATE
+from gossamer.spec import Metric
 
 _T = TypeVar("_T")
 
 # The keys of `Run.references`, in the order in which they are shown, and what people read in their place.
 REFERENCES: Final = {"pooled": "pooled samples", "alone": "nodes alone", "constant": "constant answer"}
 _MARK: Final = f", {NOT_PRIVATE}"
+
+
+def constant_meaning(metric: Metric) -> str:
+    """Say what the constant answer is."""
+    meanings = {"accuracy": "always the most common class", "rmse": "always the mean"}
+    return meanings.get(metric.name, "the best answer that ignores the input")
 
 
 def stored_references(values: object) -> dict[str, float]:

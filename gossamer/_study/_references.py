@@ -22,8 +22,8 @@ References = Sequence[tuple[Trial, Mapping[str, float]]]  # Each has the trial w
 
 REFERENCES_NOTE: Final = (
     "For comparison: the union of the nodes' samples trained in one place, nodes that share nothing, and the best "
-    "answer that ignores the input. They take as many steps as the best case, with an optimizer, a rate and a weight "
-    "decay that were chosen on validation samples."
+    "answer that ignores the input, such as the most common class or the mean. They take as many steps as the best "
+    "case, with an optimizer, a rate and a weight decay that were chosen on validation samples."
 )
 _REVISION: Final = 3  # Raise it when references are trained differently, so that stored ones are not used.
 

@@ -92,7 +92,7 @@ def _reference_table(situations: Sequence[str], references: References, metric: 
     if not rows:
         return []
     names = [metric.heading, *map(reference_label, as_shown(REFERENCES, is_private))]
-    return ["", "## References", "", REFERENCES_NOTE, "", f"| {' | '.join(names)} |", f"|{'---|' * len(names)}", *rows]
+    return ["", "## Baselines", "", REFERENCES_NOTE, "", f"| {' | '.join(names)} |", f"|{'---|' * len(names)}", *rows]
 
 
 def _same_bits(first: Found, own: Found) -> str:

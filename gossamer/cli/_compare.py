@@ -25,7 +25,7 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
         raise RunError("a comparison needs more than one run", str(folders[0]), "name two or more")
     runs = [read_run(folder) for folder in folders]
     comparisons = compare(runs)
-    print(figures_table(runs, comparisons))
+    print(figures_table(runs, comparisons, with_notes=False))  # `run` has printed them.
     for comparison in comparisons:
         print()
         print("\n".join(describe(comparison)))

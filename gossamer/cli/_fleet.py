@@ -21,7 +21,15 @@ from gossamer.fleet._scoring.headlines import result_lines
 from gossamer.fleet._scoring.limits import weigh_limits
 from gossamer.fleet._scoring.machines.notices import notice_rows
 from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._scoring.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+from gossamer.fleet._scoring.score_table import (
+    count_text,
+    has_only_start,
+    score_notes,
+    score_rows,
+    scored_time,
+    share_text,
+    unit_of,
+)
 from gossamer.fleet._scoring.scoring import has_events
 from gossamer.fleet._trial.asking import Asked
 from gossamer.fleet._trial.judging import fleet_figures, judge_fleet
@@ -194,9 +202,11 @@ def print_scores(
         if score.notices and len(rows := notice_rows(score.notices)) > 1:
             print(f"\nboard {number} gives a notice when its state changes to {fleet.own.classes[-1]!r}:")
             print_table(rows)
-    title = f"guesses are scored {scored_time(scores)}:"
-    table = [Detail(f"\n{title}", title), *aligned(score_rows(fleet, traces, scores))]
-    if len(scores) > _BOARDS_LISTED and result_lines(fleet, scores):
+    title = f"predictions are scored {scored_time(scores)}:"
+    rows = score_rows(fleet, traces, scores)
+    table = [Detail(f"\n{title}", title), *aligned(rows)]
+    are_alike = has_only_start(fleet, scores) and len(scores) > 1 and len({tuple(row[2:]) for row in rows[1:]}) == 1
+    if (len(scores) > _BOARDS_LISTED or are_alike) and result_lines(fleet, scores):
         table = as_details(table)
     for line in *table, *score_notes(fleet, scores):
         say(line)

@@ -186,10 +186,10 @@ def _describe(plan: Plan) -> list[str]:
 
 def _scores(plan: Plan, found: Preview) -> list[str]:
     unit = "event" if plan.has_events else "window"
-    board = "an untaught board"
+    board = "a board without lessons of its own"
     if plan.has_events:
         alarms = counted(found.score.alarms, "false alarm")
-        board += f" finds them in a stream, with {alarms} in {60 * found.score.quiet_h:.0f} min of rest"
+        board += f", with {alarms} in {60 * found.score.quiet_h:.0f} min of rest"
     lines = [
         f"simulated accuracy on {counted(found.count, f'held-out {unit}')}:",
         f"  {found.board:6.1%}  board: {board}",
@@ -199,12 +199,13 @@ def _scores(plan: Plan, found: Preview) -> list[str]:
             lines.append("warning: boards miss many gestures; record more, and make them alike")
         return lines
     lines += [
-        f"  {found.forest:6.1%}  forest: a random forest has each {unit}'s means, spreads, minima and maxima",
-        f"  {found.constant:6.1%}  for comparison: always answering the commonest class",
+        f"  {found.forest:6.1%}  forest: a random forest trained on each {unit}'s mean, spread, minimum and maximum",
+        f"  {found.constant:6.1%}  for comparison: always answering the most common class",
         *found.board_classes.weak_lines(f"{unit}s", others={"the forest": found.forest_classes}),
     ]
     if found.board <= found.constant and not (found.count and found.board_classes.tells_classes_apart):
-        lines.append("warning: boards do no better than the constant answer; check the classes, or record more")
+        fix = "check the classes, or record more"
+        lines.append(f"warning: boards do no better than always answering the most common class; {fix}")
     elif found.behind_forest > _FAR_BEHIND:
         lines.append("warning: boards are far behind the forest; record more, or try another value of --as")
     return lines

@@ -48,7 +48,7 @@ def learn_tables(
     lines += [
         f"simulated accuracy on {counted(len(tables.tests), 'test row')}:",
         *(f"  {scores[name].accuracy:6.1%}  {meaning}" for name, meaning in _SCORES.items() if name in scores),
-        f"  {boards.constant:6.1%}  for comparison: always answering the commonest class",
+        f"  {boards.constant:6.1%}  for comparison: always answering the most common class",
         *boards.weak_lines("rows", others={"the forest": scores["forest"]}),
     ]
     if untested := sorted(set(tables.samples.classes) - {one.name for one in boards.counts}):
@@ -110,7 +110,8 @@ def _no_gain_warnings(boards: ClassScores, tables: BoardTables) -> Iterator[str]
         fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
     if len(tables.samples.classes) > 2 and has_numbers_as_classes(tables.samples):
         fix += "; if the classes are measured values, add --as number"
-    yield f"warning: the boards do no better than the constant answer ({constant:.1%}), beyond chance; {fix}"
+    baseline = f"always answering the most common class ({constant:.1%})"
+    yield f"warning: the boards do no better than {baseline}, beyond chance; {fix}"
 
 
 def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder: Path) -> list[str]:
@@ -124,4 +125,5 @@ def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder:
     joblib.dump(forest, folder / _FOREST_FILE, compress=True)
     command = quoted("gossamer", "codegen", folder / _FOREST_FILE, "-o", folder / "forest", "--name", "forest")
     behind = f"{100 * lead:.0f} points behind the forest in balanced accuracy"
-    return [f"warning: the boards are {behind}; this exports it as C that learns no more:", f"  {command}"]
+    offer = "if boards need not learn, export the forest as C with this command:"
+    return [f"warning: the boards are {behind}; {offer}", f"  {command}"]

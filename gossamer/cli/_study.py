@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
-from gossamer._results.references import as_shown, reference_label
+from gossamer._results.references import as_shown, constant_meaning, reference_label
 from gossamer._study import (
     grouped,
     has_privacy,
@@ -136,7 +136,8 @@ class _StudyPrinter(Printer):
             for line in setting_lines(cases):
                 print(in_line(line))
         if ending.references:
-            print("\nthe references in brackets take as many steps as the best case, with validated settings")
+            print("\nthe baselines in brackets take as many steps as the best case, with validated settings")
+            print(f"the constant answer is {constant_meaning(metric)}")
         if target is not None:
             print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
         if note := network_note(ending.found):

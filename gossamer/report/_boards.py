@@ -37,7 +37,7 @@ def boards_section(found: Mapping[str, Any], has_buttons: bool) -> str:
     """Return the table of boards and their last events; boards with an anomaly or trouble come first."""
     offers = found["offers"] if has_buttons else []
     boards = sorted(found["boards"], key=lambda board: not (board["alarm"] or board["troubles"]))
-    names = ("board", "current guess", "distance", "last event", "events", "samples", *["actions"] * bool(offers))
+    names = ("board", "current prediction", "distance", "last event", "events", "samples", *["actions"] * bool(offers))
     head = "".join(f"<th>{name}</th>" for name in names)
     rows = "".join(_row(board, offers) for board in boards[:_LISTED])
     more = f'<p class="note">{_LISTED} of {len(boards)} boards are listed.</p>' if len(boards) > _LISTED else ""

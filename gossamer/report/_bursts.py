@@ -34,7 +34,8 @@ _COLORS: Final = {_MEANS: "var(--c1)", _ROUNDS: "var(--c0)", _RESULT: "var(--c2)
 _ABOUT: Final = (
     "After new lessons, the boards that have samples train together, and the others take the result. "
     "Further lessons can cut a burst short, and the next one continues its work. "
-    "A board's bytes are counted until it has the result, so they leave out what it passes on afterwards."
+    "A board's bytes are counted until it has the final result, so they leave out what it passes on afterwards. "
+    "The log gives an earlier count, from the end of the board's own rounds."
 )
 
 

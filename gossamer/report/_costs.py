@@ -142,7 +142,7 @@ def cost_lines(cost: Cost) -> list[str]:
     source = "modelled, not measured" if basis([cost]) == MODELLED else "predicted from measurements"
     return [
         f"{source}: {duration(cost.seconds)} and {energy} per node over {cost.network}"
-        + (f" ({causes})" if causes else ""),
+        + (f" (energy: {causes})" if causes else ""),
         f"  at {figures['mean current']}, {battery}{flash}",
         *([] if cost.fits_a_module else [f"  {_NO_MODULE}"]),
         *([f"  {_FLASH_REMEDY}"] if flash and cost.flash_life_h[first] < _FLASH_ENOUGH_H else []),

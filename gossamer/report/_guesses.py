@@ -76,7 +76,9 @@ def confusion_card(guesses: FleetGuesses) -> str:
     if guesses.unit == "event":
         note = f"The boards found {right:,} of {total:,} scored events, with {counted(alarms, 'false alarm')}."
     else:
-        note = f"Of the {total:,} scored {guesses.unit}s, {right:,} were guessed correctly ({percent(right / total)})."
+        note = (
+            f"Of the {total:,} scored {guesses.unit}s, {right:,} were predicted correctly ({percent(right / total)})."
+        )
     note = f"{note} {guesses.remark}".rstrip()
     classes = sorted({label for pair in counts for label in pair} - {NO_CLASS})
     if len(classes) > _CLASSES_MAX:
@@ -98,8 +100,9 @@ def _matrix(guesses: FleetGuesses, counts: Counter[tuple[int, int]], classes: li
         rows.append(f"<tr><th scope=row>{guesses.name(truth, 'no event')}</th>{cells}</tr>")
     head = "".join(f"<th scope=col>{_guess_name(guesses, guess)}</th>" for guess in columns)
     return (
-        f'<div class="scroll"><table class="matrix"><thead><tr><th></th><th colspan={len(columns)}><b>guess</b></th>'
-        f"</tr><tr><th><b>truth</b></th>{head}</tr></thead><tbody>{''.join(rows)}</tbody></table></div>"
+        f'<div class="scroll"><table class="matrix"><thead><tr><th></th><th colspan={len(columns)}>'
+        f"<b>prediction</b></th></tr><tr><th><b>truth</b></th>{head}</tr></thead>"
+        f"<tbody>{''.join(rows)}</tbody></table></div>"
     )
 
 
@@ -118,7 +121,7 @@ def _mistakes(guesses: FleetGuesses, counts: Counter[tuple[int, int]]) -> str:
         for (truth, guess), count in counts.most_common()
         if truth != guess
     ]
-    head = f"<tr><th>truth</th><th>guess</th><th class=n>{guesses.unit}s</th></tr>"
+    head = f"<tr><th>truth</th><th>prediction</th><th class=n>{guesses.unit}s</th></tr>"
     table = f"<table><thead>{head}</thead><tbody>{''.join(rows[:_CLASSES_MAX])}</tbody></table>"
     return f'<div class="scroll">{table}</div>' if rows else ""
 
@@ -133,12 +136,12 @@ def timeline_card(guesses: FleetGuesses) -> str:
         f'<span style="color:{color}"><i></i><b>{guesses.name(label)}</b></span>' for label, color in colors.items()
     )
     boards = "".join(_board(guesses, number, own, colors) for number, own in enumerate(guesses.timelines))
-    note = "The labels that each board was given, what really happened, and what the board guessed."
+    note = "The labels that each board was given, what really happened, and what the board predicted."
     note += " Scoring begins at the dashed line." * any(_has_line(guesses, own) for own in guesses.timelines)
     if len(guesses.timelines) < guesses.boards:
         note += f" The first {len(guesses.timelines)} of {guesses.boards} boards are shown."
     strips = f'<div class="strip timeline">{boards}<span></span>{_time_axis(guesses.end_ms)}</div>'
-    return card("Guesses over time", note, f'<div class="legend classes">{key}</div>{strips}', "wide")
+    return card("Predictions over time", note, f'<div class="legend classes">{key}</div>{strips}', "wide")
 
 
 def _colors(labels: Sequence[int], quiet: int) -> dict[int, str]:
@@ -157,14 +160,14 @@ def _has_line(guesses: FleetGuesses, timeline: Timeline) -> bool:
 
 
 def _board(guesses: FleetGuesses, number: int, timeline: Timeline, colors: Mapping[int, str]) -> str:
-    facts = [f"trace {escape(timeline.trace)}"] * (timeline.trace != str(number))
+    facts = [f"input {escape(timeline.trace)}"] * (timeline.trace != str(number))
     if max(timeline.labels) == BLANK and any(max(other.labels) != BLANK for other in guesses.timelines):
         facts.append("no labels given")
     rows = [f"<h4>Board {number} <span>{', '.join(facts)}</span></h4>"]
     slots = len(timeline.guesses)
     at = slots * timeline.scored_from_ms / guesses.end_ms
     line = f'<line x1="{at:.1f}" x2="{at:.1f}" y2="1"/>' * _has_line(guesses, timeline)
-    for name, strip in (("labels", timeline.labels), ("truth", timeline.truth), ("guess", timeline.guesses)):
+    for name, strip in (("labels", timeline.labels), ("truth", timeline.truth), ("prediction", timeline.guesses)):
         if max(strip) != BLANK:
             rows.append(
                 f'<span>{name}</span><svg class="{name}" viewBox="0 0 {slots} 1" preserveAspectRatio="none" role="img" '

@@ -10,7 +10,7 @@ import numpy as np
 
 from gossamer._results.comparison import Comparison, FreeDifference, mean
 from gossamer._results.guarantee import recorded_guarantee
-from gossamer._results.recorded import Recorded
+from gossamer._results.recorded import Recorded, place_text
 from gossamer._util.quantities import significant
 from gossamer._util.text import aligned, counted
 from gossamer.experiment import ranges
@@ -54,22 +54,22 @@ def event_words(event: Mapping[str, Any]) -> str:
     return f"{what}: {why}" if why else what
 
 
-def figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison]) -> str:
-    """Return the table of final figures, aligned for a terminal."""
+def figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *, with_notes: bool = True) -> str:
+    """Return the table of final figures, aligned for a terminal, and the notes on the runs' costs."""
     score = f"{score_heading(runs)} (min .. max)"
     rows = [["run", "place", "rounds", "equal", score, "bytes sent", seconds_heading(runs)]]
     for number, run in enumerate(runs):
         equal = f"{comparisons[number - 1].equal_rounds} of {comparisons[number - 1].rounds}" if number else "-"
         rounds = run.progress("/")
-        seconds = f"{run.info['seconds']:.1f}"
-        rows.append([str(run.folder), run.place, rounds, equal, accuracy_text(run), f"{run.bytes_sent:,}", seconds])
+        sent, seconds = f"{run.bytes_sent:,}", f"{run.info['seconds']:.1f}"
+        rows.append([str(run.folder), place_text(run), rounds, equal, accuracy_text(run), sent, seconds])
     costs = [run.cost for run in runs]
     if any(costs):
         rows[0].append("modelled seconds")
         for row, cost in zip(rows[1:], costs, strict=True):
             row.append("-" if cost is None else significant(cost.seconds))
     notes = [f"note: {run.folder}: {text}" for run in runs if run.cost is not None for text in run.cost.notes]
-    return "\n".join([*aligned(rows, left={0, 1, 4}), *notes])
+    return "\n".join([*aligned(rows, left={0, 1, 4}), *(notes if with_notes else ())])
 
 
 def describe(comparison: Comparison) -> list[str]:

@@ -72,7 +72,7 @@ class _Finder:
             return
         if not self.has_begun:
             self.has_begun = True
-            self.watcher.say("training the references; `references = false` in [study] leaves them out")
+            self.watcher.say("training the baselines; `references = false` in [study] leaves them out")
         keys, arguments = list(calls), list(calls.values())
         try:
             results = self.workers.map(work, arguments) if self.workers else enumerate(work(*one) for one in arguments)

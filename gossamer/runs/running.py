@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 from gossamer._results.classes import stored_class_scores
 from gossamer._results.constant import constant_score
 from gossamer._results.extra_columns import node_means
-from gossamer._results.recorded import last_scores_of, untested_nodes_of
-from gossamer._results.references import labelled
+from gossamer._results.recorded import last_scores_of, place_text, untested_nodes_of
+from gossamer._results.references import constant_meaning, labelled
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
@@ -234,12 +234,12 @@ def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, watch
 
 
 def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: Watcher) -> None:
-    watcher.say("training the references")
+    watcher.say("training the baselines")
     training = choose_training(job.experiment, job.reading)
     if isinstance(training, str):
         watcher.say(missing_references(training))
         return
-    watcher.say(f"the references use {training}, which did best on validation samples")
+    watcher.say(f"the baselines use {training}, which did best on validation samples")
     found = train_references(trained_with(job.experiment, training), threads=threads, reading=job.reading)
     if note := missing_references(found):
         watcher.say(note)
@@ -375,9 +375,8 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     """Write the report and tell what came out, with the scores last."""
     folder = run.folder
     write_report([run], folder / "report.html")
-    watcher.conclude(
-        f"{counted(run.rounds, 'round')} of {run.nodes} nodes in {run.info['seconds']:.1f} s of PC time on {run.place}"
-    )
+    took = f"{run.info['seconds']:.1f} s of PC time"
+    watcher.conclude(f"{counted(run.rounds, 'round')} of {run.nodes} nodes in {took} on {place_text(run)}")
     for event in read_events(folder):
         if event.get("event") in _TOLD_AGAIN:
             watcher.conclude(in_words(event["round"], event["event"], event))
@@ -388,14 +387,15 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     for text in run.warnings:
         if text not in run.info.get("warnings", ()):  # those were told before the run
             watcher.warn(text)
-    watcher.conclude(f"record: {folder}\nreport: {folder / 'report.html'}")
+    watcher.conclude(f"run folder: {folder}\nreport: {folder / 'report.html'}")
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
     if run.experiment.data.kind == "fleet" and run.experiment.burst.on:
         watcher.conclude(f"  {_bytes_on_boards(run)}")
     if references := labelled(run.references, run.privacy is not None):
+        meaning = f" ({constant_meaning(run.metric)})" if "constant" in run.references else ""  # It comes last.
         separator = ", " if run.privacy is None else "; "
         scores = separator.join(f"{label} {run.metric.show(score)}" for label, score in references.items())
-        watcher.conclude(f"for comparison: {scores}")
+        watcher.conclude(f"for comparison: {scores}{meaning}")
     if by_class := stored_class_scores(run.info.get("classes")):
         whose = f", as a mean over {by_class.models} of the nodes" if by_class.models > 1 else ", on one of the nodes"
         for line in by_class.weak_lines("samples", whose * (run.nodes > 1)):

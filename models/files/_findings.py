@@ -14,13 +14,15 @@ _ROWS_SHOWN = 5
 
 
 class LeftOut(str):
-    """A note which says that a `column` is not used."""
+    """A note which says that a `column` is not used. `shown` names it in a list of columns."""
 
     column: str
+    shown: str
 
-    def __new__(cls, text: str, column: str = "") -> Self:
+    def __new__(cls, text: str, column: str = "", shown: str = "") -> Self:
         note = super().__new__(cls, text)
         note.column = column
+        note.shown = shown or column
         return note
 
 

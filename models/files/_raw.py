@@ -173,7 +173,9 @@ class Columns:
         for name, why in left:
             if why and not data.features:
                 shown = name or str(names.index(name) + 1)
-                findings.notes.append(LeftOut(f"column {shown} {why}: left out", shown))
+                findings.notes.append(
+                    LeftOut(f"column {shown} {why}: left out", shown, name or f"unnamed column {shown}")
+                )
         unused = tuple((name, why) for name, why in left if why)
         unused += tuple((name, "the task has no labels") for name in answers if labels is Labels.UNUSED)
         if labels is Labels.CLASSES and len(answers) == 1:

@@ -174,7 +174,7 @@ def test_a_run_leaves_its_record_and_a_report(places: Places, capsys: pytest.Cap
     assert {p.name for p in Path("a").iterdir()} == {
         "experiment.toml", "run.json", "metrics.jsonl", "model.npz", "events.jsonl", "state", "report.html", "lock",
     }  # fmt: skip
-    assert "20 rounds of 6 nodes" in out and "record: a\nreport: a/report.html" in out
+    assert "20 rounds of 6 nodes" in out and "run folder: a\nreport: a/report.html" in out
     assert len(err.splitlines()) == 10 and err.splitlines()[-1].startswith("20 of 20 rounds  loss ")
     record = read_run(Path("a"))
     assert record.rounds == 20 and record.info["finished"] and record.info["facts"] == {"arena_bytes": 12345}

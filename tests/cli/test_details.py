@@ -65,7 +65,7 @@ def test_a_weak_class_is_named_with_the_figure_that_is_weak(shown):
     """Class b is found in 26 of 27 rows, but 24 rows of class a are also taken for it."""
     scores = ClassScores.of({(0, 0): 276, (0, 1): 24, (1, 0): 1, (1, 1): 26}, "ab")
     lines = scores.weak_lines("rows")
-    assert shown(lines) == ["weak class: 'b' (precision 52.0%)", "balanced accuracy: 94.1% (a constant answer 50.0%)"]
+    assert shown(lines) == ["weak class: 'b' (precision 52.0%)", "balanced accuracy: 94.1% (chance level 50.0%)"]
     assert mentions(lines[0], "26 of 27 rows found (96.3%)", "24 false alarms", "precision 52.0%")
 
 

@@ -13,6 +13,7 @@ import pytest
 from sklearn.datasets import load_diabetes, load_digits
 
 from gossamer.cli import main
+from tests.emu.conftest import chain  # noqa: F401
 from tests.messages import mentions
 from tests.new.test_guesses import write
 from tests.outside import outside
@@ -114,6 +115,56 @@ def test_the_report_counts_each_test_row_once_and_its_bursts(said):
     assert re.search(r"fleet of 9 boards\W+1 burst\W+policy", text)
 
 
+def page_text(folder):
+    page = re.sub("(?s)<(style|script)>.*?</\\1>", "", Path(folder, "report.html").read_text("utf-8"))
+    return " ".join(html.unescape(re.sub("<[^>]*>", " ", page)).split())
+
+
+def test_the_log_and_the_report_say_which_bytes_they_count(said):
+    assert mentions(said["try"], "board 3", "burst 1", "kB so far")
+    assert mentions(page_text("runs/reader-try"), "until it has the final result", "The log gives an earlier count")
+    assert not mentions(said["try"], "starting weights") and "starting weights" not in page_text("runs/reader-try")
+
+
+def test_a_trial_without_lessons_says_that_it_tests_only_the_starting_weights(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    _, commands = summary(printed("new", "flowers", "--from", "arduino"))
+    tried, _ = summary(printed(*commands[0]))
+    assert mentions(tried, "tests only the starting weights") and mentions(tried, "from each other", "--blank")
+    assert not mentions(tried, "never taught") and not mentions(tried, "0 rows teach")
+    text = page_text("runs/flowers-try")
+    assert mentions(text, "only the starting weights are tested", "Teach next", "beyond what the starting weights know")
+    assert "has 0 lessons" not in text and "Never taught" not in text
+
+    with Path("flowers/data/board_1.csv").open("a") as table:
+        table.write("5.11,3.4,1.5,0.2,setosa\n6.51,3.0,5.8,2.2,virginica\n")
+    taught = printed(*commands[0])
+    assert mentions(taught, "never taught") and not mentions(taught, "only the starting weights")
+    assert mentions(taught, "untaught-1")  # A small fleet's table is part of the summary.
+
+
+def test_a_run_names_the_shares_of_the_energy_and_compare_repeats_no_note(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    options = "--set", "experiment.rounds=2", "--set", "time.checkpoint_every=1", "--set", "radio.kind=wifi"
+    for out in "a", "b":
+        lines = printed("run", IN_TURN, *options, "--out", out)
+    assert mentions(lines, "per node", "(energy: listening") and "run folder: b" in lines
+    assert mentions(lines, "constant answer", "always the most common class")
+    assert mentions(capsys.readouterr().err, "note", "writing checkpoints")
+    assert not mentions([*printed("compare", "a", "b"), capsys.readouterr().err], "note:")
+    assert "emulated" not in " ".join(lines) + page_text("a")
+
+
+@pytest.mark.usefixtures("chain")
+def test_a_run_on_virtual_boards_says_that_they_are_emulated(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    small = IN_TURN, "--set", "experiment.rounds=1", "--set", "experiment.nodes=3", "--set", "data.partition=iid"
+    assert mentions(printed("run", *small, "--on", "hil", "--virtual", "3", "--out", "b"), "on hil (emulated boards)")
+    assert mentions(page_text("b"), "3 nodes on emulated boards, not hardware", "hil (emulated boards)")
+    printed("run", *small, "--out", "a")
+    assert mentions(printed("compare", "a", "b"), "b ", "hil (emulated boards)")
+
+
 def test_gestures_end_with_their_scores(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in "punch.csv", "flex.csv":
@@ -123,6 +174,8 @@ def test_gestures_end_with_their_scores(tmp_path, monkeypatch):
     tried, _ = summary(printed(*commands[0]))
     assert mentions(tried[-2], "result: events found", "of 10)") and mentions(tried[-1], "result: false alarms")
     assert mentions(tried, "too short") and not mentions(tried, "unknown_below") and not set(tried) & set(lines)
+    assert mentions(lines, "the classes flex, punch are") and mentions(tried, "only the starting weights")
+    assert mentions(tried, "too short", "per board") and mentions(page_text("runs/wand-try"), "fleet of 1 board ")
 
 
 def test_a_wide_table_of_classes_ends_with_its_scores(tmp_path, monkeypatch):
@@ -137,6 +190,13 @@ def test_a_wide_table_of_classes_ends_with_its_scores(tmp_path, monkeypatch):
     assert mentions(lines, "left out 3 columns", "hue, shape, kind")
 
 
+def test_a_column_of_row_names_is_listed_as_unnamed(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    rows = [f'"{at + 1}",this,{at % 2 * 9 + at % 7},{at * 37 % 11},{"ab"[at % 2]}' for at in range(60)]
+    Path("r.csv").write_text("\n".join(['"",kind,x,y,label', *rows]))
+    assert mentions(printed("new", "p", "--from", "arduino", "r.csv"), "left out 2 columns", "unnamed column 1, kind")
+
+
 def test_a_table_of_numbers_ends_with_its_errors(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     data = load_diabetes(scaled=False)
@@ -145,6 +205,7 @@ def test_a_table_of_numbers_ends_with_its_errors(tmp_path, monkeypatch):
     tried, _ = summary(printed(*commands[0]))
     assert mentions(lines[-1], "answering the mean") and mentions(lines[-2], "forest", "trained on 354 rows")
     assert lines[-2] in tried and mentions(tried[-1], "result: RMSE", "progress")
-    assert mentions(tried, "untaught-1")  # A small fleet's table is part of the summary.
+    assert mentions(tried, "only the starting weights") and not mentions(tried, "untaught-1")  # All boards are alike.
+    assert mentions(printed(*commands[0], "--verbose"), "untaught-1")
     page = Path("runs/p-try/report.html").read_text("utf-8")
     assert "No burst has begun" in page and "classifier" not in page

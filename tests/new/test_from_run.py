@@ -101,7 +101,7 @@ def test_a_table_comes_back_in_its_units_with_each_node_as_a_board(capsys):
         for name in ("board_0", "board_1", "test")
     }
     assert (set(found["board_0"]), set(found["board_1"]), len(found["test"]), room_of) == ({"0"}, {"1"}, 30, {})
-    assert mentions(said, "train.lr", "0.05", "0.2", "left behind", "[topology], link.loss\n", "100.0%  a board")
+    assert mentions(said, "train.lr", "0.05", "0.2", "ignored", "[topology], link.loss\n", "100.0%  a board")
     assert "warning" not in said and "MIN_ACCURACY = 0.90" in Path("p/tests/test_untaught.py").read_text()
     assert set(Given.read(Path("p/weights.npz")).outlines) == {"low", "mid", "top"}
     assert sum(Given.read(Path("p/weights.npz")).trained_on.counts.values()) == 96  # Nodes hold out a fifth of 120.

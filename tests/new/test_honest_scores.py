@@ -148,7 +148,7 @@ def scores_of(matrix, models=1):
     [
         ([[1931, 1], [52, 15]], ["'b': 15 of 67 rows found (22.4%), with 1 false alarm in 1,932 others", "61.2%"]),
         ([[1800, 132], [7, 60]], ["'b': 60 of 67 rows found (89.6%), with 132 false alarms", "91.4%"]),
-        ([[1932, 0, 0], [0, 40, 27]], ["40 of 67 rows found (59.7%), with 0 false alarms", "answer 50.0%"]),
+        ([[1932, 0, 0], [0, 40, 27]], ["40 of 67 rows found (59.7%), with 0 false alarms", "chance level 50.0%"]),
         ([[1930, 2], [9, 58]], []),
         ([[1930, 2], [11, 56]], ["56 of 67", "91.7%"]),
         ([[100, 0], [40, 60]], ["'b': 60 of 100"]),

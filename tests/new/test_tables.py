@@ -278,14 +278,14 @@ def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
     printed = capsys.readouterr().out
     scores = {name: float(percent) for percent, name in re.findall(r"([\d.]+)%  (\w+):", printed)}
     assert scores["alone"] <= 66.7 and min(scores["together"], scores["pooled"]) >= 90  # Each board lacks a species.
-    assert scores["forest"] >= 90 and "behind the forest" not in printed and "constant answer" not in printed
+    assert scores["forest"] >= 90 and "behind the forest" not in printed and "no better" not in printed
     assert "CC BY 4.0" in Path("mine/README.md").read_text()
     test = runpy.run_path("mine/tests/test_untaught.py")
     assert test["MIN_ACCURACY"] == pytest.approx(scores["together"] / 100 - 0.1, abs=0.006)
     test["test_an_untaught_board_classifies_the_test_rows"](tmp_path)
     assert main(shlex.split(printed.partition("next:\n")[2].splitlines()[0])[1:]) == 0
     printed = capsys.readouterr().out
-    untaught = re.search(r"never taught: board 3.*\(([\d.]+)%\)", printed)
+    untaught = re.search(r"only the starting weights.*result: accuracy ([\d.]+)%", printed, re.DOTALL)
     assert untaught and float(untaught[1]) == scores["together"]
     assert "nothing was learned" not in printed and "no burst" not in printed
 

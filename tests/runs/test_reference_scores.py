@@ -88,7 +88,7 @@ def test_a_study_shows_the_references_of_its_best_case_beside_its_results(capfd:
     assert main(["study", "s.toml", "--out", "out", "--json"]) == 0
     out, err = capfd.readouterr()
     assert json.loads(out)["situations"][0]["references"] == done.references[""]
-    assert "(pooled samples)" in err and "training the references" not in err
+    assert "(pooled samples)" in err and "training the baselines" not in err
 
 
 def test_situations_that_differ_only_in_links_and_rates_share_references() -> None:

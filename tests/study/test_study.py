@@ -487,7 +487,7 @@ def test_names_stay_text_in_every_file(tmp_path: Path, capsys: pytest.CaptureFix
     with (tmp_path / "out" / "table.csv").open(newline="") as file:
         assert [row["case"] for row in csv.DictReader(file)] == ["'=1+1", "'@SUM(A1)", *names[2:]]
     text = (tmp_path / "out" / "summary.md").read_text("utf-8")
-    rows = [line for line in text.partition("## References")[0].splitlines() if line.startswith("| ")]
+    rows = [line for line in text.partition("## Baselines")[0].splitlines() if line.startswith("| ")]
     assert len(rows) == 1 + len(names)
     assert all(len(re.findall(r"(?<!\\)\|", row)) == len(re.findall(r"\|", rows[0])) for row in rows)
     for raw in ("<script>", "*x*", "](http", "`c`", " _d_", "\x1b"):

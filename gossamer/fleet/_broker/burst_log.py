@@ -79,7 +79,7 @@ class BurstLog:
             part.finished_ms = ms
             part.rounds += 1  # The report of the last round follows this note.
             work = f"trained for {counted(len(part.rates), 'round')}" if part.rates else "passed weights on"
-            text = f"{work} and sent {size(part.sent_bytes)}"
+            text = f"{work} and sent {size(part.sent_bytes)} so far"
         else:
             part.adopted_ms = ms
             text = "took the result from a neighbour"

@@ -244,6 +244,7 @@ def _write(
     if quiet:
         if before is None:
             yield f"wrote {out}; back up its {KEY} and {OWNER_KEY}, which git ignores"
+            yield f"  {KEY} encrypts the boards' messages, and {OWNER_KEY} signs updates of their model"
         return
     keys = f"{KEY} and {OWNER_KEY} (secret)"
     identities = f"identity-0.bin to identity-{boards - 1}.bin" if boards > 1 else "identity-0.bin"

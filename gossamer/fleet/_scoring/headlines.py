@@ -46,7 +46,8 @@ def headlines_of(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
         found, total = sum(score.found for score in scores), sum(score.events for score in scores)
         alarms, hours = sum(score.alarms for score in scores), sum(score.quiet_h for score in scores)
         share = ("events found", share_text(found, total), f"{found:,} of {total:,}")
-        return [share, _alarm_rate(alarms, hours, "without events")]
+        boards = sum(score.quiet_h > 0 for score in scores)
+        return [share, _alarm_rate(alarms, hours, "without events" + f", summed over {boards} boards" * (boards > 1))]
     right, total = sum(score.right for score in scores), sum(score.windows for score in scores)
     boards = shared_tests(fleet, scores)
     counts = f"{mean_text(right, boards)} of {mean_text(total, boards)}"

@@ -17,6 +17,10 @@ from gossamer.report import Headline
 
 _ENOUGH_H: Final = 0.5  # without events: no alarm in less time still allows over 6 per hour
 _AROUND: Final = (-20, -10, -5, 0, 5, 10, 20)  # the rows of the table, in hundredths from the suggested limit
+_NOT_SHARED: Final = (
+    "no threshold is suggested, because only boards with lessons of their own found events\n"
+    "check that the boards share what they learn (fleet.peers) and are within reach of each other"
+)
 
 
 @dataclass(frozen=True)
@@ -64,20 +68,27 @@ def weigh_limits(scores: Sequence[Score], own: float) -> Limits | None:
     best = suggest_limit(outcomes, hours)
     whose = " of the boards that were never taught" if untaught else ""
     basis = f"{counted(events, 'event')}{whose}, and {duration_text(hours)} without events on all boards"
-    advice = _advice(best, own, outcomes, hours, max(score.quiet_h for score in scored))
+    if untaught and not _finds_any(untaught) and _finds_any(scored):
+        advice = _NOT_SHARED
+    else:
+        advice = _advice(best, own, outcomes, hours, max(score.quiet_h for score in scored))
     return Limits(outcomes, events, hours, best, own, basis, advice)
+
+
+def _finds_any(scores: Sequence[Score]) -> bool:
+    return any(outcome.found for score in scores for outcome in score.by_limit)
 
 
 def limit_in_use(fleet: Fleet, sure: float | None = None) -> Headline:
     """Return what decides whether a board reports a guess; `sure` is that option of `fleet try`."""
-    own, name = fleet.own, "limit in use"
+    own, name = fleet.own, "threshold in use"
     held = f" for {duration_text(own.hold_s / 3600)}" if own.hold_s else ""
     if fleet.learner.learns_normal:
         return name, f"distance 1{held}", "each board learns its own scale"
     if own.unknown_below:
-        return name, f"{own.unknown_below:g}{held}", "less certain guesses count as unknown"
+        return name, f"{own.unknown_below:g}{held}", "less certain predictions count as unknown"
     if sure is not None and own.background and not follows_reports(fleet):
-        return name, f"{sure:g}{held}", "less probable guesses count as the background"
+        return name, f"{sure:g}{held}", "less probable predictions count as the background"
     if held:
         return "hold time in use", duration_text(own.hold_s / 3600), "a state is reported once it has lasted so long"
     return name, "none", "the likeliest class always wins"
@@ -92,21 +103,23 @@ def duration_text(hours: float) -> str:
 
 def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:
     """Name the limit. Boards may have sensed the same, so only the longest time of one board counts as evidence."""
-    more = "add 30 minutes or more of what boards sense between events, such as talk or walking"
+    more = "record 30 minutes or more per board of what it senses between events, such as talk or walking"
     if not hours:
-        return f"no limit is suggested, as false alarms cannot be counted; {more}"
+        return f"no threshold is suggested, as false alarms cannot be counted; {more}"
     if best is None:
-        return (
-            "no limit finds events with at most one false alarm per hour; choose classes that differ more from the rest"
-        )
+        return "no threshold finds events with at most one false alarm per hour; choose classes that differ more"
     most = rate_bound(outcomes[best].alarms * longest_h / hours, longest_h)
-    bound = f"false alarms may still be {most:.0f} per hour (95% confidence)"
-    advice = f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet]; {bound}"
+    bound = f"{most:.0f} per hour (upper 95% confidence bound, from {duration_text(longest_h)} per board)"
+    advice = (
+        f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet], as the threshold for reporting a prediction\n"
+        f"with it, false alarms may reach {bound}"
+    )
     if longest_h >= _ENOUGH_H:
         return advice
     doubt = "the traces are too short to support a rate"
-    brief = f"{doubt} of false alarms; add 30 minutes or more without events"
+    brief = f"{doubt} of false alarms; record 30 min without events per board"
     if LIMITS[best] >= own:
         return Detail(f"{advice}\n{doubt}; {more}", f"{advice}\n{brief}")
-    advice = f"keep unknown_below = {own:g} for now, and do not go below it; {bound} with a lower limit"
+    advice = f"keep unknown_below = {own:g} for now, and do not go below it; "
+    advice += f"with a lower threshold, false alarms may reach {bound}"
     return Detail(f"{advice}\n{doubt}; {more}", brief)

@@ -31,7 +31,7 @@ def score_rows(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> 
         [str(number), trace, *(cell(score) for cell in columns.values())]
         for number, (trace, score) in enumerate(zip(traces, scores, strict=True))
     ]
-    return [["board", "trace", *columns], *rows]
+    return [["board", "input", *columns], *rows]
 
 
 def scored_time(scores: Sequence[Score]) -> str:
@@ -44,7 +44,25 @@ def scored_time(scores: Sequence[Score]) -> str:
 def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
     lines = error_notes(fleet, scores) if fleet.own.target else _class_notes(fleet, scores)
-    return lines + board_notes(scores)
+    return start_notes(fleet, scores) + lines + board_notes(scores)
+
+
+def has_only_start(fleet: Fleet, scores: Sequence[Score]) -> bool:
+    """Tell whether all boards answered from the starting weights, so that the scores say nothing about sharing."""
+    may_have_learned = fleet.own.ask is not None or any(score.told or score.rounds for score in scores)
+    return fleet.rules.model.weights is not None and not may_have_learned
+
+
+def start_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
+    """Say so if a trial has tested only the starting weights."""
+    if not has_only_start(fleet, scores):
+        return []
+    is_from_data = fleet.own.features or fleet.own.traces.scored_from_s is not None
+    how = "make a project with `gossamer new ... --blank`" if is_from_data else "give them traces with labels"
+    return [
+        "no board was taught, so this tests only the starting weights",
+        f"to see boards learn from each other, {how}",
+    ]
 
 
 def _class_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
@@ -106,7 +124,7 @@ def count_text(part: int, whole: int) -> str:
 
 
 def _class_columns(fleet: Fleet) -> Columns:
-    columns: Columns = {"labels": lambda score: str(score.told)}
+    columns: Columns = {"labels given": lambda score: str(score.told)}
     if fleet.learner.trains and not fleet.bursts:
         columns["rounds"] = lambda score: str(score.rounds)
     if fleet.learner.trains and (fleet.own.held_out or not fleet.bursts):
@@ -213,16 +231,12 @@ def _beside_constant(scores: Sequence[Score], affected: Sequence[tuple[Score, Cl
     windows = sum(score.windows for score, _ in affected)
     right = share_text(sum(score.right for score, _ in affected), windows)
     constant = share_text(sum(max(one.tested for one in own.counts) for _, own in affected), windows)
-    return (
-        f"{who} got {right} right, which is not clearly above the constant answer of the commonest class ({constant})"
-    )
+    return f"{who} got {right} right, which is not clearly above always answering the most common class ({constant})"
 
 
 def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
     """Say how the boards did that know only what the others told them."""
     untaught = [score for score in scores if not score.told]
-    if len(untaught) == len(scores) and fleet.rules.model.weights is not None:
-        untaught = untaught[len(scores) - fleet.own.traces.untaught :]  # All answer alike, from the given weights.
     if not has_events(fleet):
         counts, what = [(score.right, score.windows) for score in untaught], f"{unit_of(fleet)} right"
     else:

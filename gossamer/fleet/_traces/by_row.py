@@ -131,8 +131,10 @@ def deal_rows(
         traces[path] = replace(trace, tested_from_ms=first_test * 1000 // front.rate_hz)
     part = f"{len(asked):,} rows" if len(asked) == len(tests) else f"{len(asked):,} of {len(tests):,} rows"
     sizes = [len(rows) for rows in taught.values() if len(rows)]
-    told = f"{sum(sizes):,} rows teach {counted(len(sizes) or teachers, 'board')}, and {part} ({source}) test all"
-    if is_undivided:
+    told = f"{sum(sizes):,} rows teach {counted(len(sizes), 'board')}, and {part} ({source}) test all"
+    if not sizes:
+        told = f"there are no rows to teach, and {part} ({source}) test all boards"
+    elif is_undivided:
         told += "; fleet.traces.boards deals the table to several"
     played = f"each row is a sample, played for {row_ticks / front.rate_hz:g} s"
     return traces, Detail(f"{played}: {told}", f"each row is a sample: {told}")

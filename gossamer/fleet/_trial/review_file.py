@@ -21,19 +21,21 @@ from gossamer.fleet._scoring.machines.notices import Notices, notice_rows
 from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.score_table import (
     board_notes,
+    has_only_start,
     mean_text,
     score_notes,
     score_rows,
     scored_time,
     share_text,
     shared_tests,
+    start_notes,
     unit_of,
 )
 from gossamer.fleet._scoring.scoring import Answers, count_lessons, has_events
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.fleet._trial.clip_choice import choose_clips, count_dark
 from gossamer.fleet._trial.cutting import frame_url
-from gossamer.report import REVIEW, REVIEW_FORMAT, RegionView, Review, ScoreTable, Spread, SpreadBoard
+from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, RegionView, Review, ScoreTable, Spread, SpreadBoard
 
 _FRAMES_SHOWN: Final = 4
 
@@ -61,10 +63,10 @@ def _of_quantity(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]], s
     scores = [score for *_, score in boards]
     rows = score_rows(fleet, [trace.name for trace, *_ in boards], scores)
     estimates = all_estimates(scores)
-    notes = [*(error_warnings(estimates) if estimates else ()), *board_notes(scores)]
+    notes = [*start_notes(fleet, scores), *(error_warnings(estimates) if estimates else ()), *board_notes(scores)]
     table = ScoreTable(rows, f"Answers are scored {scored_time(scores)}.", notes)
     lessons, harm = (_lesson_table(summary), summary.warning) if summary else (None, "")
-    headlines, scatter = error_headlines(fleet, scores), scatter_of(fleet, scores)
+    headlines, scatter = error_headlines(fleet, scores) + _start_headlines(fleet, scores), scatter_of(fleet, scores)
     return Review(headlines, "", "", table, None, None, [], lessons=lessons, harm=harm, scatter=scatter)
 
 
@@ -93,9 +95,9 @@ def _of_classes(
         advice = _class_next(fleet, pairs - dark, lessons, sharing, has_dark=bool(dark))
     notes = [note for note in score_notes(fleet, scores) if not (caveat and note.endswith(caveat))]
     return Review(
-        [] if caveat else [*headlines_of(fleet, scores), limit_in_use(fleet, sure)],
+        [] if caveat else [*headlines_of(fleet, scores), *_start_headlines(fleet, scores), limit_in_use(fleet, sure)],
         *advice,
-        ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", notes),
+        ScoreTable(rows, f"Predictions are scored {scored_time(scores)}.", notes),
         None if fleet.learner.learns_normal else _class_table(fleet, pairs, lessons, sharing),
         None if limits is None else _limit_table(limits),
         choose_clips(fleet, boards),
@@ -106,6 +108,10 @@ def _of_classes(
         _lesson_table(summary) if summary else None,
         summary.warning if summary else "",
     )
+
+
+def _start_headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
+    return [("lessons", "none", "only the starting weights are tested")] if has_only_start(fleet, scores) else []
 
 
 def _region_view(fleet: Fleet, traces: Sequence[Trace]) -> RegionView | None:
@@ -188,12 +194,14 @@ def _class_table(fleet: Fleet, pairs: Pairs, lessons: Counter[int], sharing: int
     background = fleet.own.background
     notes = [f'boards learn the background "{background}" without lessons'] if background else []
     whose = f"Lessons of all boards, and the mean score of {sharing}" if sharing > 1 else "All boards together"
+    if fleet.rules.model.weights is not None:
+        notes.append("the samples that the starting weights were trained on do not count as lessons")
     return ScoreTable(rows, f"{whose}. A lesson is one label that a board accepted.", notes)
 
 
 def _limit_table(limits: Limits) -> ScoreTable:
     (_, *head, _), *listed = limits.rows()
-    rows = [["limit", *head], *([f"{limit} {mark}".rstrip(), *figures] for limit, *figures, mark in listed)]
+    rows = [["threshold", *head], *([f"{limit} {mark}".rstrip(), *figures] for limit, *figures, mark in listed)]
     marked = next((at for at, row in enumerate(listed, 1) if float(row[0]) == limits.own), None)
     return ScoreTable(rows, f"{limits.basis}.", limits.advice.splitlines(), marked)
 
@@ -233,6 +241,8 @@ def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], sharing: int,
         return names[label], f"It has no lessons yet{others}."
     label = min(labels, key=lambda label: (-wrong[label] / max(1, tested[label]), lessons[label]))
     has = counted(lessons[label], "lesson")
+    if fleet.rules.model.weights is not None:
+        has = f"{has if lessons[label] else 'no lessons'} beyond what the starting weights know"
     if wrong[label]:
         unit = "events" if has_events(fleet) else unit_of(fleet)
         guesses = Counter({guess: count for (truth, guess), count in pairs.items() if truth == label != guess})
@@ -246,7 +256,8 @@ def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], sharing: int,
         return "", "The boards missed only pictures that were too dark. They need light, not lessons."
     if not any(tested.values()):
         is_fewest = any(lessons[other] > lessons[label] for other in labels)
-        return (names[label], f"Nothing was scored, and it has only {has}.") if is_fewest else ("", "")
+        only = counted(lessons[label], "lesson")
+        return (names[label], f"Nothing was scored, and it has only {only}.") if is_fewest else ("", "")
     untested = ", ".join(f'"{names[label]}"' for label in labels if not tested[label])
     return "", "The boards missed nothing in these traces" + (f", which do not test {untested}." if untested else ".")
 

@@ -126,7 +126,7 @@ def _check_taught(fleet: Fleet, scores: Sequence[Score]) -> None:
 def _how_scored(fleet: Fleet, scores: Sequence[Score]) -> str:
     if not has_events(fleet):
         return f"on {sum(score.windows for score in scores):,} {unit_of(fleet)}"
-    rule = "by their best windows" if follows_reports(fleet) else f"by guesses of at least {SURE:.0%}"
+    rule = "by their best windows" if follows_reports(fleet) else f"by predictions of at least {SURE:.0%}"
     return f"on {counted(sum(score.events for score in scores), 'event')}, {rule}"
 
 

@@ -37,7 +37,8 @@ def describe_driver(fleet: Fleet) -> str:
         return f"the driver ran against the simulated device {device.kind!r}, {outcome}"
     sense = fleet.own.sense
     fix = "describe the sensor in fleet.device" if sense == "sensor" else f'set fleet.device = {{ kind = "{sense}" }}'
-    return f"the {sense}'s driver did not run on the traces, which entered above it; to test it, {fix} ({_GUIDE})"
+    why = "the recorded data were fed to the firmware directly"
+    return f"the {sense}'s driver did not run, because {why}; to test it, {fix} ({_GUIDE})"
 
 
 def must_show_source(fleet: Fleet, app: Path) -> bool:

@@ -59,9 +59,9 @@ def train_references(
 def missing_references(found: Mapping[str, float] | str) -> str:
     """Say why a result of `train_references` lacks a reference; nothing if it lacks none."""
     if isinstance(found, str):
-        return f"note: the references could not be trained: {found}"
+        return f"note: the baselines could not be trained: {found}"
     if "pooled" not in found:
-        return f"note: there is no pooled reference, because it overflowed or needs more than {SHARD_MAX:,} samples"
+        return f"note: there is no pooled baseline, because it overflowed or needs more than {SHARD_MAX:,} samples"
     return ""
 
 

@@ -143,7 +143,13 @@ def checked_classes(
     hints = [f"{label} ({min(names)} ... {max(names)})" for names, label in reversed(offered.items())]
     why = "" if chosen == guess else ", because the readings differ most by those"
     hint = f"for others, set {option} to {' or '.join(hints)}" if hints else f"{option} names a column instead"
-    return chosen, f"the classes {min(chosen)} ... {max(chosen)} are taken from the names of {source}{why}; {hint}"
+    return chosen, f"the classes {_span(chosen)} are taken from the names of {source}{why}; {hint}"
+
+
+def _span(names: Sequence[str]) -> str:
+    """List up to three different names, or else give the first and the last."""
+    different = sorted(set(names))
+    return ", ".join(different) if len(different) <= 3 else f"{different[0]} ... {different[-1]}"
 
 
 def _recurring_names(files: Sequence[str], folders: Sequence[str], is_asked: bool) -> list[str] | None:

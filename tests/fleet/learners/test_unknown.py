@@ -110,7 +110,7 @@ def test_try_repeats_below_its_table_that_the_store_was_full(
     words = ["fleet", "try", str(file), "--app", str(file.with_name("main.c")), "-o", str(tmp_path), "--seconds=25"]
     for options, is_full in ([], False), (["--set=fleet.labels=state"], True):  # one sample per label, or several
         assert main([*words, "--set=fleet.keep=4", *options]) == 0
-        table = capfd.readouterr().out.partition("board  trace")[2]
+        table = capfd.readouterr().out.partition("board  input")[2]
         assert (mentions(table, "dropped", "fleet.keep", "is 4")) == is_full
 
 
@@ -121,6 +121,22 @@ def test_limits_count_the_events_of_untaught_boards_and_the_false_alarms_of_all(
     assert limits is not None and (limits.events, limits.quiet_h) == (10, 2.0)
     assert limits.rows()[1] == ["0.20", "90.0%", "2", "7", "3.5", "in the file"]
     assert limits.best is not None and limits.best >= 50, "lower limits have more than one false alarm per hour"
+
+
+def test_the_advice_tells_boards_that_share_nothing_from_classes_that_are_too_alike() -> None:
+    def board(told: int, found: int, alarms: int) -> Score:
+        return Score(told=told, events=5, quiet_h=0.1, by_limit=(Outcome(found, 0, alarms),) * 100)
+
+    def advice(*scores: Score) -> str:
+        limits = weigh_limits(scores, 0.5)
+        assert limits is not None
+        return limits.advice
+
+    alone = advice(board(3, 5, 0), board(0, 0, 0))
+    assert mentions(alone, "no threshold", "share", "fleet.peers") and "classes" not in alone
+    assert mentions(advice(board(3, 5, 9), board(0, 5, 9)), "no threshold", "classes that differ more")
+    # Without an alarm, the bound is -ln(0.05) / 0.1 h.
+    assert mentions(advice(board(3, 5, 0), board(0, 5, 0)), "30 per hour", "upper 95% confidence", "6 min per board")
 
 
 @pytest.mark.parametrize(("own", "quiet_h", "warns"), [(0.8, 0.01, True), (0.2, 0.01, False), (0.8, 1.0, False)])

@@ -86,7 +86,7 @@ def test_the_timeline_has_labels_truth_and_guesses_where_they_were(tmp_path: Pat
 def test_a_trace_without_a_truth_has_a_timeline_and_no_matrix(tmp_path: Path) -> None:
     guesses = tried(tmp_path, truth=" " * 100)
     assert confusion_card(guesses) == ""
-    assert re.findall("<span>(\\w+)</span>", timeline_card(guesses)) == ["labels", "guess"] * 2
+    assert re.findall("<span>(\\w+)</span>", timeline_card(guesses)) == ["labels", "prediction"] * 2
 
 
 def test_many_classes_get_a_list_of_mistakes(tmp_path: Path) -> None:

@@ -285,7 +285,7 @@ def test_watch_counts_the_lessons_that_it_sees_and_names_the_least_taught_class(
     statuses.write()
     page = unscored_section(read_boards(tmp_path))
     assert re.findall("<td>(.*?)</td><td class=n>(.*?)<", page) == [("&lt;knock&gt;", "2"), ("bell", "0"), ("tap", "1")]
-    assert mentions(page, "limit in use", "0.7", "Teach next: bell")
+    assert mentions(page, "threshold in use", "0.7", "Teach next: bell")
 
 
 @pytest.mark.parametrize(

@@ -185,5 +185,5 @@ def test_a_terminal_shows_progress_unless_logs_are_asked_for(
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     shown = printed()
     assert "label: shaken" not in shown and re.search(r"\r +\d+%  \d of 7 s", shown) and "--logs" in shown
-    assert shown.partition("guesses are scored")[2] == piped.partition("guesses are scored")[2] != ""
+    assert shown.partition("predictions are scored")[2] == piped.partition("predictions are scored")[2] != ""
     assert printed("--logs") == piped

@@ -85,7 +85,7 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     elif experiment.network.frozen:
         train["trainable"] = _trainable(run)
     if left := list(_left_behind(experiment)):
-        notes.append(f"left behind, as boards find their own neighbours: {', '.join(left)}")
+        notes.append(f"ignored, as boards find their own neighbours: {', '.join(left)}")
     is_validated = experiment.policy.name == "gist" or bool(experiment.own_classes)
     held_out = _HELD_OUT if experiment.data.common_validation else experiment.data.validation
     return Learning(

@@ -44,7 +44,7 @@ def copy_fleet(run: Recorded, project: Path) -> tuple[dict[str, Any], list[str]]
         options["trial"] = options["trial"] | {"measured": STORED_MEASUREMENTS}
     left = [f"fleet.{key}" for key in written if key not in (*kept, "held_out")]
     left += [f"[{name}]" for name in ("link", "boards", "energy") if FleetLoader(path).written(()).get(name)]
-    return options, [f"left behind from {path.name}: {', '.join(left)}"] if left else []
+    return options, [f"ignored in {path.name}: {', '.join(left)}"] if left else []
 
 
 def _copy(source: Path, target: Path) -> None:

@@ -151,7 +151,7 @@ def _of_samples(
 
     notes = [*given.notes, *samples.notes, *learning.notes]
     if longest > most:
-        notes.append(f"each board is taught {most} of its up to {longest:,} samples, with rare classes first")
+        notes.append(f"each board gets at most {most} samples, rare classes first; the largest node had {longest:,}")
     if name := samples.interface.prescaled_set:
         notes.append(f"the set {name} has no original units, so boards take its values as they are")
     board = _board_scores(given, form, tests)

@@ -82,7 +82,7 @@ def of_regression(
     write_error_checks(fleet_file, max(board.rmse, of_nodes), "the run")
     notes = [*given.notes, *samples.notes, *learning.notes]
     if longest > most:
-        notes.append(f"each board's table has {most} of its up to {longest:,} samples")
+        notes.append(f"each board's table has at most {most} samples; the largest node had {longest:,}")
     description = [
         form.describe(),
         f"target: {target}",

@@ -98,7 +98,9 @@ def make_plan(signals: Signals, request: Request) -> Plan:
         notes.append(f"the class {rest!r} is taken for rest, and made-up rest in other orientations is added to it")
     else:
         rest = REST
-        notes.append(f"no recording shows rest, so the class {REST!r} is made up; real ones of that name are better")
+        notes.append(
+            f"no recording shows rest, so the class {REST!r} is synthetic; real recordings of rest work better"
+        )
     classes = tuple(dict.fromkeys([*activity, *filter(None, [rest])]))
     check_spares(request.spares, classes)
     if request.spares:

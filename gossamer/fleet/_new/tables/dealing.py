@@ -8,7 +8,6 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._image.trained_on import fair_shares
 from gossamer.fleet._new.tables.samples import Samples
@@ -98,7 +97,7 @@ def deal(samples: Samples) -> BoardTables:
     most = min(_ROWS_MAX, _ROWS_BYTES // len(samples.features))
     if (longest := max(map(len, boards))) > most:
         how = "evenly spread" if samples.target else "with rare classes first"
-        sentences.append(f"Each board gets {most} of its up to {counted(longest, 'row')}, {how}.")
+        sentences.append(f"Each board keeps at most {most} rows, {how}; the largest share had {longest:,}.")
     boards = [thinned(rows, samples.y, most) for rows in boards]
     tests = thinned(np.flatnonzero(is_test), samples.y, _TESTS_MAX, is_test=True)
     return BoardTables(samples, boards, tests, " ".join(sentences))

@@ -75,8 +75,9 @@ class LabelChoice:
         others += [f"{FILENAME} (a class per file)"] * (bool(self.guess) and len(self.files) > 1)
         confirm = f"--label {quoted(self.guess)}" if self.guess else f"--label {FILENAME} or foldername"
         return (
-            f"warning: the label was guessed, and boards learn {self.guess_text}. If that is wrong, make the project "
-            f"again with --label and one of: {listed(others, len(others))}. {confirm} confirms the guess."
+            f"warning: the label was guessed, and boards learn {self.guess_text}. If that is wrong, delete the "
+            f"project's folder and make it again with --label and one of: {listed(others, len(others))}. "
+            f"{confirm} confirms the guess."
         )
 
 
