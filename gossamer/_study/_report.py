@@ -228,7 +228,7 @@ def _legend(names: Sequence[str]) -> str:
 
 def _references(values: Mapping[str, Interval], metric: Metric) -> str:
     rows = [html_row(reference_label(name), [write_score(value, metric)], False) for name, value in values.items()]
-    return html_table(escape(REFERENCES_NOTE), ["reference", metric.heading], rows) if rows else ""
+    return html_table(escape(REFERENCES_NOTE), ["baseline", metric.heading], rows) if rows else ""
 
 
 def _charts(cases: dict[str, list[tuple[Trial, Outcome]]], metric: Metric, references: Mapping[str, float]) -> str:

@@ -158,7 +158,7 @@ def test_a_run_names_the_shares_of_the_energy_and_compare_repeats_no_note(tmp_pa
 @pytest.mark.usefixtures("chain")
 def test_a_run_on_virtual_boards_says_that_they_are_emulated(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    small = IN_TURN, "--set", "experiment.rounds=1", "--set", "experiment.nodes=3", "--set", "data.partition=iid"
+    small = IN_TURN, "--set", "experiment.rounds=1", "--set", "experiment.nodes=3", "--set", "topology.degree=2"
     assert mentions(printed("run", *small, "--on", "hil", "--virtual", "3", "--out", "b"), "on hil (emulated boards)")
     assert mentions(page_text("b"), "3 nodes on emulated boards, not hardware", "hil (emulated boards)")
     printed("run", *small, "--out", "a")

@@ -176,8 +176,8 @@ def test_a_trial_names_the_boards_that_gain_nothing_over_the_constant_answer():
 def test_a_new_project_that_learns_nothing_names_the_columns_that_it_lost(capsys):
     write("table.csv", "switch,a,label", ROW // 30, ROW % 3, CLASSES)
     assert main(["new", "mine", "--from", "arduino", "table.csv"]) == 0
-    (warning,) = (line for line in capsys.readouterr().out.splitlines() if "most common class" in line)
-    assert mentions(warning, "warning", "25.0%", "switch", "--column")
+    (warning,) = (line for line in capsys.readouterr().out.splitlines() if "no better than" in line)
+    assert mentions(warning, "warning", "most common class", "25.0%", "switch", "--column")
     assert "--as number" not in warning
 
 
@@ -185,5 +185,5 @@ def test_a_new_project_that_learns_nothing_names_the_columns_that_it_lost(capsys
 def test_a_new_project_that_learns_no_numbered_class_suggests_a_number(capsys):
     write("table.csv", "a,grams", NOISE, SHUFFLED % 4 * 10)
     assert main(["new", "mine", "--from", "arduino", "table.csv", "--label", "grams"]) == 0
-    (warning,) = (line for line in capsys.readouterr().out.splitlines() if "most common class" in line)
+    (warning,) = (line for line in capsys.readouterr().out.splitlines() if "no better than" in line)
     assert mentions(warning, "warning", "--as number")
