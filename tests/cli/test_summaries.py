@@ -105,6 +105,10 @@ def test_no_note_is_repeated_by_a_later_command(said):
     assert mentions(printed(*build, "--verbose"), "note", "unlike an experiment's nodes")
 
 
+def test_the_first_build_says_what_the_keys_are_for(said):
+    assert mentions(said["build"], "fleet.key encrypts", "owner.key signs")
+
+
 def test_the_report_counts_each_test_row_once_and_its_bursts(said):
     page = Path("runs/reader-try/report.html").read_text("utf-8")
     text = " ".join(html.unescape(re.sub("<[^>]*>", " ", page)).split())
@@ -195,6 +199,16 @@ def test_a_column_of_row_names_is_listed_as_unnamed(tmp_path, monkeypatch):
     rows = [f'"{at + 1}",this,{at % 2 * 9 + at % 7},{at * 37 % 11},{"ab"[at % 2]}' for at in range(60)]
     Path("r.csv").write_text("\n".join(['"",kind,x,y,label', *rows]))
     assert mentions(printed("new", "p", "--from", "arduino", "r.csv"), "left out 2 columns", "unnamed column 1, kind")
+
+
+def test_a_guessed_label_is_corrected_by_deleting_the_project(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    rows = [f"{at % 2 * 9 + at % 7},{at * 37 % 11},{'ab'[at % 2]}" for at in range(60)]
+    Path("t.csv").write_text("\n".join(["x,y,kind", *rows]))
+    new = "new", "p", "--from", "arduino", "t.csv"
+    assert mentions(printed(*new), "guessed", "delete the project's folder", "--label")
+    printed(*new, "--label", "kind", code=2)
+    assert mentions(capsys.readouterr().err, "already exists", "delete it", "another name")
 
 
 def test_a_table_of_numbers_ends_with_its_errors(tmp_path, monkeypatch):
