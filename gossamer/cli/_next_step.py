@@ -22,12 +22,14 @@ def print_next(commands: Sequence[str]) -> None:
 
 def after_run(request: RunRequest, run: Run) -> str:
     """Return the command that gives the same bits closer to the hardware, or else one that uses the run."""
+    from gossamer._results.recorded import WEIGHTS
+
     where = _NEXT_PLACE.get(request.on)
     is_supported = IS_LINUX if where == "emu" else not IS_WINDOWS
     is_portable = run.experiment.experiment.pace == "lockstep" and not run.experiment.virtual_only
     if where and is_supported and is_portable:
         return quoted("gossamer", "run", request.experiment, "--on", where, *_set_options(request.overrides))
-    if run.weights() is None:
+    if not (run.folder / WEIGHTS).is_file():
         return quoted("gossamer", "logs", run.folder)
     return quoted("gossamer", "codegen", run.folder, "--target", "esp32s3")
 

@@ -150,10 +150,14 @@ def test_a_fleet_with_a_project_for_esp_idf_is_flashed_next():
         ("linux", "emu", "lockstep", None, "logs out"),
     ],
 )
-def test_a_run_suggests_only_what_can_follow(monkeypatch, platform, on, pace, weights, expected):
+def test_a_run_suggests_only_what_can_follow(monkeypatch, tmp_path, platform, on, pace, weights, expected):
+    monkeypatch.chdir(tmp_path)
+    Path("out").mkdir()
+    if weights:
+        np.save("out/weights.npy", weights)
     monkeypatch.setattr("gossamer.cli._next_step.IS_LINUX", platform == "linux")
     monkeypatch.setattr("gossamer.cli._next_step.IS_WINDOWS", platform == "win32")
     request = SimpleNamespace(on=on, experiment=Path("e.toml"), overrides=("a.b=1",))
     experiment = SimpleNamespace(experiment=SimpleNamespace(pace=pace.split()[0]), virtual_only=pace.split()[1:])
-    run = SimpleNamespace(experiment=experiment, folder=Path("out"), weights=lambda: weights)
+    run = SimpleNamespace(experiment=experiment, folder=Path("out"))
     assert after_run(request, run) == f"gossamer {expected}"
