@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import secrets
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from types import TracebackType
 from typing import Any, Final, Protocol, Self
@@ -46,7 +46,7 @@ class VirtualTime(EventClock, InProcess):
 
     def __init__(self, nodes: NativeNodes, speeds: Timeline | Pace, timetable: Timetable) -> None:
         super().__init__()
-        self.on_commit: Callable[[int, int], None] | None = None  # is told the node and the round that it has ended
+        self.on_commit: Callable[[int, int], None] | None = None  # is told each node and round that will be reported
         self.extra_s: Callable[[int, int, int], float] | None = None  # `Speeds.extra_s`, if rules choose the steps
         self.chooses_steps = False  # whether a `Timeline` must be told the steps of each round
         self._nodes = nodes
@@ -69,7 +69,7 @@ class VirtualTime(EventClock, InProcess):
             when_s, done = self._timetable.works_until(node, self.now_s, work_s) if work_s else (self.now_s, True)
             if answers:
                 self._events.put(when_s, (node, answers if done else None))
-            if self.on_commit is not None and head.type == _COMMIT:
+            if self.on_commit is not None and head.type == _COMMIT and done:
                 self.on_commit(node, head.round)
 
     def _work(self, node: int, frame: bytes, head: Header) -> tuple[Sequence[bytes], float]:
@@ -111,6 +111,11 @@ class EventPlace:
         self._time.chooses_steps = chooses_steps(job.experiment)
         if isinstance(speeds, Speeds) and self._time.chooses_steps:
             self._time.extra_s = speeds.extra_s
+        self._leaving = {absence.node for absence in job.experiment.churn.absent or () if absence.returns_s is None}
+        self._reported: dict[int, NDArray[np.float32]] = {}  # The last reported weights of the nodes that leave.
+        self._is_wanted: Callable[[int], bool] = lambda number: False
+        self._kept: defaultdict[int, dict[int, NDArray[np.float32]]] = defaultdict(dict)
+        self._time.on_commit = self._keep
         self._medium = medium_of(job, timetable)
         nodes = job.experiment.experiment.nodes
         states = StateLog(nodes, speeds, self._medium, timetable) if isinstance(speeds, Timeline) else None
@@ -141,7 +146,9 @@ class EventPlace:
         """Begin; a run that was interrupted too, which comes to the same rows again."""
         nodes = self._job.experiment.experiment.nodes
         self._nodes.open([(b"", b"")] * nodes)
-        return self._coordinator.start(0)
+        first = self._coordinator.start(0)
+        self._reported = {node: self._nodes.weights_of(node).copy() for node in self._leaving}
+        return first
 
     def round(self, r: int) -> list[Row]:
         """Go on until all nodes have reported a round; return a row a node."""
@@ -149,24 +156,24 @@ class EventPlace:
 
     def keep_weights(self, wanted: Callable[[int], bool]) -> Callable[[int], NDArray[np.float32]]:
         """Keep each node's weights as it ends a wanted round; return what hands out those of a round once, [P, N]."""
-        kept: defaultdict[int, dict[int, NDArray[np.float32]]] = defaultdict(dict)
-
-        def keep(node: int, number: int) -> None:
-            if wanted(number):
-                kept[number][node] = self._nodes.weights_of(node).copy()
-
-        def take(number: int) -> NDArray[np.float32]:
-            weights = self.weights()  # for nodes that have left
-            for node, own in kept.pop(number, {}).items():
-                weights[:, node] = own
-            return weights
-
-        self._time.on_commit = keep
-        return take
+        self._is_wanted = wanted
+        return lambda number: self._weights_with(self._reported | self._kept.pop(number, {}))
 
     def save(self) -> None:
         """Do nothing: a run begins anew."""
 
     def weights(self) -> NDArray[np.float32]:
-        """Return a copy of all weights, [P, N]."""
-        return self._nodes.weights()
+        """Return a copy of all weights, [P, N]. A node that leaves within a round has those that it reported last."""
+        return self._weights_with(self._reported)
+
+    def _keep(self, node: int, number: int) -> None:
+        if node in self._leaving:
+            self._reported[node] = self._nodes.weights_of(node).copy()
+        if self._is_wanted(number):
+            self._kept[number][node] = self._nodes.weights_of(node).copy()
+
+    def _weights_with(self, columns: Mapping[int, NDArray[np.float32]]) -> NDArray[np.float32]:
+        weights = self._nodes.weights()
+        for node, own in columns.items():
+            weights[:, node] = own
+        return weights

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import zlib
 from pathlib import Path
 from typing import Any
 
@@ -11,9 +12,11 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer import models
 from gossamer._results.learning import learning_warnings
 from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment
+from gossamer.runs._recovering import recover_weights
 from tests.messages import mentions
 
 BASE: dict[str, Any] = {
@@ -123,6 +126,23 @@ def test_a_free_node_that_leaves_within_a_round_is_scored_as_it_last_reported(tm
     )
     assert np.isnan(rarely.score[:, 1]).all() and not np.isnan(often.final_score[1])
     assert not np.isnan(rarely.final_score).any() and rarely.warnings == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("reports", "phase"), [(0, "training"), (0, "merging"), (2, "training"), (2, "merging"), (3, "merging")]
+)
+def test_a_free_node_that_leaves_keeps_the_weights_that_it_last_reported(reports, phase, tmp_path):
+    options = {"experiment.pace": "free", "experiment.rounds": 4}
+    stayed = gs.run(BASE, set=options, out=tmp_path / "stayed", show=False)
+    reported_s = [0.0, *stayed.at_s[:, 1].tolist()]
+    leaves_s = reported_s[reports] + 1e-5 if phase == "training" else reported_s[reports + 1] - 1e-5
+    options["churn.absent"] = [{"node": 1, "leaves_s": leaves_s}]
+    left = gs.run(BASE, set=options, out=tmp_path / "left", show=False)
+    assert left.columns["present"][:, 1].sum() == reports
+    stored = np.load(left.folder / "weights.npy")
+    assert [zlib.crc32(own.tobytes()) for own in stored.T] == left.columns["weights_crc"][-1].tolist()
+    assert np.array_equal(recover_weights(left, models.prepare(left.experiment)), stored)
 
 
 def test_an_older_run_names_the_nodes_that_were_not_tested(tmp_path: Path) -> None:

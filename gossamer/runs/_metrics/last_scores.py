@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import zlib
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -16,7 +17,7 @@ from gossamer._results.traffic import COUNTED
 from gossamer._study import TimedOutcome
 from gossamer.errors import GossamerError
 from gossamer.job import Job
-from gossamer.runs._metrics.simulating import final_weights, reported_weights
+from gossamer.runs._metrics.simulating import final_weights
 from gossamer.spec.nn import F32, Bool
 
 
@@ -39,19 +40,15 @@ def with_absent_nodes_scored(outcome: TimedOutcome, job: Job, liars: Bool, weigh
 def last_weights(job: Job, nodes: Sequence[int], crcs: NDArray[Any], weights: F32 | None) -> dict[int, F32]:
     """Return the last weights [P] of those `nodes` for which they are known, by node.
 
-    `crcs` [R, N] are those that the nodes reported, and `weights` [P, N] those of the place, if it knows them. Where
-    these do not serve, the run is simulated again, which gives the same bits unless nodes were lost.
+    `crcs` [R, N] are those that the nodes reported, and `weights` [P, N] those of the place, if it knows them. Without
+    them, a run in lockstep is simulated again, which gives the same bits unless nodes were lost.
     """
-    try:
-        if job.experiment.experiment.pace == "lockstep":
-            known = final_weights(job) if weights is None else weights
-            columns = {node: known[:, node] for node in nodes}
-        elif weights is not None:  # A free-running node may have left in the middle of a round.
-            columns = reported_weights(job, {node: int((crcs[:, node] == crcs[-1, node]).argmax()) for node in nodes})
-        else:
-            return {}
-    except GossamerError:  # The run itself has succeeded, and warns about the nodes that have no score.
+    if weights is None and job.experiment.experiment.pace == "lockstep":
+        with suppress(GossamerError):  # The run itself has succeeded, and warns about the nodes that have no score.
+            weights = final_weights(job)
+    if weights is None:
         return {}
+    columns = {node: weights[:, node] for node in nodes}
     return {node: own for node, own in columns.items() if zlib.crc32(own.astype("<f4").tobytes()) == crcs[-1, node]}
 
 
