@@ -17,7 +17,7 @@ from gossamer.experiment import load_fleet
 from gossamer.fleet._new.tables import read_tables
 from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._scoring.headlines import result_lines
-from gossamer.fleet._scoring.score_table import score_notes
+from gossamer.fleet._scoring.score_table import score_notes, start_notes
 from gossamer.fleet.score import Confusion, Score
 from gossamer.fleet.trace import NOBODY
 from gossamer.report._chart import equal_axes
@@ -107,6 +107,17 @@ def test_unknown_rows_are_counted_as_the_answers_of_all_boards(fleet):
     board = Score(told=5, windows=30, right=29, unknown=1, confusion=Confusion(windows=pairs))
     assert "of all scored rows: 29 right, 1 unknown, 0 wrong" in score_notes(fleet, [board])
     assert "of all the answers of 2 boards: 58 right, 2 unknown, 0 wrong" in score_notes(fleet, [board] * 2)
+
+
+def test_the_time_without_events_is_called_a_sum_only_for_several_boards(fleet, monkeypatch):
+    monkeypatch.setattr("gossamer.fleet._scoring.headlines.has_events", lambda fleet: True)
+    board = Score(told=5, windows=30, events=4, found=3, alarms=1, quiet_h=0.5)
+    assert result_lines(fleet, [board])[1] == "result: false alarms per hour 2.0 (1 in 30 min without events)"
+    assert result_lines(fleet, [board] * 2)[1].endswith("2.0 (2 in 60 min without events, summed over 2 boards)")
+
+
+def test_blank_boards_are_not_said_to_test_starting_weights(fleet):
+    assert start_notes(fleet, [replace(score_of(1), told=0)]) == []
 
 
 def test_there_is_no_result_without_a_real_test(fleet):

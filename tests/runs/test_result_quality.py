@@ -16,6 +16,7 @@ from gossamer import models
 from gossamer._results.learning import learning_warnings
 from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment
+from gossamer.runs._metrics.last_scores import last_weights
 from gossamer.runs._recovering import recover_weights
 from tests.messages import mentions
 
@@ -143,6 +144,16 @@ def test_a_free_node_that_leaves_keeps_the_weights_that_it_last_reported(reports
     stored = np.load(left.folder / "weights.npy")
     assert [zlib.crc32(own.tobytes()) for own in stored.T] == left.columns["weights_crc"][-1].tolist()
     assert np.array_equal(recover_weights(left, models.prepare(left.experiment)), stored)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("pace", "found"), [("lockstep", [1]), ("free", [])])
+def test_only_a_run_in_lockstep_is_simulated_again_for_missing_weights(pace, found, tmp_path):
+    done = gs.run(BASE, set={"experiment.pace": pace}, out=tmp_path, show=False)
+    job, crcs = models.prepare(done.experiment), done.columns["weights_crc"]
+    assert list(last_weights(job, [1], crcs, None)) == found
+    assert np.array_equal(last_weights(job, [1], crcs, done.weights())[1], done.weights(1))
+    assert last_weights(job, [1], crcs, done.weights() + 1) == {}
 
 
 def test_an_older_run_names_the_nodes_that_were_not_tested(tmp_path: Path) -> None:

@@ -137,6 +137,7 @@ def test_the_advice_tells_boards_that_share_nothing_from_classes_that_are_too_al
     assert mentions(advice(board(3, 5, 9), board(0, 5, 9)), "no threshold", "classes that differ more")
     # Without an alarm, the bound is -ln(0.05) / 0.1 h.
     assert mentions(advice(board(3, 5, 0), board(0, 5, 0)), "30 per hour", "upper 95% confidence", "6 min per board")
+    assert mentions(advice(board(3, 5, 0), Score(quiet_h=0.3, by_limit=(Outcome(0, 0, 0),) * 100)), "10 per hour")
 
 
 @pytest.mark.parametrize(("own", "quiet_h", "warns"), [(0.8, 0.01, True), (0.2, 0.01, False), (0.8, 1.0, False)])
