@@ -159,7 +159,7 @@ def test_keras_3_does_not_stand_in_where_it_differs(tmp_path: Path, monkeypatch:
         keras.Sequential([keras.Input((3,)), keras.layers.Dense(2, name)]).save(tmp_path / f"{name}.h5")
     monkeypatch.setitem(sys.modules, "tf_keras", None)
     gs.export(tmp_path / "relu.h5", out=tmp_path)
-    with pytest.raises(gs.GossamerError, match="install tf_keras"):
+    with pytest.raises(gs.GossamerError, match=r"install the extra 'tf' with .*tf-keras"):
         gs.export(tmp_path / "hard_sigmoid.h5", out=tmp_path)
 
 
