@@ -42,6 +42,9 @@ class RayWorkers:
             with other_home() if address in _MAY_START else nullcontext():
                 ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, include_dashboard=False)
         except (ConnectionError, ValueError, RuntimeError) as error:
+            if not address:
+                mend = "use `--ray-address local` to start a new cluster instead of joining one"
+                raise RunError(f"no cluster: {error}", "--engine ray", mend) from error
             raise RunError(f"no cluster: {error}", f"--ray-address {address}", _MEND) from error
         except GossamerError:
             raise

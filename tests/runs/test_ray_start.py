@@ -63,7 +63,7 @@ def test_ray_is_not_started_without_that_description(ray: Any, tmp_path: Path) -
 
 def test_a_failed_start_leaves_the_environment_as_it_was(ray: Any) -> None:
     before, ray.init.side_effect = dict(os.environ), ConnectionError("none")
-    with pytest.raises(RunError, match="no cluster"):
+    with pytest.raises(RunError, match=r"^--engine ray: no cluster: none.*--ray-address local"):
         RayWorkers(None)
     assert dict(os.environ) == before
 
