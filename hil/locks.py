@@ -7,6 +7,7 @@ import getpass
 import hashlib
 import os
 import tempfile
+import threading
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
@@ -25,11 +26,15 @@ class Locks:
     def __init__(self, folder: Path | None = None) -> None:
         self._folder = folder or _shared_folder()
         self._held: dict[str, contextlib.ExitStack] = {}
+        self._taking = threading.Lock()  # Threads reach a board with two cables at the same time.
 
     def take(self, port: Port) -> None:
         """Take a board. Raises RunError, which says who has it."""
-        if port.id in self._held:
-            return
+        with self._taking:
+            if port.id not in self._held:
+                self._take(port)
+
+    def _take(self, port: Port) -> None:
         path = self._folder / hashlib.sha256(port.id.encode()).hexdigest()[:24]
         with contextlib.ExitStack() as stack:
             file = stack.enter_context(open(system.open_for_all(path), "r+b", buffering=0))

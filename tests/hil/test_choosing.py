@@ -1,5 +1,6 @@
 """Which ports become nodes, and what boards.toml may say about their power."""
 
+import hashlib
 import os
 import subprocess
 import sys
@@ -10,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from gossamer._system import system
 from gossamer.errors import ExperimentError, RunError
 from gossamer.hil import Port
 from gossamer.hil._choosing import Choice, choose_boards, free_boards, switch_on_missing
@@ -86,6 +88,21 @@ def test_a_board_with_two_cables_is_one_board_for_all_jobs(desk):
     chosen, asked, said = choose(desk, 1)
     job.release()
     assert (chosen, asked) == ([2], [1, 2]) and said.count("in use by") == 2 and other.opens == 0
+
+
+def test_the_two_cables_of_a_board_do_not_lock_each_other_out(desk, monkeypatch):
+    own, bridge, _ = desk.add("jtag").plug(), desk.add("cp2102n").plug(), desk.add("ftdi").plug()
+    bridge.mac = own.mac
+    delays_s, open_for_all = {hashlib.sha256(own.serial.encode()).hexdigest()[:24]: 0.2}, system.open_for_all
+
+    def open_late(path):
+        """Hold up the first thread that locks the board, so that the other cable's thread can overtake it."""
+        time.sleep(delays_s.pop(path.name, 0))
+        return open_for_all(path)
+
+    monkeypatch.setattr(system, "open_for_all", open_late)
+    chosen, _, said = choose(desk, 2)
+    assert (chosen, said, delays_s) == ([0, 2], "", {})
 
 
 def test_a_wanted_board_that_does_not_answer_has_its_power_switched_once(desk):
