@@ -141,6 +141,7 @@ bool __wrap_gs_os_open(gs_os_board_t *board)
 bool __wrap_gs_os_has_sensor(const gossamer_app_t *app)
 {
     (void)app;
+    gs_hil_player_begin();
     is_sensing = true;
     is_opening = false;
     return true;

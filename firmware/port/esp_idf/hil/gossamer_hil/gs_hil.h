@@ -35,6 +35,10 @@ void gs_hil_player_open(void);
 /* Put the recordings in the place of a board's sensor. Returns whether they are sound or pictures. */
 bool gs_hil_player_attach(gs_os_board_t *board);
 
+/* Play the steps that are due from now on. Call this before telling the PC that the board senses, since the PC starts
+   the recording at that time, however late the player's task begins to run. */
+void gs_hil_player_begin(void);
+
 /* Add a step to the recording, or drop all steps that are waiting. */
 void gs_hil_player_add(char kind, const uint8_t *data, size_t len);
 void gs_hil_player_clear(void);

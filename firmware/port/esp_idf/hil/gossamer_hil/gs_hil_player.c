@@ -30,6 +30,7 @@ static _Atomic uint32_t recording; /* Steps of earlier recordings are dropped. *
 static _Atomic uint32_t taken;
 static _Atomic uint32_t playing_ms = NEVER; /* The step that is being played was due at this time. */
 static _Atomic uint32_t worst_late_ms;
+static uint32_t began_ms;
 static gs_fleet_config_t form;
 
 enum { WITHHELD, OFFERED, IN_USE };
@@ -43,6 +44,11 @@ void gs_hil_player_open(void)
 {
     steps = xQueueCreate(QUEUED_STEPS, sizeof(step_t));
     gs_hil_require(steps, "recordings");
+}
+
+void gs_hil_player_begin(void)
+{
+    began_ms = gs_hil_now_ms();
 }
 
 void gs_hil_player_add(char kind, const uint8_t *data, size_t len)
@@ -134,10 +140,6 @@ static bool add_pixels(const step_t *step)
 /* Wait until the next step is due, and return its time. What a board missed during its boot is skipped. */
 static uint32_t await_step(step_t *step)
 {
-    static uint32_t began_ms = NEVER;
-    if (began_ms == NEVER) {
-        began_ms = gs_hil_now_ms();
-    }
     worst_late_ms = longer_delay_ms(worst_late_ms);
     playing_ms = NEVER;
     for (;;) {
