@@ -11,6 +11,9 @@ static struct esp_mqtt_client {
 } broker;
 static bool is_reading; /* the learning task takes one item per millisecond */
 static uint32_t taken;
+static bool is_contended; /* Each publication has to wait for the client's task, which is delivering a message. */
+
+static void arrive(char *topic, int len);
 
 static void on_tick(void)
 {
@@ -83,6 +86,9 @@ int esp_mqtt_client_publish(esp_mqtt_client_handle_t to, const char *topic, cons
                             int retain)
 {
     CHECK(topic && data && len && !qos);
+    if (is_contended) {
+        arrive("gossamer/f/to/3/from/4", 1024);
+    }
     if (!retain) {
         snprintf(strchr(to->unretained, 0), 40, "%s ", topic);
     }
@@ -195,6 +201,21 @@ static void check_broadcasts(void)
     CHECK(is_broadcast_on(both));
 }
 
+/* The inbox is full, and the task that would empty it is the one that publishes. */
+static void check_publishing_with_a_full_inbox(void)
+{
+    const TickType_t begin = xTaskGetTickCount();
+    is_contended = true;
+    CHECK(published() == 2 && is_broadcast_on("gossamer/f/to/all/from/3 gossamer/f/here/3 "));
+    CHECK(xTaskGetTickCount() == begin);
+    is_contended = false;
+    arrive("gossamer/f/to/3/from/4", 1024);
+    CHECK(xTaskGetTickCount() - begin == pdMS_TO_TICKS(200));
+    vTaskDelay(10000);
+    gs_inbox_log_losses();
+    CHECK(strstr(logged, "dropped 5 fragments"));
+}
+
 int main(void)
 {
     static const gs_settings_t settings = {.run = "f"};
@@ -240,6 +261,7 @@ int main(void)
     }
     gs_inbox_log_losses();
     CHECK(strstr(logged, "dropped 1 fragments"));
+    check_publishing_with_a_full_inbox();
     check_requests(&settings);
     return 0;
 }

@@ -24,6 +24,7 @@
 static _Atomic(esp_mqtt_client_handle_t) client;
 static atomic_bool awaits_echo;
 static atomic_bool hears_broadcasts; /* The broker has returned one of this board's since it connected. */
+static atomic_uint publishers;       /* The tasks that hold the client's lock, or wait for it. */
 static const char *fleet;
 static uint16_t own;
 static char here_topic[TOPIC_BYTES];
@@ -138,7 +139,8 @@ static void begin_message(const esp_mqtt_event_t *event)
         const gs_item_t gone = {.kind = GS_ITEM_GONE, .len = board};
         (void)gs_inbox_post(&gone);
     } else if (event->total_data_len > 0 && (size_t)event->total_data_len <= gs_inbox_place_bytes()) {
-        coming = gs_inbox_claim(BUSY_MS);
+        /* This task holds the client's lock, so a task that publishes cannot make room in the inbox meanwhile. */
+        coming = gs_inbox_claim(atomic_load(&publishers) ? 0 : BUSY_MS);
         if (!coming) {
             gs_inbox_count_loss();
         }
@@ -236,6 +238,13 @@ void gs_topics_open(const gs_settings_t *settings, uint16_t board, uint32_t mtu,
     (void)gs_client_start(settings, board, buffer_bytes, here_topic, on_event);
 }
 
+static void publish(esp_mqtt_client_handle_t open, const char *topic, const void *data, size_t len, bool is_retained)
+{
+    (void)atomic_fetch_add(&publishers, 1u);
+    (void)esp_mqtt_client_publish(open, topic, data, (int)len, 0, is_retained);
+    (void)atomic_fetch_sub(&publishers, 1u);
+}
+
 /* Call before sending HERE. Mosquitto grants subscriptions that its access list forbids and then drops the messages, so
    the only sign of such a list is that this board's own HERE does not come back. */
 static void check_echo(void)
@@ -254,9 +263,9 @@ static void check_echo(void)
 static void broadcast(esp_mqtt_client_handle_t open, const uint8_t *frame, size_t len)
 {
     const bool needs_detour = !atomic_load(&hears_broadcasts);
-    (void)esp_mqtt_client_publish(open, broadcast_topic, (const char *)frame, (int)len, 0, false);
+    publish(open, broadcast_topic, frame, len, false);
     if (needs_detour) {
-        (void)esp_mqtt_client_publish(open, here_topic, (const char *)frame, (int)len, 0, false);
+        publish(open, here_topic, frame, len, false);
     }
 }
 
@@ -281,7 +290,7 @@ void gs_topics_send(const uint8_t *frame, size_t len)
     } else {
         (void)snprintf(topic, sizeof topic, "gossamer/%s/to/%u/from/%u", fleet, (unsigned)to, (unsigned)own);
     }
-    (void)esp_mqtt_client_publish(open, topic, (const char *)frame, (int)len, 0, is_here);
+    publish(open, topic, frame, len, is_here);
 }
 
 /* Publish the status with the JSON members in `more`. */
@@ -310,7 +319,7 @@ static void publish_status(const gs_status_t *status, uint32_t classes_crc, cons
                              (int)status->event, (unsigned)status->events, (unsigned)status->learning_s,
                              (unsigned)classes_crc, (unsigned)status->lesson.outcome, (unsigned)status->lesson.label,
                              (unsigned)status->lesson.other, level, more);
-    (void)esp_mqtt_client_publish(open, topic, text, len, 0, is_retained);
+    publish(open, topic, text, (size_t)len, is_retained);
 }
 
 void gs_topics_show(const gs_status_t *status, uint32_t classes_crc)
