@@ -14,6 +14,7 @@ import pytest
 import yaml
 
 from gossamer._starters import STARTS
+from gossamer._util.pins import constraints
 from gossamer.cli import main
 from gossamer.hil._idf import idf
 from gossamer.runs import _workflow as ci
@@ -160,6 +161,16 @@ def test_the_jobs_pin_the_installed_packages_and_those_that_they_need(new):
     ):
         assert f'\n{name}=={version} ; python_version == "{python}"\n' in pins
     assert "gossamer-twin" not in pins and "mypy==" not in pins, "only the extras that the jobs install count"
+
+
+def test_only_versions_that_an_index_can_have_are_pinned(tmp_path, monkeypatch):
+    versions = {"released": "1.0", "local": "2.0+cpu", "linked": "3.0", "gossamer_twin": "4.0"}
+    for name, version in versions.items():
+        (folder := tmp_path / f"{name}-{version}.dist-info").mkdir()
+        (folder / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n")
+    (tmp_path / "linked-3.0.dist-info/direct_url.json").write_text('{"url": "file:///linked", "dir_info": {}}')
+    monkeypatch.syspath_prepend(tmp_path)
+    assert re.findall(r"^\S+==\S+", constraints(versions), re.MULTILINE) == ["released==1.0"]
 
 
 def installed_from(monkeypatch, origin):
