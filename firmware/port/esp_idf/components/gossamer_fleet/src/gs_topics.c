@@ -24,7 +24,7 @@
 static _Atomic(esp_mqtt_client_handle_t) client;
 static atomic_bool awaits_echo;
 static atomic_bool hears_broadcasts; /* The broker has returned one of this board's since it connected. */
-static atomic_uint publishers;       /* The tasks that hold the client's lock, or wait for it. */
+static atomic_uint publishers;       /* How many tasks are publishing, or waiting for the client's lock to do so. */
 static const char *fleet;
 static uint16_t own;
 static char here_topic[TOPIC_BYTES];
