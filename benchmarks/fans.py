@@ -21,12 +21,12 @@ import numpy as np
 from words import PAIRS, WORDS, Audio, Scene, digit_home, mixed, read
 
 from gossamer._starters import begin
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._scoring.events import LIMITS
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.replay import replay
-from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import RATE_HZ
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.spec._fronts._tables import RATE_HZ
 
 TAUGHT_S = 32  # The lessons are over after this time.
 ASKED = 10  # Of these takes, the teacher says every second one.

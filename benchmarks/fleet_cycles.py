@@ -29,7 +29,8 @@ from gossamer import toolchain
 from gossamer.cli import main as gossamer
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._twin.boards import Air, Event, Message
-from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs
+from gossamer.native import FIRMWARE, Inputs
+from gossamer.native._flags import NODE_FOLDERS
 from gossamer.spec.constants import PHASES
 from gossamer.toolchain import Target, _build
 from gossamer.twin_emu._cycles.chip import MODEL, Counts, run

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.codegen import camera_of
+from gossamer.codegen._camera.text import camera_of
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.twin_emu._cycles import DEFAULT

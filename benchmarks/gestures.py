@@ -24,17 +24,17 @@ from sklearn.ensemble import RandomForestClassifier
 
 from gossamer._starters import begin
 from gossamer.cli._new_signals import learn_signals
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet._new.signals import Plan, Request, Stretch, make_plan, read_signals, write_trace
 from gossamer.fleet._new.signals.windows import between_rests
 from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._scoring.score import Score
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.boards import Event
-from gossamer.fleet.score import Score
 from gossamer.models.files import F64, Recording, by_class
-from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 
 Figures = Iterator[tuple[str, float]]
 GRAVITY = 9.81

@@ -27,19 +27,19 @@ from numpy.typing import NDArray
 from gossamer._api._try import try_request
 from gossamer._starters import begin
 from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
+from gossamer.fleet._folder.folder import JOURNAL
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.wear import journal_years_at, noted_bytes, steady_years
+from gossamer.fleet._protocol.journal import read_journal
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._traces.playing import true_spans
 from gossamer.fleet._traces.rows import blank_rows
+from gossamer.fleet._traces.trace import trace_of
+from gossamer.fleet._trial.trial import open_try
+from gossamer.fleet._twin.boards import STEP_MS, Event
 from gossamer.fleet._twin.energy import Meter
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.boards import STEP_MS, Event
-from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.image import build_fleet_image
-from gossamer.fleet.journal import read_journal
-from gossamer.fleet.trace import trace_of
 from gossamer.hil._idf.partition_tables import TABLES, places_of
-from gossamer.runs.trying import open_try
 from gossamer.spec.constants import BurstEvent, Note
 
 YEAR_S = 365 * 86_400

@@ -21,8 +21,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._starters import begin
-from gossamer.fleet.score import Score
-from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.fleet._scoring.score import Score
+from gossamer.fleet._trial.trial import TryRequest, try_boards
 
 TEACHERS = 3  # The door after these has no button presses.
 WINDOW_READINGS = 128

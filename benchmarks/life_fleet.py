@@ -22,14 +22,14 @@ from tables import C3_PRODUCTS_PER_MS
 
 from gossamer._util.flash_chip import SECTOR_ERASES_MAX
 from gossamer.cli import main
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._folder.folder import JOURNAL
 from gossamer.fleet._new.tables.writing import write_table
+from gossamer.fleet._protocol.journal import read_journal
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._protocol.numbers import derived_ids
+from gossamer.fleet._twin.boards import STEP_MS, build_board
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.boards import STEP_MS, build_board
-from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.journal import read_journal
 from gossamer.spec.constants import BurstEvent, Note
 
 TEACH, UNDO, ASK = range(3)

@@ -26,7 +26,7 @@ from pathlib import Path
 import numpy as np
 from gestures import Project, Setting, gestures_in, plan_of
 
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._image.windows import Windows
 from gossamer.fleet._new.signals import (
@@ -45,15 +45,15 @@ from gossamer.fleet._new.signals.sizing import front_of
 from gossamer.fleet._new.signals.splitting import Split
 from gossamer.fleet._new.signals.traces import as_trace, held_out_events
 from gossamer.fleet._new.signals.windows import between_rests
+from gossamer.fleet._protocol.journal import read_journal
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._scoring.events import count_reports, list_mistakes, quiet_hours
 from gossamer.fleet._scoring.guesses import Guesses, Truths
+from gossamer.fleet._traces.trace import NOBODY, Trace
+from gossamer.fleet._trial.trial import SURE, Trying, TryRequest, open_try
+from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._weights.starting import read_given
-from gossamer.fleet.boards import Event
-from gossamer.fleet.journal import read_journal
-from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.models.files import F64, Recording, by_class
-from gossamer.runs.trying import SURE, Trying, TryRequest, open_try
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes
 

@@ -26,11 +26,11 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossamer._starters import begin
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._scoring.machines.notices import Notices, judge_notices, teach_run
-from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.fleet._traces.trace import NOBODY, Trace
+from gossamer.fleet._trial.trial import TryRequest, try_boards
 from gossamer.spec._holding import hold_states
 from gossamer.spec._learners.examples import nearest_guess
 from gossamer.spec.front import to_bytes

@@ -25,8 +25,8 @@ from words import LEVEL, PAIRS, Audio, Draw, across_the_room, echo, mixed, read,
 
 from gossamer._starters import begin
 from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import RATE_HZ
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.spec._fronts._tables import RATE_HZ
 
 CLASSES = ("first", "second", "third")
 LESSONS = 3

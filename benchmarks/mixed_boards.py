@@ -23,9 +23,10 @@ from numpy.typing import NDArray
 import gossamer as gs
 from gossamer import models
 from gossamer._api._given import as_files, written
-from gossamer.experiment import load_experiment, load_fleet
+from gossamer.experiment import load_experiment
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet.image import build_fleet_image
 from gossamer.native._plan import memory_plan
 
 Samples = tuple[NDArray[Any], NDArray[Any]]

@@ -19,8 +19,8 @@ from knocks import WINDOW_READINGS, random_rotation
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
+from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet._image.recordings import scaling_for_spread
-from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features, to_bytes

@@ -16,9 +16,9 @@ from typing import Final
 import numpy as np
 
 from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet.boards import Event
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
 from gossamer.native import FIRMWARE
-from gossamer.runs.trying import TryRequest, try_boards
 
 RATE_HZ: Final = 50
 TAUGHT_S: Final = 15

@@ -30,13 +30,13 @@ from numpy.typing import NDArray
 
 from gossamer._reader import read_run
 from gossamer.cli import main as gossamer
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import scaling_of
 from gossamer.fleet._new.tables.writing import write_table
 from gossamer.fleet._scoring.errors import Estimates, reference_errors
 from gossamer.fleet._traces.targets import TARGET, full_rows
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.image import scaling_of
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 TEACH_VALUE, ASK_VALUE = 3, 4  # These continue the actions of life_fleet.py.
 TEACHERS = 3

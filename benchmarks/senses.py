@@ -40,13 +40,13 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossamer.cli import main as run_command
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
+from gossamer.fleet._protocol.journal import SAMPLE
+from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._scoring.events import LIMITS, rate_bound
-from gossamer.fleet.boards import Event
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
-from gossamer.fleet.journal import SAMPLE
-from gossamer.fleet.replay import replay
-from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
 from gossamer.spec._learners.examples import distance
 from gossamer.spec._spotting import spot_events
 from gossamer.spec.front import to_bytes

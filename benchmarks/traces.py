@@ -15,11 +15,11 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.recordings import measure_scaling, read_recordings
 from gossamer.fleet._scoring.scoring import Answers, judge_boards
-from gossamer.fleet.boards import Event
-from gossamer.spec import UNKNOWN
+from gossamer.fleet._twin.boards import Event
+from gossamer.spec._spotting import UNKNOWN
 
 FLEET = """
 name = "long"

@@ -37,22 +37,23 @@ from scipy.signal import fftconvolve, lfilter
 
 from gossamer._starters import begin
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.front import stream_features
 from gossamer.fleet._image.given_examples import command_rules, given_rows
+from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet._image.recordings import measure_scaling
+from gossamer.fleet._protocol.journal import SAMPLE
+from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._scoring.events import LIMITS, rate_bound
 from gossamer.fleet._traces.audio import AUDIO, read_audio
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.fleet.boards import Event
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.fleet.journal import SAMPLE
-from gossamer.fleet.replay import replay
-from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import RATE_HZ, Verdict, heard_awake, spot_events
-from gossamer.spec._verdicts import Listener
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
+from gossamer.spec._fronts._tables import RATE_HZ
+from gossamer.spec._spotting import spot_events
+from gossamer.spec._verdicts import Listener, Verdict, heard_awake
 from gossamer.spec._wordings import cosine, fit, further_wordings, refine
 from gossamer.spec.front import to_bytes
 

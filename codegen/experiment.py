@@ -13,8 +13,9 @@ from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen._output import write_generated
 from gossamer.job import Job
 from gossamer.native import FIRMWARE as FIRMWARE  # noqa: PLC0414  # It was released in this module.
-from gossamer.native import memory_plan, rules_text
-from gossamer.spec import roles_of
+from gossamer.native import rules_text
+from gossamer.native._plan import memory_plan
+from gossamer.spec._roles import roles_of
 from gossamer.spec.constants import (
     CONFIG_WORDS,
     IMAGE_HEADER_BYTES,

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from gossamer._util.field_orders import other_order
 from gossamer.codegen._arena import memory
 from gossamer.codegen._arena.ends import Ends
 from gossamer.codegen._arena.limits import INT16_OVER_LIMIT, check_flash, check_ram
@@ -33,7 +32,6 @@ class Target(StrEnum):
     ESP32S3 = "esp32s3"  # with its vector unit
 
 
-@other_order("keep_all", after="psram", first_is=bool)
 @dataclass(frozen=True)
 class Settings:
     """Say how to compile a model; the numbers of bytes are None for no limit."""

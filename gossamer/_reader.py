@@ -35,7 +35,7 @@ from gossamer.report import framed, render, run_figure, write_report
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-    from gossamer.models import Predictor
+    from gossamer.models._predicting import Predictor
 
 _Model = TypeVar("_Model")
 _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it is still there
@@ -101,7 +101,8 @@ class Run(Recorded):
 
     @cached_property
     def _predictor(self) -> Predictor:
-        from gossamer.models import Predictor, kept_job
+        from gossamer.models._kept import kept_job
+        from gossamer.models._predicting import Predictor
 
         return Predictor(kept_job(self.folder / MODEL, self.experiment, recorded_reading(self.folder)))
 

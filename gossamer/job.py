@@ -11,8 +11,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.interface import Interface
-from gossamer.experiment import READING, Experiment, Placement, Privacy
-from gossamer.spec import Roles, RoundPlans, TaskDefinition, node_secret
+from gossamer.experiment import READING, Experiment
+from gossamer.experiment._placement import Placement
+from gossamer.experiment._privacy import Privacy
+from gossamer.spec._burst_plan import RoundPlans
+from gossamer.spec._roles import Roles
+from gossamer.spec._secret_draws import node_secret
+from gossamer.spec._tasks import TaskDefinition
 from gossamer.spec.image import NodeImages
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.nn import Model

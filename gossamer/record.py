@@ -68,10 +68,11 @@ from gossamer._results.references import stored_references
 from gossamer._system import system
 from gossamer._util.files import partial_files, whole_file, write_whole
 from gossamer.errors import GossamerError, RunError, close_it
-from gossamer.experiment import ORIGIN, READING, Experiment, with_kept_files
+from gossamer.experiment import READING, Experiment
+from gossamer.experiment._kept_files import ORIGIN, with_kept_files
 from gossamer.place import Row
 from gossamer.spec.constants import WIRE_VERSION
-from gossamer.timing import Workload
+from gossamer.timing._workload import Workload
 
 __all__ = [
     "FLEET",

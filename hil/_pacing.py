@@ -6,7 +6,7 @@ from typing import Final
 
 from gossamer.job import Job
 from gossamer.link import Patience
-from gossamer.timing import longest_work_s
+from gossamer.timing._silence import longest_work_s
 
 BROKER_WINDOW_FRAMES: Final = 8  # GOSSAMER_INBOX is 12 by default.
 

@@ -8,7 +8,8 @@ import numpy as np
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment
-from gossamer.spec import Roles, RoundPlans, Turns
+from gossamer.spec._burst_plan import RoundPlans, Turns
+from gossamer.spec._roles import Roles
 
 
 def round_plans_of(experiment: Experiment, samples: Sequence[int]) -> RoundPlans | None:

@@ -245,7 +245,8 @@ def check_macos() -> None:
         "board": (*board, "../examples/door/main/*.c"),
     }
     from gossamer.fleet._esp_idf.board_files import pins_folder
-    from gossamer.native import NODE_FOLDERS, core_sources
+    from gossamer.native import core_sources
+    from gossamer.native._flags import NODE_FOLDERS
 
     core = core_sources()
     out = fresh("macos")

@@ -5,19 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossamer._lazy import share_lazily
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.place import Place, Tell, tell_nobody
 
 if TYPE_CHECKING:
-    from gossamer.timing import Workload
+    from gossamer.timing._workload import Workload
 
-if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.twin_sim._batteries import with_batteries as with_batteries
-    from gossamer.twin_sim._longer import carry_state_over as carry_state_over
-
-share_lazily(globals())
 
 __all__ = ["build_core", "open_place"]
 
@@ -86,9 +80,3 @@ def _open(
         return LockstepPlace(job, run_dir, threads)
     mend = "sim has the engines numpy and native; host has one"
     raise GossamerError(f"no place {where!r} with engine {engine!r}", None, mend)
-
-
-if __name__ == "twin_sim":  # imported by its older name
-    from gossamer.older_names import stand_in
-
-    stand_in(__name__)

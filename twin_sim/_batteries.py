@@ -15,7 +15,10 @@ from gossamer.experiment import drains, reads_charge
 from gossamer.job import Job
 from gossamer.place import Place, Row
 from gossamer.record import is_run, read_run
-from gossamer.timing import Clock, Counts, Workload, capacities_j
+from gossamer.timing._clock import Clock
+from gossamer.timing._cost import capacities_j
+from gossamer.timing._network import Counts
+from gossamer.timing._workload import Workload
 
 
 def with_batteries(place: Place, job: Job, folder: Path, workload: Workload | None = None) -> Place:

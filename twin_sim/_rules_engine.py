@@ -9,7 +9,8 @@ import numpy as np
 
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules.author import U32
-from gossamer.spec import cut_slices, nn, quant
+from gossamer.spec import nn, quant
+from gossamer.spec._slices import cut_slices
 from gossamer.spec.constants import Unit
 from gossamer.spec.nn import F32, I64, Dropout, Network
 from gossamer.spec.robust import lie

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
-from gossamer.rules import ScoreSource, score_of
-from gossamer.spec import Array
-from gossamer.spec.nn import F32, Network, hessian_products, probe, sample_gradients
+from gossamer.rules._scores import ScoreSource, score_of
+from gossamer.spec._tasks import Array
+from gossamer.spec.nn import F32, Network
+from gossamer.spec.nn._samplewise import hessian_products, probe, sample_gradients
 from gossamer.spec.settings import Settings
 
 

@@ -20,13 +20,16 @@ from numpy.typing import NDArray
 from gossamer._network import Timetable
 from gossamer.experiment import ONE_CLOCK, chooses_steps
 from gossamer.job import Job
-from gossamer.link import ENDLESS, EventClock, InProcess, StateLog, let_leave
+from gossamer.link._events import ENDLESS, EventClock, let_leave
+from gossamer.link._in_process import InProcess
+from gossamer.link._states import StateLog
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, MessageType
 from gossamer.spec.wire import Header
-from gossamer.timing import Speeds as Speeds  # It was released in this module.
-from gossamer.timing import Timeline, Workload
+from gossamer.timing._speeds import Speeds  # It was released in this module.
+from gossamer.timing._timeline import Timeline
+from gossamer.timing._workload import Workload
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 
 _ROUND: Final = int(MessageType.ROUND)

@@ -15,7 +15,8 @@ import numpy as np
 from gossamer.errors import CoreError
 from gossamer.job import Job
 from gossamer.place import Row
-from gossamer.rules import Node, Policy, Program, Round, RulesFaultError
+from gossamer.rules import Node, Program, RulesFaultError
+from gossamer.rules._sharing import Policy, Round
 from gossamer.rules.author import Message, Packed
 from gossamer.spec.constants import CORE_ERRORS
 from gossamer.spec.local import epoch_steps

@@ -7,7 +7,8 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from gossamer.job import Job
-from gossamer.spec import Array, local
+from gossamer.spec import local
+from gossamer.spec._tasks import Array
 from gossamer.spec.constants import FeatureType
 from gossamer.spec.nn import F32, I64
 from gossamer.spec.settings import Settings

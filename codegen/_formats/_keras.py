@@ -24,7 +24,7 @@ def _converted(path: Path, changed_ns: int) -> bytes:
 
     Recurrent layers stay loops, unless one of them cannot be read as such, as with a mask.
     """
-    from gossamer.models import ConversionError, convert
+    from gossamer.models._frameworks.keras import ConversionError, convert
 
     with suppress(ConversionError, ModelError):
         content = convert(path, loops=True)

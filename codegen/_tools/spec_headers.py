@@ -17,7 +17,7 @@ from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
 from gossamer.codegen._tools._generated import keep
 from gossamer.codegen._tools._line_header import LINE_HEADER, line_header
 from gossamer.native import FIRMWARE
-from gossamer.rules import SCORES, ScoreSource, ScoreTerm
+from gossamer.rules._scores import SCORES, ScoreSource, ScoreTerm
 from gossamer.spec import constants
 
 HEADER = FIRMWARE / "node/base/gs_spec.h"

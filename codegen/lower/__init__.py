@@ -5,9 +5,6 @@ Everything that is known before the device runs is worked out here: multipliers,
 Each module of this package serves one family of operators and registers its functions with `lowers`.
 """
 
-from typing import TYPE_CHECKING
-
-from gossamer._lazy import share_lazily
 from gossamer.codegen.lower._calls import (
     Alias,
     Call,
@@ -22,11 +19,6 @@ from gossamer.codegen.lower._calls import (
     supported_reals,
 )
 from gossamer.codegen.lower.islands import lower_graph, only_in_islands
-
-if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.codegen.lower._catalog import catalog
-
-share_lazily(globals())
 
 __all__ = [
     "Alias",

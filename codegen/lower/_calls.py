@@ -11,7 +11,6 @@ from typing import Any, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.field_orders import other_order
 from gossamer.codegen._passes._refusals import unsupported
 from gossamer.codegen.ir import DType, Operator, OperatorError, Tensor
 
@@ -86,7 +85,6 @@ class Struct:
                     yield from struct.tables()
 
 
-@other_order("state", after="in_place", first_is=tuple | list)
 @dataclass(frozen=True, eq=False)
 class Call:
     """Call one kernel."""

@@ -17,7 +17,8 @@ from numpy.typing import ArrayLike
 from gossamer._api._given import as_files, overrides, written
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
-from gossamer.models import TorchModel, as_array, is_exportable, keras
+from gossamer.models._frameworks import keras
+from gossamer.models._frameworks.torch_export import TorchModel, as_array, is_exportable
 from gossamer.record import Run
 from gossamer.runs.watching import Terminal
 

@@ -33,15 +33,14 @@ from gossamer.experiment import (
     Experiment,
     as_toml_line,
     dump,
-    inherited_warnings,
     load_experiment,
     names_rules,
-    with_overrides,
 )
+from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
 from gossamer.record import GIVEN, check_free, different_keys, is_run, recorded_reading
 from gossamer.runs.running import RunRequest, folder_of
 from gossamer.runs.watching import Terminal
-from gossamer.spec import task_of
+from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Task
 
 Given = str | Path | Mapping[str, Any] | Experiment  # an experiment: its file, its sections, or one that was read

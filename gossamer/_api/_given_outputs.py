@@ -18,7 +18,7 @@ from gossamer import models
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import as_toml_line, load_experiment
 from gossamer.job import Job
-from gossamer.models import Inference
+from gossamer.models._inference import Inference
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32
 from gossamer.spec.settings import Settings

@@ -6,13 +6,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
-from gossamer import runs
 from gossamer._api._study import StudyResult
 from gossamer.errors import GossamerError
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._trial.study_verdict import judge_fleet_study
 from gossamer.record import Run, read_run
-from gossamer.runs import Thresholds, Verdict
+from gossamer.runs._judging.newer import naming_newer_run
+from gossamer.runs._judging.runs import judge_run
+from gossamer.runs._judging.studies import judge_study
+from gossamer.runs._judging.thresholds import Thresholds, of_boards
+from gossamer.runs._judging.verdict import Verdict
 
 if TYPE_CHECKING:
     from gossamer.fleet._config.fleet import Fleet
@@ -65,19 +68,19 @@ def judge(
         max_restarts=max_restarts,
         min_found=min_found,
         max_false_alarms=max_false_alarms,
-        **runs.of_boards(check_boards, accept),
+        **of_boards(check_boards, accept),
     )
     if isinstance(result, StudyResult):
         names = [cases] if isinstance(cases, str) else cases
         if isinstance(result.ending, FleetEnding):
             return judge_fleet_study(result.ending, thresholds, names)
-        return runs.judge_study(result.ending, thresholds, names)
+        return judge_study(result.ending, thresholds, names)
     if cases:
         raise GossamerError("only a study has cases", "cases", "leave the argument out")
     if isinstance(result, Run):
-        return runs.judge_run(result, thresholds)
+        return judge_run(result, thresholds)
     if isinstance(result, str | Path):
-        return runs.naming_newer_run(runs.judge_run(_as_run(result), thresholds), Path(result))
+        return naming_newer_run(judge_run(_as_run(result), thresholds), Path(result))
     if not hasattr(result, "scores"):
         raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
     from gossamer.fleet._trial.judging import judge_fleet

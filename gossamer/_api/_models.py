@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from gossamer.errors import GossamerError
-from gossamer.models import NormMode, Taken, keras, keras_layers, pytorch
+from gossamer.models._frameworks import keras, keras_layers, pytorch
+from gossamer.models._frameworks.steps import NormMode, Taken
 from gossamer.runs.watching import Terminal
 
 __all__ = ["Taken", "is_model", "take"]

@@ -12,7 +12,7 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.record import Run, read_run
-from gossamer.runs import check_against_simulator
+from gossamer.runs._judging.runs import check_against_simulator
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs.bench import BenchRequest
 from gossamer.runs.jobs import prepare

@@ -15,7 +15,7 @@ from gossamer.place import Row
 from gossamer.runs.driving import Progress
 from gossamer.runs.progress import figures
 from gossamer.runs.watching import Terminal, Watcher
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 _EVERY_S: Final = 0.25
 _WIDTH, _HEIGHT, _POINTS = 320, 90, 300

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from gossamer.codegen import LIBRARY_HEADERS, namesakes
+from gossamer.codegen._package.folder import namesakes
+from gossamer.codegen._package.kinds import LIBRARY_HEADERS
 
 
 def name_warnings(name: str, out: Path, *, is_package: bool) -> Iterator[str]:

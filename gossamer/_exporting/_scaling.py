@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.formats import GENERATED_BANNER
 from gossamer._util.interface import Interface
-from gossamer.codegen import real
+from gossamer.codegen._literals import real
 from gossamer.spec.nn import F32
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer.codegen import refuse_foreign
+from gossamer.codegen._output import refuse_foreign
 from gossamer.errors import GossamerError
 
 _UNITS: Final = {"": 1, "k": 1 << 10, "m": 1 << 20}

@@ -50,7 +50,7 @@ def export_forest(request: ForestRequest, listener: Listener) -> Written:
     )
     program = compile_source(source, settings)
     if request.check and request.target == "esp32s3":
-        from gossamer.twin_emu import refuse_expf
+        from gossamer.twin_emu._checks.forest_check import refuse_expf
 
         refuse_expf(program)
         toolchain.find()
@@ -70,7 +70,7 @@ def export_forest(request: ForestRequest, listener: Listener) -> Written:
         files.append(plan.write(listener))
     outcomes = [] if answers is None else [check.check_forest(program, answers, x)]
     if outcomes and request.target == "esp32s3":
-        from gossamer.twin_emu import check_forest_on_chip as check_on_chip
+        from gossamer.twin_emu._checks.forest_check import check_on_chip
 
         outcomes.append(check_on_chip(program, x))
     for outcome in outcomes:

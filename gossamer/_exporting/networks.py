@@ -12,47 +12,37 @@ from gossamer._exporting.common import Listener, PlanPage, Written, number_of_by
 from gossamer._exporting.packaging import Packaging
 from gossamer._exporting.rewriting import Part, Rewrite, rewrite
 from gossamer._exporting.trained import Trained
-from gossamer.codegen import (
-    WEIGHTS_SUFFIX,
-    Camera,
-    Classes,
-    Fixed,
-    Package,
-    Pin,
-    Precision,
-    Quantizing,
-    Split,
-    Verdict,
-    camera_of,
-    compare_bits,
-    compare_with_original,
-    conversions,
-    detected_classes,
-    file_name,
-    find_classes,
-    find_judge,
-    fingerprint_of,
-    has_values,
-    is_unsigned,
-    parse_model,
-    quantized_samples,
-    read_labels,
-    read_model,
-    read_samples,
-    source,
-    title_of,
-    usage_lines,
-    usage_warnings,
-)
-from gossamer.codegen import CheckOutcome as Outcome
-from gossamer.codegen import check_with_oracle as check
+from gossamer.codegen._camera.text import Camera, camera_of
+from gossamer.codegen._conversions import conversions
+from gossamer.codegen._esp32s3.cores import Split
+from gossamer.codegen._formats.fixed import Fixed
+from gossamer.codegen._formats.read import parse_model, read_model
+from gossamer.codegen._inspection import source
+from gossamer.codegen._inspection._original import compare_with_original
+from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
+from gossamer.codegen._inspection.check import Outcome, check
+from gossamer.codegen._inspection.oracle import find_judge
+from gossamer.codegen._label_files import read_labels
+from gossamer.codegen._labels import Classes, detected_classes, find_classes
+from gossamer.codegen._output import WEIGHTS_SUFFIX
+from gossamer.codegen._package.kinds import Package, title_of
+from gossamer.codegen._package.sample import has_values
+from gossamer.codegen._quantization._calibration import Precision
+from gossamer.codegen._quantization._calibration import Wanted as Quantizing
+from gossamer.codegen._quantization._pins import Pin
+from gossamer.codegen._quantization._unsigned import is_unsigned
+from gossamer.codegen._quantization._verdict import Verdict
+from gossamer.codegen._quantization.quantize_file import quantized_samples
+from gossamer.codegen._usage import usage_lines, usage_warnings
+from gossamer.codegen._weights_file import file_name, fingerprint_of
 from gossamer.codegen.export import check_name, write_program
 from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
 
 if TYPE_CHECKING:  # the cycle model is imported when it is used
-    from gossamer.twin_emu import Board, Report
+    from gossamer.twin_emu._cycles import Board
+    from gossamer.twin_emu._cycles.report import Report
 
 
 @dataclass(frozen=True)
@@ -384,7 +374,7 @@ def _check_chip_options(request: ModelRequest, target: Target) -> None:
 def _board(request: ModelRequest) -> Board | None:
     if request.sdkconfig is None:
         return None
-    from gossamer.twin_emu import read_board
+    from gossamer.twin_emu._cycles.sdkconfig import read_board
 
     return read_board(request.sdkconfig, uses_psram=request.psram, cores=request.cores)
 
@@ -392,7 +382,8 @@ def _board(request: ModelRequest) -> Board | None:
 def _plan(path: Path | None, program: Program, verdict: Verdict | None = None) -> PlanPage | None:
     if path is None:
         return None
-    from gossamer.codegen import fidelity_section, program_page
+    from gossamer.codegen._inspection.plan_page import program_page
+    from gossamer.codegen._quantization._chart import fidelity_section
 
     return PlanPage(path, program_page(program, fidelity_section(verdict) if verdict else "").encode())
 
@@ -419,8 +410,8 @@ def _check(
 ) -> tuple[bool, Report | None]:
     outcome: Outcome
     if settings.target is Target.ESP32S3:
-        from gossamer.twin_emu import DEFAULT_BOARD as DEFAULT
-        from gossamer.twin_emu import check_model_on_chip as check_on_chip
+        from gossamer.twin_emu._checks.model_check import check_on_chip
+        from gossamer.twin_emu._cycles import DEFAULT
 
         outcome = on_chip = check_on_chip(model, settings, samples, board or DEFAULT, camera, boxes)
         report = on_chip.report

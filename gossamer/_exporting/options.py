@@ -12,7 +12,10 @@ from typing import Any, Final, Literal
 
 from gossamer._exporting._names import name_warnings
 from gossamer._exporting.common import Listener, Written
-from gossamer.codegen import Fixed, Package, Precision, refuse_download
+from gossamer.codegen._formats._downloads import refuse_download
+from gossamer.codegen._formats.fixed import Fixed
+from gossamer.codegen._package.kinds import Package
+from gossamer.codegen._quantization._calibration import Precision
 from gossamer.codegen.forests.files import holds_trees, is_pickle
 from gossamer.codegen.forests.program import Layout
 from gossamer.codegen.forests.splits import Input

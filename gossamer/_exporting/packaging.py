@@ -6,19 +6,11 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from gossamer.codegen import (
-    Classes,
-    Contents,
-    Package,
-    check_package_names,
-    choose_sample,
-    classic_notes,
-    package_files,
-    room_warnings,
-    title_of,
-    write_package,
-    written_before,
-)
+from gossamer.codegen._labels import Classes
+from gossamer.codegen._package._room import classic_notes, room_warnings
+from gossamer.codegen._package.folder import write_package, written_before
+from gossamer.codegen._package.kinds import Contents, Package, check_package_names, package_files, title_of
+from gossamer.codegen._package.sample import choose_sample
 from gossamer.codegen.ir import Array, Graph, ModelError
 from gossamer.codegen.program import Program, Target, compile_graph
 

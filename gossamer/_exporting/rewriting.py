@@ -6,19 +6,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from gossamer.codegen import (
-    Fixed,
-    Quantizing,
-    Verdict,
-    cutting,
-    drop_float_ends,
-    fold,
-    quantize_on,
-    read_model,
-    shapes,
-    streaming,
-    write_marked,
-)
+from gossamer.codegen._formats.fixed import Fixed
+from gossamer.codegen._formats.read import read_model
+from gossamer.codegen._formats.write import write_marked
+from gossamer.codegen._passes import cutting, fold, shapes, streaming
+from gossamer.codegen._passes._float_ends import drop_float_ends
+from gossamer.codegen._quantization._calibration import Wanted as Quantizing
+from gossamer.codegen._quantization._verdict import Verdict
+from gossamer.codegen._quantization.quantize_file import quantize_on
 from gossamer.codegen.ir import Description, DType, Graph, ModelError, OperatorError, Tensor, shape_text
 
 

@@ -21,16 +21,11 @@ from gossamer._exporting.trained import Trained
 from gossamer._results.recorded import MODEL
 from gossamer._util.interface import Interface
 from gossamer._util.text import counted
-from gossamer.codegen import (
-    Precision,
-    accuracies,
-    calibration_samples,
-    float_graph,
-    graph_of,
-    quantize_by_ranges,
-    read_arrays,
-    write_tflite,
-)
+from gossamer.codegen._formats.write import write as write_tflite
+from gossamer.codegen._inspection.accuracy import read_arrays
+from gossamer.codegen._quantization._calibration import Precision
+from gossamer.codegen._quantization.from_job import accuracies, calibration_samples, graph_of
+from gossamer.codegen._quantization.quantize import float_graph, quantize_by_ranges
 from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import ExperimentError, GossamerError, RunError
@@ -42,11 +37,13 @@ from gossamer.fleet._image.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Giv
 from gossamer.fleet._replay.fetch import calibration, fetched_weights, given_of, read_fetched
 from gossamer.fleet._replay.recall import recall
 from gossamer.job import Job
-from gossamer.models import Inference, kept_job, model_inputs
+from gossamer.models._describing import model_inputs
+from gossamer.models._inference import Inference
+from gossamer.models._kept import kept_job
 from gossamer.record import Run, read_run, recorded_reading
-from gossamer.runs import recover_weights
+from gossamer.runs._recovering import recover_weights
 from gossamer.runs.jobs import prepare
-from gossamer.spec import learner_named
+from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import F32, Network
 

@@ -23,7 +23,9 @@ from typing import Any, Final
 from gossamer._extras.backbones.picture_scaling import picture_scaling
 from gossamer._extras.typed import SUFFIX, EncoderError, beside
 from gossamer._util.files import whole_file
-from gossamer.codegen import last_operator, parse_model, refuse_download
+from gossamer.codegen._formats._downloads import refuse_download
+from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen._labels import last_operator
 from gossamer.codegen.ir import DType, Graph, Tensor
 from gossamer.errors import GossamerError
 from gossamer.fleet._config.backbone_file import read_backbone
@@ -31,7 +33,8 @@ from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.backbone import export_backbone
 from gossamer.fleet._image.recordings import measure_scaling
 from gossamer.native import FIRMWARE
-from gossamer.spec import Backbone, Words
+from gossamer.spec._fronts import Backbone
+from gossamer.spec._fronts.words import Words
 
 # A file has the lowest format that holds it, so that older components read it if they can.
 _SPEECH_FORMAT: Final = 2

@@ -29,8 +29,9 @@ from gossamer._fitting.problem import Problem
 from gossamer._fitting.result import Found
 from gossamer._util.files import write_whole
 from gossamer._util.formats import check_format
-from gossamer.codegen import conversions, find_classes, program_files
-from gossamer.codegen.export import write_all
+from gossamer.codegen._conversions import conversions
+from gossamer.codegen._labels import find_classes
+from gossamer.codegen.export import program_files, write_all
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump
 from gossamer.fleet._image.weights_file import WEIGHTS_FILE

@@ -13,7 +13,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer import models
-from gossamer._exporting import header_of
+from gossamer._exporting._scaling import header_of
 from gossamer._fitting.problem import Problem, input_shape
 from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
@@ -21,7 +21,8 @@ from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given
-from gossamer.models import Dataset, files, interface_of, partition
+from gossamer.models import Dataset, files, partition
+from gossamer.models._describing import interface_of
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
 

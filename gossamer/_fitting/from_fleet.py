@@ -29,7 +29,7 @@ from gossamer.fleet._image.windows import BACKGROUND_TIMES, Labels, Windows
 from gossamer.fleet._traces.folders import is_held_out
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.runs.watching import Watcher
-from gossamer.spec import learner_named
+from gossamer.spec._learners import learner_named
 from gossamer.spec.nn import F32, I64, Shape
 
 _VALIDATION: Final = 0.25

@@ -16,8 +16,8 @@ from gossamer._fitting.limits import Size, compiled, quantized, ranges_of, size_
 from gossamer._fitting.samples import Samples
 from gossamer._fitting.space import Architecture, initial_weights
 from gossamer._util.files import whole_file
-from gossamer.codegen import host
-from gossamer.codegen import quantize_input as quantize
+from gossamer.codegen._inspection import host
+from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen.program import Target
 from gossamer.runs.cores import Workers
 from gossamer.spec.nn import F32

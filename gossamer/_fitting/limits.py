@@ -10,15 +10,15 @@ import numpy as np
 from gossamer._fitting import trainer
 from gossamer._fitting.samples import Samples
 from gossamer._fitting.space import Architecture
-from gossamer.codegen import of_bytes, parse_model, quantize_by_ranges
-from gossamer.codegen import write_tflite as write
+from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen._formats.write import write
+from gossamer.codegen._quantization.quantize import of_bytes, quantize_by_ranges
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes, check_backbone, check_fit
 from gossamer.spec.nn import F32, Model, Network
-from gossamer.twin_emu import DEFAULT_BOARD as DEFAULT
-from gossamer.twin_emu import time_model
+from gossamer.twin_emu._cycles import DEFAULT, time_model
 
 NAME: Final = "model"
 

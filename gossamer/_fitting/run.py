@@ -33,10 +33,10 @@ from gossamer._util.processors import processors
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI
 from gossamer.fleet._folder.folder import is_fleet_folder
-from gossamer.runs import check_engine
+from gossamer.runs._engines import check_engine
 from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.watching import Watcher
-from gossamer.twin_emu import simulator
+from gossamer.twin_emu._cycles.chip import simulator
 
 _JOBS_MAX: Final = 16  # no batch of calls is larger
 _EFFORTS: Final = (0.001, 10_000)
@@ -141,7 +141,7 @@ def _check(request: FitRequest) -> Limits:
 def _workers(request: FitRequest) -> AbstractContextManager[Workers]:
     """Return the cores of this machine, or a Ray cluster. Raises GossamerError."""
     if request.engine == "ray":
-        from gossamer.runs import RayWorkers
+        from gossamer.runs._ray import RayWorkers
 
         return RayWorkers(request.address)
     return on_cores(min(request.jobs or processors(), _JOBS_MAX))

@@ -6,7 +6,8 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
-from gossamer.experiment import Experiment, can_have_independent_frames, has_independent_frames
+from gossamer.experiment import Experiment
+from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames
 from gossamer.spec.constants import MTU_MAX, PolicyKind
 
 _MOST: Final = 0.5

@@ -12,15 +12,15 @@ from gossamer.experiment import (
     HEALS_NAMED,
     METHODS_CORRECTED,
     PRIVACY_CORRECTED,
-    STATISTICS_APART,
     TESTS_DRAWN,
     WIFI_LOSSLESS,
     Experiment,
     RulesPolicy,
     has_partial_heal,
-    sends_over_wifi,
-    statistics_fault,
 )
+from gossamer.experiment._data import STATISTICS_APART
+from gossamer.experiment._frames import statistics_fault
+from gossamer.experiment._setup import sends_over_wifi
 
 # Policies as a run's folder names them.
 _KRUM: Final = "byzantine.py:Krum"

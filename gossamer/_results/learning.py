@@ -14,7 +14,7 @@ from gossamer._results.extra_columns import node_means
 from gossamer._results.references import constant_meaning
 from gossamer._results.standing import standing_scores
 from gossamer.experiment import Experiment
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 from gossamer.spec.constants import PolicyKind
 
 # Shorter runs only try something out, and are not expected to learn.

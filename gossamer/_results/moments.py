@@ -12,8 +12,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._results.extra_columns import node_means
-from gossamer.spec import Metric
-from gossamer.timing import Cost, totals_at
+from gossamer.spec._metric import Metric
+from gossamer.timing import Cost
+from gossamer.timing._accounts import totals_at
 
 F64 = NDArray[np.float64]
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final, TypeVar
 
 from gossamer._results.guarantee import NOT_PRIVATE
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 
 _T = TypeVar("_T")
 

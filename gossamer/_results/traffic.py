@@ -8,13 +8,8 @@ from typing import Any, Final
 from numpy.typing import NDArray
 
 from gossamer._results.arrivals import arrival_warnings
-from gossamer.experiment import (
-    Experiment,
-    broken_assumptions,
-    can_have_independent_frames,
-    has_independent_frames,
-    ranges,
-)
+from gossamer.experiment import Experiment, broken_assumptions, ranges
+from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames
 from gossamer.spec.constants import PolicyKind
 
 # The columns of the metrics that tell, each summed over the rounds. Trials store them in this order, so only append.

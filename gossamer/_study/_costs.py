@@ -16,7 +16,8 @@ from numpy.typing import NDArray
 from gossamer._results.traffic import COUNTED
 from gossamer.job import Job
 from gossamer.place import STATES, Row
-from gossamer.timing import Counts, Workload
+from gossamer.timing._network import Counts
+from gossamer.timing._workload import Workload
 
 _COUNT: Final = "count."  # begins the names of the counts in a trial's file
 _WORKLOAD: Final = "workload"

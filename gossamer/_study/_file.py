@@ -32,10 +32,11 @@ from gossamer.experiment import (
     load_experiment,
     locate,
     names_rules,
-    replaces_radio,
 )
-from gossamer.spec import ACCURACY, Metric
-from gossamer.timing import CYCLE_TABLES, STANDARD, cycle_table_of
+from gossamer.experiment._experiment_file import replaces_radio
+from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.timing import STANDARD
+from gossamer.timing._tuned import CYCLE_TABLES, cycle_table_of
 
 Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
 Name = Annotated[str, Field(min_length=1, max_length=64)]

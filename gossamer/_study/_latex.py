@@ -17,7 +17,7 @@ from gossamer._study._report import Found, grouped, ranking, setting_lines, warn
 from gossamer._study._results import Outcome
 from gossamer._study._text import in_line
 from gossamer._util.quantities import significant
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 
 # pdflatex has Greek only in math mode, and no commands for the letters that look like Latin ones.
 _GREEK_NAMES: Final = (

@@ -16,7 +16,7 @@ from gossamer._study._file import Trial
 from gossamer._study._results import as_csv
 from gossamer._util.files import write_whole
 from gossamer._util.statistics import Interval, one_interval
-from gossamer.experiment import Training, without_sharing
+from gossamer.experiment._references import Training, without_sharing
 
 References = Sequence[tuple[Trial, Mapping[str, float]]]  # Each has the trial whose data and training it used.
 

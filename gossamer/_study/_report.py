@@ -46,7 +46,7 @@ from gossamer.report import (
     warning_card,
 )
 from gossamer.report._costs import basis
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 Found = Sequence[tuple[Trial, Outcome]]
 Groups = dict[str, dict[str, list[tuple[Trial, Outcome]]]]  # situation -> case -> what its seeds found

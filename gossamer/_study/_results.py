@@ -36,17 +36,18 @@ from gossamer.experiment import (
     HEALS_NAMED,
     PRIVACY_CORRECTED,
     READING,
-    STATISTICS_APART,
     WIFI_LOSSLESS,
     Experiment,
     drains,
     has_partial_heal,
-    sends_over_wifi,
-    statistics_fault,
 )
+from gossamer.experiment._data import STATISTICS_APART
+from gossamer.experiment._frames import statistics_fault
+from gossamer.experiment._setup import sends_over_wifi
 from gossamer.place import Row
-from gossamer.spec import ACCURACY, Metric
-from gossamer.timing import Cost, cost_of
+from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.timing import Cost
+from gossamer.timing._cost import cost_of
 
 _FORMAT: Final = 1  # of a trial's file
 _ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")

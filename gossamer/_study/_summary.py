@@ -32,7 +32,7 @@ from gossamer._study._results import Outcome, extra_names
 from gossamer._study._text import in_line, in_markdown
 from gossamer._util.statistics import Interval, Rank, one_interval
 from gossamer.report import asset, score_writer, ticks
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 _LABELS, _PLOT, _PANEL_GAP, _COLUMNS = 150, 260, 26, 2  # px, and panels side by side
 _ROW, _HEAD, _FOOT = 17, 26, 24

@@ -12,7 +12,8 @@ from typing import Any, Final
 
 import pytest
 
-from gossamer import _api
+from gossamer._api._judge import judge
+from gossamer._api._run import run as run_experiment
 from gossamer._api._try import try_request
 from gossamer._testing.clock import Clock
 from gossamer._testing.real_time import ABOVE_DRIVER, RealClock, open_bench
@@ -112,12 +113,12 @@ class Bench:
             options["set"] = {**(options.get("set") or {}), "emu.backend": "docker"}
         self._run_folders.append(Path(options.setdefault("out", self._scratch / f"run-{len(self._run_folders) + 1}")))
         try:
-            run = _api.run(
+            run = run_experiment(
                 self._locate(experiment) if isinstance(experiment, str | Path) else experiment, place, **options
             )
         except GossamerError as error:
             raise error.with_traceback(None) from None
-        if not (verdict := _api.judge(run, max_lost=max_lost, max_restarts=max_restarts)):
+        if not (verdict := judge(run, max_lost=max_lost, max_restarts=max_restarts)):
             failures = "; ".join(verdict.failures)
             raise AssertionError(failures.replace("--max-lost ", "max_lost=").replace("--max-restarts", "max_restarts"))
         return run

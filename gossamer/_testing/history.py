@@ -13,7 +13,7 @@ from gossamer.fleet._protocol.messages import PIN_CAUSES, Line
 from gossamer.fleet._scoring.scoring import follows_reports
 from gossamer.fleet._trial.request import SURE
 from gossamer.fleet._twin.boards import Event
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 
 LIGHT: Final = -1  # The LED is kept like a pin with this number, which is high while it is lit.
 

@@ -11,13 +11,13 @@ from typing import Final
 from gossamer import __version__, toolchain
 from gossamer._util.files import whole_file
 from gossamer.cli._check_board import board_at, run_program
-from gossamer.codegen import random_inputs
+from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.errors import GossamerError, RunError
 from gossamer.toolchain import Image, esp32s3
-from gossamer.twin_emu import BENCH_END as END
-from gossamer.twin_emu import Bench, Comparison, judged
+from gossamer.twin_emu._checks.model_check import judged
+from gossamer.twin_emu._cycles.bench import END, Bench, Comparison
 
 _FORMAT: Final = 1
 _INPUTS: Final = 2

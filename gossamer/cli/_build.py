@@ -10,7 +10,7 @@ from typing import Any
 from gossamer._util.files import write_together
 from gossamer.cli._check import prepare, print_groups
 from gossamer.native import rules_sources, rules_text
-from gossamer.runs import write_module_files
+from gossamer.runs._profiles import write_module_files
 from gossamer.runs.bench import check_ram, ram_parts
 from gossamer.spec.constants import LAYERS_MAX
 
@@ -20,7 +20,7 @@ def build_firmware(experiment: Path, overrides: Sequence[str], out: Path | None,
 
     Returns: the same for programs, as the next two do: bytes by part, and the files that were written.
     """
-    from gossamer.twin_emu import image_sizes as sizes
+    from gossamer.twin_emu._checks.sizes import sizes
 
     job = prepare(experiment, overrides)
     found = sizes(job, measure=measure)

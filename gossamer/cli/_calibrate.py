@@ -13,11 +13,13 @@ import numpy as np
 from gossamer.cli._check import prepare
 from gossamer.cli._printing import note
 from gossamer.job import Job
-from gossamer.runs import Means
-from gossamer.runs import calibrating as _calibrating
+from gossamer.runs import _calibrating
+from gossamer.runs._calibrating import Means
 from gossamer.runs.bench import BenchRequest
 from gossamer.spec.constants import PHASES
-from gossamer.timing import STANDARD, Table, board_costs, board_table, cycle_table_of, memory_wait_s
+from gossamer.timing import STANDARD, Table
+from gossamer.timing._memory import memory_wait_s
+from gossamer.timing._tuned import board_costs, board_table, cycle_table_of
 
 _HINT: Final = (
     "ratio: ticks / cycles. The ticks of share and evaluate include waits for the serial line and the flash. "
@@ -81,7 +83,7 @@ def show(request: Request, measure: bool) -> None:
 
 def show_cycles(request: Request) -> None:
     """Print the cycles of the tuned local steps and test, by the clock's table and on the cycle model."""
-    from gossamer.twin_emu import time_training
+    from gossamer.twin_emu._cycles.training import time_training
 
     job = prepare(request.experiment, request.overrides)
     number = cycle_table_of(job.experiment)

@@ -9,10 +9,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.cli._printing import print_table, warn
-from gossamer.experiment import MAPPED_FLASH_BYTES, READING, Experiment, Placement, Profile, ranges
+from gossamer.experiment import READING, Experiment, Profile, ranges
+from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
 from gossamer.experiment._rules_memory import RulesMemory, rules_memory, temporaries_hint
 from gossamer.job import Job
-from gossamer.runs import check_profiles, jobs, room_notes
+from gossamer.runs import jobs
+from gossamer.runs._profiles import check_profiles, room_notes
 from gossamer.runs.progress import building
 from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 

@@ -71,7 +71,7 @@ def check_boards(paths: Sequence[str], *, as_json: bool) -> bool:
 
 def check_emulated(*, as_json: bool) -> bool:
     """Do the same with the chip of Espressif's esp-emu."""
-    from gossamer.twin_emu import check_chip
+    from gossamer.twin_emu._checks.board_check import check_chip
 
     need_linux("the emulator")
     found = check_chip(lambda text: print(f"emulated chip: {text}", file=sys.stderr, flush=True))

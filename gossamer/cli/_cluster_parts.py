@@ -22,7 +22,8 @@ _REBUILD: Final = (
 
 def prepare_part(path: Path, overrides: Sequence[str], code: str | None = None) -> Job:
     """Load the experiment of a cluster. Raises RunError if this image is not the one that its manifest describes."""
-    from gossamer.twin_emu import CODE_VARIABLE, FILES_VARIABLE, code_digest, files_digest
+    from gossamer.twin_emu._clusters._manifest_image import FILES_VARIABLE, files_digest
+    from gossamer.twin_emu._clusters.manifest import CODE_VARIABLE, code_digest
 
     if (wanted := code or os.environ.get(CODE_VARIABLE)) and wanted != (found := code_digest()):
         what = f"the image and its files come from different versions of gossamer ({found} and {wanted})"
@@ -55,13 +56,13 @@ def folder_for(experiment: Experiment, out: Path) -> Path:
 
 def note_code(folder: Path) -> None:
     """Record which code has finished a run. Raises OSError."""
-    from gossamer.twin_emu import code_digest
+    from gossamer.twin_emu._clusters.manifest import code_digest
 
     (folder / _CODE_FILE).write_text(code_digest(), "ascii", newline="\n")
 
 
 def _has_other_code(folder: Path) -> bool:
-    from gossamer.twin_emu import code_digest
+    from gossamer.twin_emu._clusters.manifest import code_digest
 
     file = folder / _CODE_FILE
     return file.exists() and file.read_text("ascii", "replace") != code_digest()

@@ -61,7 +61,7 @@ def _has_passed(written: Written) -> bool:
 
 def print_operators() -> None:
     """Print the operators that can be exported."""
-    from gossamer.codegen.lower import catalog
+    from gossamer.codegen.lower._catalog import catalog
 
     for kind, only in catalog().items():
         print(f"{kind} ({only})" if only else kind)

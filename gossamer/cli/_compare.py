@@ -13,7 +13,7 @@ from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_run
 from gossamer.report import describe, figures_table, render, write_page
-from gossamer.runs import Case, write_junit
+from gossamer.runs._judging.junit import Case, write_junit
 from gossamer.track import Tracker
 
 _NAMED = 4  # runs in the name of a report

@@ -13,7 +13,8 @@ from gossamer._util.text import counted
 from gossamer.cli._printing import warn
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import Experiment, place_problems
-from gossamer.report import IMAGES_SHOWN, holdings_page, objects_card, write_page
+from gossamer.report import holdings_page, write_page
+from gossamer.report._objects import IMAGES_SHOWN, objects_card
 from gossamer.runs.jobs import load
 
 if TYPE_CHECKING:

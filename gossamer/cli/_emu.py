@@ -16,7 +16,7 @@ from gossamer.cli._cluster_parts import folder_for, note_code, prepare_part, wat
 from gossamer.cli._options import SHARED_IMAGE
 from gossamer.errors import GossamerError
 from gossamer.experiment import ranges
-from gossamer.runs import check_cluster
+from gossamer.runs._profiles import check_cluster
 from gossamer.runs.jobs import load
 from gossamer.spec.constants import SERVER
 
@@ -42,7 +42,7 @@ def start_nodes(
     """Run emulated nodes that connect to a gateway; return the worst exit status."""
     with ending_on_signals():
         from gossamer._util.keys import given_key
-        from gossamer.twin_emu import run_nodes
+        from gossamer.twin_emu._clusters.lone import run_nodes
 
         host, port = split_address(gateway, "--gateway")
         status = None
@@ -60,7 +60,7 @@ def start_nodes(
 def _reporting_failure(nodes: str, group_size: int, host: str, port: int) -> Iterator[None]:
     """Pass an error on to the coordinator, which would otherwise wait for these nodes without knowing why."""
     from gossamer._util.keys import given_key
-    from gossamer.twin_emu import report_failure
+    from gossamer.twin_emu._clusters.failures import report_failure
 
     try:
         yield
@@ -110,7 +110,7 @@ def _serve_until_edited(
     path: Path, overrides: Sequence[str], listen: str, logs: Path, *, batches: bool, once: bool
 ) -> None:
     from gossamer._util.keys import given_key
-    from gossamer.twin_emu import serve
+    from gossamer.twin_emu._clusters.gateway import serve
 
     is_edited = watch_edits(path)
     job = prepare_part(path, overrides)
@@ -140,7 +140,8 @@ def _serve_until_edited(
 
 def clean(images: bool) -> None:
     """Remove what runs that crashed left in Docker; with `images` also the images that no container uses."""
-    from gossamer.twin_emu import connect, remove_unused, sweep
+    from gossamer.twin_emu._containers._container_image import remove_unused
+    from gossamer.twin_emu._containers._docker import connect, sweep
 
     client = connect()
     refusals: list[str] = []
@@ -198,8 +199,7 @@ def write_manifest(
     batches: bool = True,
 ) -> None:
     """Write a cluster's files, and say what to do with them. `flags` are added to the coordinator's command."""
-    from gossamer.twin_emu import cluster_name
-    from gossamer.twin_emu import write_manifest as write
+    from gossamer.twin_emu._clusters.manifest import cluster_name, write
 
     job = prepare(path, overrides)
     check_cluster(job)

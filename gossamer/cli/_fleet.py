@@ -39,7 +39,8 @@ from gossamer.fleet._trial.trial import try_boards, write_trial_report
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._twin.energy import Draw
 from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioReport
-from gossamer.runs import Thresholds, Verdict
+from gossamer.runs._judging.thresholds import Thresholds
+from gossamer.runs._judging.verdict import Verdict
 
 if TYPE_CHECKING:
     from gossamer.fleet._hardware.emulated.board import Margins

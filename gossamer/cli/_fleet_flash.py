@@ -10,7 +10,7 @@ from gossamer.cli._judge import aside, print_object
 from gossamer.errors import RunError
 from gossamer.fleet._hardware.command import FlashRequest, FlashResult, flash_fleet
 from gossamer.fleet._hardware.plan import Placement
-from gossamer.runs import TerminalDialog
+from gossamer.runs._dialog import TerminalDialog
 
 
 def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:

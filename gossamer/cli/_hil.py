@@ -102,7 +102,8 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
     """Make boards the nodes of an experiment."""
     from gossamer.hil import Contents
     from gossamer.hil.place import assign
-    from gossamer.runs import TerminalDialog, check_profiles
+    from gossamer.runs._dialog import TerminalDialog
+    from gossamer.runs._profiles import check_profiles
 
     job = prepare(path, overrides)
     nodes = job.experiment.experiment.nodes

@@ -27,7 +27,7 @@ from gossamer.fleet._new.tables import BoardTables, stray_warnings, write_reach,
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.fleet._scoring.errors import error_lines, error_warnings, reference_errors
 from gossamer.fleet._traces.targets import TARGET, full_rows
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _UNTAUGHT_SHARE: Final = 0.25
 

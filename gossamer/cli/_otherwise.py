@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.outcome import Outcome
 from gossamer.cli._printing import print_table
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 _Settings = TypeVar("_Settings")
 _SEEDS: Final = 10

@@ -34,7 +34,9 @@ from gossamer.fleet._config.fleet import FleetSection
 from gossamer.fleet._config.front import FrontSection, front_options
 from gossamer.fleet._config.named_boards import named_boards
 from gossamer.rules.methods import METHODS
-from gossamer.spec import front_class, learner_class, task_of
+from gossamer.spec._fronts import front_class
+from gossamer.spec._learners import learner_class
+from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Front, Learner, Task
 
 Schema = dict[str, Any]

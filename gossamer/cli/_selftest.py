@@ -28,7 +28,7 @@ def examine(path: str | None, clock_mhz: int, machine: str = "kc705") -> bool:
 
 
 def _emulated(machine: str) -> Verdict:
-    from gossamer.twin_emu import on_esp_emu, on_qemu
+    from gossamer.twin_emu._checks.selftest import on_esp_emu, on_qemu
 
     need_linux("the emulator")
     return judge(on_esp_emu() if machine == "esp32s3" else on_qemu())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from importlib.util import find_spec
 
-from gossamer._extras.speech import SpeechRequest
+from gossamer._extras.speech.request import SpeechRequest
 from gossamer._util.installing import install_extra
 from gossamer.cli._codegen import CONSOLE
 from gossamer.errors import GossamerError
@@ -14,6 +14,6 @@ def train_speech_model(request: SpeechRequest) -> None:
     """Train it, and print what happens. Raises GossamerError, OSError."""
     if find_spec("torch") is None:
         raise GossamerError("training a speech model needs PyTorch", None, install_extra("torch"))
-    from gossamer._extras.speech import train_speech
+    from gossamer._extras.speech.run import train_speech
 
     train_speech(request, CONSOLE)

@@ -36,7 +36,10 @@ from gossamer.experiment._origins import origins_of
 from gossamer.fleet._trial.study_file import load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._trial.study_verdict import check_fleet_study, judge_fleet_study
-from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
+from gossamer.runs import studying
+from gossamer.runs._judging.studies import check_study, judge_study
+from gossamer.runs._judging.thresholds import Thresholds
+from gossamer.runs._judging.verdict import Verdict
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 
 __all__ = ["StudyRequest", "run_studies"]

@@ -13,7 +13,10 @@ import typer
 
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import GossamerError
-from gossamer.runs import Case, UnfitError, Verdict, append_summary, describe_verdict, junit_cases, write_junit
+from gossamer.runs._judging.boards import UnfitError
+from gossamer.runs._judging.junit import Case, write_junit
+from gossamer.runs._judging.summary import append_summary
+from gossamer.runs._judging.verdict import Verdict, describe_verdict, junit_cases
 
 Results = list[tuple[Verdict, Mapping[str, Any]]]  # Each verdict with the other keys of its JSON object.
 

@@ -50,7 +50,7 @@ from gossamer.experiment._topologies import (
     TorusTopology,
     WattsStrogatzTopology,
 )
-from gossamer.rules import ScoreSource, score_named
+from gossamer.rules._scores import ScoreSource, score_named
 from gossamer.spec.nn import Model
 
 _DROPOUT_DRAWS_MAX = 2**32

@@ -12,9 +12,10 @@ from gossamer.experiment._group_learning import GroupLearning
 from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._rules_needs import why_schedule_needs_memory
 from gossamer.experiment._setup import Setup
-from gossamer.spec import Method, Roles
+from gossamer.spec._roles import Method, Roles
 from gossamer.spec.constants import Among
-from gossamer.spec.nn import Model, best_cuts
+from gossamer.spec.nn import Model
+from gossamer.spec.nn._recompute import best_cuts
 
 
 def given_options(table: Any) -> Iterator[Key]:

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from gossamer.experiment._layers import LayerSection, SourcedLayer
 from gossamer.experiment._sections import ModelSection, TrainSection
-from gossamer.spec import task_of
+from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import Fault, Layer, Model, Shape, faults, faults_of_layer
 

@@ -196,7 +196,8 @@ def short(source: str) -> str:
 
 def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[OwnRules, list[Finding]]:
     """Write out what the class of a section says; return also what is wrong with it."""
-    from gossamer.rules import RulesError, option_count
+    from gossamer.rules import RulesError
+    from gossamer.rules._layout import option_count
     from gossamer.rules.program import addition_of
 
     tag = TAGS[name]

@@ -17,7 +17,7 @@ from gossamer.experiment._data import PRIVACY_CORRECTED
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._sections import ScheduleSection
-from gossamer.rules import score_named
+from gossamer.rules._scores import score_named
 from gossamer.spec.constants import HEADER_BYTES, SECRET_BYTES, TAG_BYTES
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.messages import Welcome

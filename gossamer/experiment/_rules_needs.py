@@ -88,7 +88,7 @@ def _conflicts_of_classes(policy: Program, schedule: Program) -> Iterator[Findin
 
 def scores_of_another_loss(experiment: Setup) -> Iterator[str]:
     """Warn if Gist ranks the weights by the task's loss, although a schedule changes the gradient."""
-    from gossamer.rules import score_named
+    from gossamer.rules._scores import score_named
 
     policy, schedule = experiment.policy, experiment.schedule.program
     is_changed = schedule is not None and "see_gradient" in schedule.entries

@@ -27,7 +27,8 @@ from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, MessageType
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.messages import Work
 from gossamer.spec.wire import Header, parse_frame
-from gossamer.timing import Speeds, Timeline
+from gossamer.timing._speeds import Speeds
+from gossamer.timing._timeline import Timeline
 
 _STARTS_WORK: Final = (MessageType.ROUND, MessageType.COMMIT)
 _ANSWERS: Final = (MessageType.DONE, MessageType.METRICS)

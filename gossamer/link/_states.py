@@ -5,7 +5,7 @@ from __future__ import annotations
 from gossamer._network import Timetable, WifiQueue
 from gossamer._network.medium import Links
 from gossamer._network.radio import Radio
-from gossamer.timing import Timeline
+from gossamer.timing._timeline import Timeline
 
 
 class StateLog:

@@ -19,7 +19,8 @@ from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.link.journal import Journal
 from gossamer.place import Row, Tell
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Speeds, Timeline
+from gossamer.timing._speeds import Speeds
+from gossamer.timing._timeline import Timeline
 
 _RESUMED: Final = "continues from the last committed round"
 

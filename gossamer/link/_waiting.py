@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 
-from gossamer.experiment import has_independent_frames
+from gossamer.experiment._frames import has_independent_frames
 from gossamer.job import Job
 from gossamer.spec.errors import FrameError
 from gossamer.spec.wire import Reassembler, ReplayWindow, parse_frame

@@ -16,7 +16,8 @@ from gossamer._network.medium import AlwaysThere, Links, Medium, Presence
 from gossamer._network.radio import Radio
 from gossamer._network.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
-from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, WIFI_LOSSLESS, Experiment, sends_over_wifi
+from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, WIFI_LOSSLESS, Experiment
+from gossamer.experiment._setup import sends_over_wifi
 from gossamer.job import Job
 from gossamer.link._states import StateLog
 from gossamer.link._waiting import Waiting
@@ -30,7 +31,7 @@ from gossamer.spec.constants import MessageType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.messages import Metrics, Peers, Provision
 from gossamer.spec.wire import Header
-from gossamer.timing import Timeline
+from gossamer.timing._timeline import Timeline
 
 _POLLS: Final = 1000  # in the time of patience; at most one a second
 

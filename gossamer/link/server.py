@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gossamer.spec import cut_model, quant
+from gossamer.spec import quant
+from gossamer.spec._slices import cut_model
 from gossamer.spec.constants import SERVER, Coding, MessageType
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.merge import server_average

@@ -4,9 +4,6 @@ A build is kept in `$XDG_CACHE_HOME/gossamer` under a hash of everything that de
 machine and never goes stale.
 """
 
-from typing import TYPE_CHECKING
-
-from gossamer._lazy import share_lazily
 from gossamer.native._build import (
     core_sources,
     declarations,
@@ -20,15 +17,6 @@ from gossamer.native._compiler import NATIVE, BuildError, Compiler, available, f
 from gossamer.native._flags import CHECKED, DIGESTS, FAST, FIRMWARE
 from gossamer.native._inputs import Inputs
 from gossamer.native._rules import generated_file, rules_file, rules_sources, rules_text
-
-if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.native._build import fleet_sources, without_unused_options
-    from gossamer.native._compiler import find_zig
-    from gossamer.native._flags import LINE_TABLES, NODE_FOLDERS, PORTABLE, SIZES_ONLY
-    from gossamer.native._plan import memory_plan
-    from gossamer.native._rules import added_sources, defines_for, room_defines
-
-share_lazily(globals())
 
 __all__ = [
     "CHECKED",

@@ -6,7 +6,8 @@ from functools import cache
 from typing import Any, Final
 
 from gossamer.errors import RunError
-from gossamer.native import FIRMWARE, SIZES_ONLY, core_sources, declarations, shared_library
+from gossamer.native import FIRMWARE, core_sources, declarations, shared_library
+from gossamer.native._flags import SIZES_ONLY
 from gossamer.native._rules import room_defines
 from gossamer.spec.constants import COORDINATOR
 

@@ -6,9 +6,7 @@ import errno
 from collections.abc import Sequence
 from html import escape
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from gossamer._lazy import share_lazily
 from gossamer._results.comparison import compare
 from gossamer._results.recorded import Recorded
 from gossamer._util.files import write_whole
@@ -50,12 +48,6 @@ from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, Sco
 from gossamer.report._scatter import Scatter
 from gossamer.report._spread import Spread, SpreadBoard
 from gossamer.report._words import accuracy_text, describe, event_words, figures_table
-
-if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.report._objects import IMAGES_SHOWN, objects_card
-    from gossamer.report._region import RegionView
-
-share_lazily(globals())
 
 __all__ = [
     "ACCURACY_NOTE",

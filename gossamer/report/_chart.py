@@ -20,7 +20,7 @@ from numpy.typing import ArrayLike, NDArray
 from gossamer._results.references import reference_kind, reference_label
 from gossamer.report._markup import for_script, points, tenths
 from gossamer.report._numbers import amount, compact, percent, score_writer, size
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 
 SPREAD = 5  # numbers that sum up the nodes of a round
 _QUANTILES = np.array([[0.0], [1.0], [0.1], [0.9]])

@@ -21,8 +21,9 @@ from gossamer.report._comparing import run_mark
 from gossamer.report._markup import grid
 from gossamer.report._numbers import score_writer
 from gossamer.report._tally import Tally
-from gossamer.spec import Metric
-from gossamer.timing import Cost, capacities_j
+from gossamer.spec._metric import Metric
+from gossamer.timing import Cost
+from gossamer.timing._cost import capacities_j
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
 _PREDICTED: Final = "Predicted for the ESP32-S3, partly from measured figures."

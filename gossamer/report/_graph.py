@@ -19,7 +19,7 @@ from gossamer.report._chart import ticks
 from gossamer.report._markup import card, for_script, lines
 from gossamer.report._numbers import score_writer, size
 from gossamer.report._tally import Tally, noun
-from gossamer.spec import ACCURACY
+from gossamer.spec._metric import ACCURACY
 
 _LINKS_DRAWN, _LINKS_TOLD = 1000, 10_000  # at most: all at once, and to the script
 _NAMED: Final = 40  # nodes at most

@@ -17,7 +17,7 @@ from gossamer.report._markup import card, grid
 from gossamer.report._numbers import amount, clock_time
 from gossamer.report._tally import Tally, noun
 from gossamer.report._words import event_words
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 from gossamer.spec.constants import PHASES
 
 _LISTED, _EVENTS_LISTED = 10, 20

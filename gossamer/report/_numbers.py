@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 
 
 def percent(value: float) -> str:

@@ -19,7 +19,7 @@ from gossamer._results.recorded import Recorded, history_of
 from gossamer._results.references import as_shown, reference_kind, reference_label
 from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, RunError
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -19,8 +19,9 @@ from gossamer.runs.bench import BenchRequest, check_bench, open_hil
 from gossamer.runs.jobs import prepare
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Sample, Table, fit, memory_wait_s, predict, round_work
+from gossamer.timing import Sample, Table, fit, predict, round_work
 from gossamer.timing._measured import modelled_cycles
+from gossamer.timing._memory import memory_wait_s
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
 
 _ROUNDS: Final = 3  # of the calibration set; the first is not measured
@@ -55,7 +56,7 @@ def predicted_cycles(job: Job, rounds: range, clock_mhz: float) -> Means:
 
 def emulated(job: Job, rounds: range) -> Means:
     """Return the instructions of each phase as emulated nodes count them."""
-    from gossamer.twin_emu import count_phases
+    from gossamer.twin_emu._checks.counting import count_phases
 
     return _mean(job, rounds, count_phases(job, rounds.stop)[1:].astype(np.float64))
 
@@ -81,7 +82,7 @@ def on_boards(job: Job, rounds: range, request: BenchRequest) -> tuple[Means, Ma
 
 def is_current(table: Table) -> bool:
     """Tell whether a table was fitted with this firmware, compiler and emulator."""
-    from gossamer.twin_emu import made_with
+    from gossamer.twin_emu._checks.counting import made_with
 
     return dict(table.made_with) == made_with()
 
@@ -91,7 +92,7 @@ def fit_table(out: Path, tell: Tell) -> tuple[Table, int]:
 
     Returns the table as it was written, and the number of measurements.
     """
-    from gossamer.twin_emu import made_with
+    from gossamer.twin_emu._checks.counting import made_with
 
     facts = made_with()
     samples = [sample for job, counts in _measure(CASES, tell).values() for sample in _samples(job, counts)]
@@ -112,7 +113,7 @@ def held_out(table: Table, tell: Tell) -> dict[str, tuple[Means, Means]]:
 
 def _measure(cases: Mapping[str, tuple[str, ...]], tell: Tell) -> dict[str, tuple[Job, Counts]]:
     """Run experiments of the calibration set, as many at once as there are cores."""
-    from gossamer.twin_emu import count_phases
+    from gossamer.twin_emu._checks.counting import count_phases
 
     def measure(case: tuple[str, tuple[str, ...]], tell: Tell) -> tuple[Job, Counts]:
         job = prepare(BASE, case[1], lambda _: None)

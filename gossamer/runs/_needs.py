@@ -8,21 +8,14 @@ from typing import Final
 
 from gossamer import native
 from gossamer._util.obstacle import Obstacle
-from gossamer.experiment import (
-    MAPPED_FLASH_BYTES,
-    MODULES,
-    Experiment,
-    NodeBuffers,
-    NodeLink,
-    Placement,
-    Profile,
-    node_room_bytes,
-)
+from gossamer.experiment import MODULES, Experiment, NodeBuffers, NodeLink, Profile, node_room_bytes
+from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
 from gossamer.experiment._room import wifi_block_bytes
 from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.job import Job
+from gossamer.native._plan import memory_plan
 from gossamer.runs._honoured import unhonoured_options, uses_access_point
-from gossamer.timing import ungrouped_nodes
+from gossamer.timing._oversize import ungrouped_nodes
 
 _USUAL_MTU_BYTES: Final = 1024  # The free RAM beside Wi-Fi was measured with frames of this size.
 _SMALLER: Final = "choose a smaller model, batch or FIFO (see `gossamer experiment size`)"
@@ -56,7 +49,7 @@ def _of_memory(job: Job) -> Iterator[Obstacle]:
     if not native.available():
         yield Obstacle("ram", _UNKNOWN)
         return
-    placement = Placement(Profile(), native.memory_plan(job.image, nodes[0]), len(job.image))
+    placement = Placement(Profile(), memory_plan(job.image, nodes[0]), len(job.image))
     if job.placements:
         yield from _of_placement(job.experiment, placement, "a node in no group", "a further [[boards]] with module = ")
     else:

@@ -18,7 +18,8 @@ from typing import Any, Final, TypeVar
 
 from gossamer._system import system
 from gossamer.errors import RunError
-from gossamer.experiment import MIRROR, Experiment, digest, named_files, with_files
+from gossamer.experiment import MIRROR, Experiment, digest
+from gossamer.experiment._named_files import named_files, with_files
 
 T = TypeVar("T")
 Fetch = Callable[[Any], Any]  # returns what a reference into the store stands for

@@ -8,19 +8,12 @@ from pathlib import Path
 from typing import Final, get_args
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import (
-    MODULES,
-    NodeLink,
-    Partitions,
-    Placement,
-    Profile,
-    node_room_bytes,
-    why_not_frugal,
-)
+from gossamer.experiment import MODULES, NodeLink, Profile, node_room_bytes, why_not_frugal
+from gossamer.experiment._placement import Partitions, Placement
 from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.job import Job
 from gossamer.native import rules_sources
-from gossamer.timing import parts_if_large
+from gossamer.timing._oversize import parts_if_large
 
 _PROGRAM_BYTES_MAX: Final = 64 << 10  # An emulated node's variables and stack take far less RAM than this.
 
@@ -47,7 +40,7 @@ def check_profiles(job: Job, where: str = "hil") -> None:
 
 def check_cluster(job: Job) -> None:
     """Refuse an experiment that a cluster's nodes cannot run, before its files are written. Raises GossamerError."""
-    from gossamer.link import check_virtual_clock
+    from gossamer.link._virtual import check_virtual_clock
     from gossamer.link.free import check_real_time
     from gossamer.link.remote_place import check_remote_faults
 
@@ -65,7 +58,8 @@ def place_misfits(job: Job, where: str) -> list[Problem]:
 def _emulated_room_bytes(job: Job) -> int:
     """Return the RAM beside an emulated node's program, which this builds. Without a toolchain, return all its RAM."""
     from gossamer.toolchain import ToolchainError, find
-    from gossamer.twin_emu import DATA_BYTES, has_counted_clock, node_image
+    from gossamer.twin_emu import node_image
+    from gossamer.twin_emu.firmware import DATA_BYTES, has_counted_clock
 
     try:
         find()
@@ -76,7 +70,8 @@ def _emulated_room_bytes(job: Job) -> int:
 
 
 def _emulator_misfits(job: Job) -> list[Problem]:
-    from gossamer.twin_emu import DATA_BYTES, line_bytes
+    from gossamer.twin_emu._checks.sizes import line_bytes
+    from gossamer.twin_emu.firmware import DATA_BYTES
 
     buffer_bytes = line_bytes(int(job.config["mtu"]))
     certain_bytes = DATA_BYTES - _PROGRAM_BYTES_MAX - buffer_bytes
@@ -99,7 +94,7 @@ def _emulator_misfits(job: Job) -> list[Problem]:
 
 def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:
     """Write a partition table and sdkconfig options for each module; yield their paths, and how to use them."""
-    from gossamer.toolchain import build_options, module_files
+    from gossamer.toolchain._modules import build_options, module_files
 
     by_hardware: dict[str, list[Placement]] = {}
     for placement in job.placements.values():

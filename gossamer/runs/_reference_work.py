@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer import models
-from gossamer.codegen import random_inputs
+from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.errors import RunError

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from gossamer._results.references import stored_references
 from gossamer._study import ReferenceCache, References, Trial, grouped, ranking, reference_key
 from gossamer.errors import RunError
-from gossamer.experiment import Training, trained_with
+from gossamer.experiment._references import Training, trained_with
 from gossamer.runs._findings import Found
 from gossamer.runs._metrics.reference_training import CANDIDATES, choose_training
 from gossamer.runs._metrics.references import missing_references, train_references

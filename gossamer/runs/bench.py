@@ -116,7 +116,7 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
 
         return NetworkedPlace(job, folder, job.experiment.hil, _key_of_flashed(job), tell=tell)
     if request.virtual:
-        from gossamer.twin_emu import VirtualBench
+        from gossamer.twin_emu._machines.virtual import VirtualBench
 
         if job.reading >= VIRTUAL_CHECKED:  # Earlier versions began such runs, which can still be finished.
             check_fits(job)
@@ -279,7 +279,7 @@ def ram_parts(job: Job, image: Image) -> dict[str, int]:
 
     Raises BuildError without a C compiler of this machine, which the core is asked through.
     """
-    from gossamer.twin_emu import line_bytes
+    from gossamer.twin_emu._checks.sizes import line_bytes
     from gossamer.twin_sim.native_nodes import node_parts
 
     boards, numbers = job.experiment.boards, range(len(job.shards))

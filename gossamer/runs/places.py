@@ -15,7 +15,7 @@ from gossamer.place import Place, Tell
 if TYPE_CHECKING:
     from gossamer.hil import Port
     from gossamer.runs.bench import BenchRequest
-    from gossamer.timing import Workload
+    from gossamer.timing._workload import Workload
 
 
 def open_place(
@@ -31,10 +31,11 @@ def open_place(
 ) -> Place:
     """Open the place; imported late, so that a broken one does not stop the others."""
     from gossamer import twin_sim
+    from gossamer.twin_sim._batteries import with_batteries
 
     if where not in ("hil", "emu"):
         return twin_sim.open_place(job, where, engine, folder, threads, tell, workload)
-    return twin_sim.with_batteries(_open_boards(job, where, folder, tell, bench, told), job, folder, workload)
+    return with_batteries(_open_boards(job, where, folder, tell, bench, told), job, folder, workload)
 
 
 def _open_boards(
@@ -53,7 +54,8 @@ def _open_boards(
         return RemotePlace(job, folder, job.experiment.emu, given_key(), tell=tell)
     if job.experiment.emu.machine == "esp32s3":
         from gossamer.toolchain import find_esp_emu
-        from gossamer.twin_emu import EspEmuPlace, EspressifPlace
+        from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
+        from gossamer.twin_emu._machines.espressif import EspressifPlace
 
         return (EspressifPlace if find_esp_emu() is None else EspEmuPlace)(job, folder, tell=tell)
     if job.experiment.emu.renode is not None:
@@ -91,7 +93,7 @@ def lockstep_note(experiment: Experiment) -> str | None:
 def check_place(where: str, experiment: Experiment) -> None:
     """Find what nodes need that are not simulated: as processes, emulated, or on boards. Raises GossamerError."""
     from gossamer import native
-    from gossamer.link import check_virtual_clock
+    from gossamer.link._virtual import check_virtual_clock
     from gossamer.link.free import check_real_time
 
     if where == "emu" or IS_WINDOWS:  # which cannot wait for a port, or hand a socket to a node
@@ -113,7 +115,7 @@ def _check_emulation(experiment: Experiment) -> None:
     emu, wait_s = experiment.emu, 0.0
     if emu.backend == "remote":
         from gossamer._util.keys import given_key
-        from gossamer.twin_emu import BROKER_WAIT_S
+        from gossamer.twin_emu._clusters.gateway import BROKER_WAIT_S
 
         given_key()
         wait_s = BROKER_WAIT_S
@@ -132,7 +134,7 @@ def _check_emulation(experiment: Experiment) -> None:
 
         container.check(toolchain.find_renode())
     elif emu.backend == "docker":
-        from gossamer.twin_emu import check_containers as check
+        from gossamer.twin_emu._containers.containers import check
 
         check(emu.image)
     _check_broker(emu.broker, experiment, wait_s)

@@ -17,7 +17,7 @@ from gossamer._util.progress import showing_progress
 from gossamer._util.text import counted
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 if TYPE_CHECKING:
     from gossamer.hil import Port

@@ -18,7 +18,8 @@ from gossamer._results.references import constant_meaning, labelled
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import READING, Experiment, trained_with
+from gossamer.experiment import READING, Experiment
+from gossamer.experiment._references import trained_with
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine, recorded_reading
@@ -41,7 +42,8 @@ from gossamer.runs.places import check_boards, check_place, lockstep_note, open_
 from gossamer.runs.watching import Watcher, in_words
 from gossamer.spec.constants import SEAL_BYTES
 from gossamer.spec.nn import F32
-from gossamer.timing import Workload, table_warnings
+from gossamer.timing._tuned import table_warnings
+from gossamer.timing._workload import Workload
 from gossamer.track import reach
 
 if TYPE_CHECKING:
@@ -187,7 +189,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
 
 
 def _carry_over(job: Job, folder: Path, where: str, watcher: Watcher) -> None:
-    from gossamer.twin_sim import carry_state_over
+    from gossamer.twin_sim._longer import carry_state_over
 
     carry_state_over(job, folder)
     if where != "sim":
@@ -201,7 +203,7 @@ def _note_prints(experiment: Experiment, engine: str, watcher: Watcher) -> None:
 
 
 def _keep_model(job: Job, recorder: Recorder) -> None:
-    from gossamer.models import dump_kept
+    from gossamer.models._kept import dump_kept
 
     recorder.keep_model(dump_kept(job))
 

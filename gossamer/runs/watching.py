@@ -12,7 +12,7 @@ from gossamer._results.standing import Scores
 from gossamer.place import Row
 from gossamer.report import event_words
 from gossamer.runs.driving import Progress
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 if TYPE_CHECKING:
     from gossamer.hil import Port

@@ -12,15 +12,9 @@ import numpy as np
 from gossamer.spec import fmath
 from gossamer.spec._secret_draws import SecretDraws
 from gossamer.spec._tasks import Array
-from gossamer.spec.nn import (
-    F32,
-    Dropout,
-    Network,
-    ordered_sum,
-    sample_gradients,
-    squared_gradient_norms,
-    weighted_gradient,
-)
+from gossamer.spec.nn import F32, Dropout, Network, ordered_sum
+from gossamer.spec.nn._samplewise import sample_gradients, squared_gradient_norms
+from gossamer.spec.nn._train import weighted_gradient
 from gossamer.spec.settings import Settings
 
 

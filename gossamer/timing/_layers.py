@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.spec.constants import FeatureType, LayerKind
-from gossamer.spec.nn import Layer, Model, Shape, recomputed_layers
+from gossamer.spec.nn import Layer, Model, Shape
+from gossamer.spec.nn._recompute import recomputed_layers
 
 _WIDTH: Final = 4  # columns of a panel (gs_panel.h)
 _TERMS: Final = 32  # its rows

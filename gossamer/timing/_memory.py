@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import ACTIVATIONS, GRADIENT, SHARD, Placement
+from gossamer.experiment._placement import ACTIVATIONS, GRADIENT, SHARD, Placement
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
 from gossamer.spec.settings import Settings

@@ -14,8 +14,9 @@ from numpy.typing import NDArray
 
 from gossamer._network import Channel
 from gossamer._util.obstacle import Obstacle
-from gossamer.experiment import COSTS_CORRECTED, WIFI_LOSSLESS, Experiment, sends_over_wifi
+from gossamer.experiment import COSTS_CORRECTED, WIFI_LOSSLESS, Experiment
 from gossamer.experiment._measured_radio import has_measured_loss
+from gossamer.experiment._setup import sends_over_wifi
 from gossamer.place import Row
 from gossamer.spec.constants import PolicyKind
 from gossamer.timing._workload import Workload

@@ -8,8 +8,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer import native
-from gossamer.experiment import MODULES, Placement, Profile, ranges
+from gossamer.experiment import MODULES, Profile, ranges
+from gossamer.experiment._placement import Placement
 from gossamer.job import Job
+from gossamer.native._plan import memory_plan
 
 _LARGEST: Final = Profile.of(MODULES[-1])
 _ALWAYS_FITS_BYTES: Final = 4 << 20  # The largest module's flash holds even three checkpoints of this size.
@@ -28,7 +30,7 @@ def parts_if_large(job: Job, limit_bytes: int) -> dict[str, int] | None:
     """
     if _generous_bytes(job) <= limit_bytes or not (nodes := ungrouped_nodes(job)) or not native.available():
         return None
-    return native.memory_plan(job.image, nodes[0])
+    return memory_plan(job.image, nodes[0])
 
 
 def _generous_bytes(job: Job) -> int:

@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import TESTS_DRAWN
 from gossamer.job import Job
-from gossamer.rules import ScoreSource, score_of
-from gossamer.spec import Method
+from gossamer.rules._scores import ScoreSource, score_of
+from gossamer.spec._roles import Method
 from gossamer.spec.constants import (
     HEADER_BYTES,
     SEGMENT_HEADER_BYTES,

@@ -14,7 +14,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from gossamer.experiment import CYCLES_OF_LISTS, CYCLES_REFITTED, READING, Experiment, drains
+from gossamer.experiment import READING, Experiment, drains
+from gossamer.experiment._data import CYCLES_OF_LISTS, CYCLES_REFITTED
 from gossamer.job import Job
 from gossamer.spec.settings import Settings
 from gossamer.timing._phases import Costs

@@ -17,7 +17,8 @@ from functools import cached_property
 from typing import Final
 
 from gossamer.spec.constants import FeatureType, LayerKind, Task
-from gossamer.spec.nn import Layer, Model, recomputed_layers
+from gossamer.spec.nn import Layer, Model
+from gossamer.spec.nn._recompute import recomputed_layers
 from gossamer.timing import _layers
 from gossamer.timing._layers import LayerWork, Work
 

@@ -24,7 +24,9 @@ from gossamer._system import quoted
 from gossamer._util.cache import building, forget_unused, reuse
 from gossamer._util.files import whole_file
 from gossamer._util.progress import with_progress
-from gossamer.native import FIRMWARE, NODE_FOLDERS, Inputs, shared_object, without_unused_options
+from gossamer.native import FIRMWARE, Inputs, shared_object
+from gossamer.native._build import without_unused_options
+from gossamer.native._flags import NODE_FOLDERS
 from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain
 from gossamer.toolchain._install import cache_folder

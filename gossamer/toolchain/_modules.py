@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from gossamer.experiment import MIB, Partitions, Profile
+from gossamer.experiment import MIB, Profile
+from gossamer.experiment._placement import Partitions
 
 _KINDS: Final = {  # type and subtype; 0x40 is the first type that ESP-IDF leaves to applications
     "nvs": "data, nvs",

@@ -10,8 +10,9 @@ from contextlib import closing, suppress
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.hil import Port, restart_chip
+from gossamer.hil import Port
 from gossamer.hil._last_words import CRASH, plain
+from gossamer.hil.flash import _restart_chip as restart_chip
 from gossamer.hil.usb import UsbBench
 
 START_S: float = 30.0  # for a board to say that it runs; the trial of a release comes first

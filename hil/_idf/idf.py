@@ -18,7 +18,7 @@ from gossamer._system import IS_LINUX, IS_WINDOWS
 from gossamer.errors import RunError
 from gossamer.hil._idf.idf_windows import activated
 from gossamer.native import FIRMWARE
-from gossamer.toolchain import idf_tools_folders
+from gossamer.toolchain._find import idf_tools_folders
 
 OLDEST, TOO_NEW = (5, 3), (7, 0)
 RECOMMENDED: Final = "v5.5.4"

@@ -13,24 +13,17 @@ from typing import Final, Literal
 from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import write_changed
 from gossamer.errors import RunError
-from gossamer.experiment import (
-    FREE_RAM_BYTES,
-    MIB,
-    NodeBuffers,
-    NodeLink,
-    Partitions,
-    Placement,
-    Profile,
-    node_room_bytes,
-)
+from gossamer.experiment import FREE_RAM_BYTES, MIB, NodeBuffers, NodeLink, Profile, node_room_bytes
+from gossamer.experiment._placement import Partitions, Placement
 from gossamer.experiment._rules_memory import temporaries_hint
-from gossamer.hil import check_module
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.idf import Idf
 from gossamer.hil._idf.program import Program, read_program, run_build
+from gossamer.hil._modules import check_module
 from gossamer.job import Job
-from gossamer.native import FIRMWARE, memory_plan, rules_text
-from gossamer.toolchain import module_files
+from gossamer.native import FIRMWARE, rules_text
+from gossamer.native._plan import memory_plan
+from gossamer.toolchain._modules import module_files
 
 Connection = Literal["Wi-Fi", "UART", "USB"]
 

@@ -13,7 +13,8 @@ import numpy as np
 from gossamer.models._frameworks._comparing import Probe, confirmed, first_wrong_layer, wrong_gradients
 from gossamer.models._frameworks.keras import layers_within
 from gossamer.models._frameworks.steps import F32, Taken, differs, first_sentence, packages_of
-from gossamer.spec.nn import activations, train_batch
+from gossamer.spec.nn import activations
+from gossamer.spec.nn._train import train_batch
 
 
 def differences(model: Any, taken: Taken) -> list[str]:

@@ -12,7 +12,8 @@ from numpy.typing import NDArray
 
 from gossamer.models._frameworks._comparing import Probe, confirmed, first_wrong_layer, wrong_gradients
 from gossamer.models._frameworks.steps import F32, Taken, differs
-from gossamer.spec.nn import activations, train_batch
+from gossamer.spec.nn import activations
+from gossamer.spec.nn._train import train_batch
 
 _LEFT_OUT: Final = ("softmax", "log_softmax", "dropout", "dropout1d", "dropout2d")
 

@@ -63,7 +63,7 @@ from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._tables import read_tables
 from gossamer.models.files._test_rows import Order, choose_tests, places_of
 from gossamer.models.files._text import Text, find_text
-from gossamer.spec import TaskDefinition, task_of
+from gossamer.spec._tasks import TaskDefinition, task_of
 from gossamer.spec.constants import Task
 
 __all__ = ["Room", "read"]

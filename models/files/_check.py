@@ -24,7 +24,7 @@ from gossamer.models.files._suspects import (
 )
 from gossamer.models.files._targets import read_targets
 from gossamer.models.files._test_rows import has_alike_neighbours
-from gossamer.spec import TaskDefinition
+from gossamer.spec._tasks import TaskDefinition
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
 _BYTE: Final = 1 / 255

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._raw import Raw
-from gossamer.spec import Array, TaskDefinition
+from gossamer.spec._tasks import Array, TaskDefinition
 
 _ROUNDING: Final = 0.01  # of a target's range, which storing it may change it by
 

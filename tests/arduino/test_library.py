@@ -13,7 +13,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.fleet._firmware.arduino.sketchbook import sketchbooks
 from gossamer.fleet._firmware.arduino.sources import PORT
-from gossamer.fleet.partitions import places_of, table_of
+from gossamer.fleet._firmware.build import places_of, table_of
 from gossamer.native import FIRMWARE
 from tests.arduino.fleets import PLANTS, write_library
 

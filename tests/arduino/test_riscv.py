@@ -10,7 +10,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.native import FAST, FIRMWARE, core_sources, executable, fleet_sources
+from gossamer.native import FAST, FIRMWARE, core_sources, executable
+from gossamer.native._build import fleet_sources
 from tests.arduino import riscv
 from tests.arduino.building import HERE, chip_flags
 from tests.arduino.fleets import write_library

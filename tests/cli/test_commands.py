@@ -27,7 +27,7 @@ from gossamer.record import read_run
 from gossamer.runs.progress import LineProgress, building, rate_text, waiting
 from gossamer.runs.running import build_core, default_folder
 from gossamer.runs.watching import Watcher
-from gossamer.timing import Workload
+from gossamer.timing._workload import Workload
 from tests.fakes import FakePlace, record_run
 from tests.messages import mentions
 

@@ -13,13 +13,13 @@ from gossamer._results.classes import ClassScores
 from gossamer._util.details import Detail, as_details, prefixed, printer
 from gossamer.cli._fleet import print_scores
 from gossamer.cli._next_step import after_run, after_trial
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._new.tables import read_tables
 from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._scoring.headlines import result_lines
+from gossamer.fleet._scoring.score import Confusion, Score
 from gossamer.fleet._scoring.score_table import score_notes, start_notes
-from gossamer.fleet.score import Confusion, Score
-from gossamer.fleet.trace import NOBODY
+from gossamer.fleet._traces.trace import NOBODY
 from gossamer.report._chart import equal_axes
 from tests.messages import mentions
 from tests.new.test_guesses import CLASSES, NOISE, ROW, write

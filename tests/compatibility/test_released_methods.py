@@ -13,8 +13,8 @@ from gossamer import twin_sim
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.experiment._idle.classes import method_of
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.replay import replay
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._replay.replay import replay
 from gossamer.record import read_run
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of

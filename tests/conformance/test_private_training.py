@@ -11,8 +11,9 @@ import pytest
 
 from gossamer import models
 from gossamer.errors import GossamerError
-from gossamer.spec import SecretDraws, nn, private_gradient
-from gossamer.spec._secret_draws import key_stream
+from gossamer.spec import nn
+from gossamer.spec._private import private_gradient
+from gossamer.spec._secret_draws import SecretDraws, key_stream
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import build_image, parse_image
 from gossamer.spec.settings import Settings

@@ -10,12 +10,13 @@ import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError, GossamerError
-from gossamer.experiment import load_fleet
 from gossamer.experiment._policies import GistPolicy
-from gossamer.rules import SCORES, ScoreSource
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.rules._scores import SCORES, ScoreSource
 from gossamer.spec import nn
 from gossamer.spec.constants import GRADIENT_SCORES, Score
 from gossamer.spec.image import build_image
+from gossamer.spec.nn._samplewise import probe
 from gossamer.spec.settings import Settings
 from gossamer.twin_sim._scoring import score_after_training
 from gossamer.twin_sim.samples import Samples
@@ -80,7 +81,7 @@ def test_the_scores_are_those_of_autograd(score: str, model: dict[str, Any], tmp
         assert len(x) % 8, "the last batch is shorter, and counts less"
         for batch, (some, classes) in enumerate(zip(x.split(8), labels.split(8), strict=True)):
             for number in (2 * batch, 2 * batch + 1):
-                z = torch.tensor(nn.probe(7, 5, 0, number, len(w))).double()
+                z = torch.tensor(probe(7, 5, 0, number, len(w))).double()
                 _, product = torch.autograd.functional.hvp(lambda w, x=some, y=classes: loss_of(model, w, x, y), w, z)
                 total += z * product * len(some) / 2
         expected = (total / len(x)).abs()

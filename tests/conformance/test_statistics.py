@@ -5,7 +5,7 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer.experiment import STATISTICS_APART
+from gossamer.experiment._data import STATISTICS_APART
 from tests.conformance.test_branching_models import NORMALIZED
 from tests.conformance.test_equal import assert_equal_everywhere, combination, prepare
 from tests.messages import mentions

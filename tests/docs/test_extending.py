@@ -20,8 +20,8 @@ import gossamer as gs
 from gossamer import native
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
-from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._trial.trial import TryRequest, try_boards
 from tests.builds import unoptimizing_compiler
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.sensors import write_fleet

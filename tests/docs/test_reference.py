@@ -23,9 +23,10 @@ from gossamer.cli._reference.commands import commands_page
 from gossamer.cli._reference.repeats import Tables
 from gossamer.cli._schemas import _table
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_experiment, load_fleet
+from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._sections import LinkSection
+from gossamer.fleet._config.fleet import load_fleet
 
 ROOT = Path(__file__).parents[2]
 PAGES = ROOT / "docs" / "reference"

@@ -22,8 +22,9 @@ from gossamer.place import Row
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing import predict
 from gossamer.timing.calibration import BASE, HELD_OUT
-from gossamer.twin_emu import EmuPlace, VirtualBench
+from gossamer.twin_emu import EmuPlace
 from gossamer.twin_emu._checks.counting import count_phases
+from gossamer.twin_emu._machines.virtual import VirtualBench
 from tests.conformance.test_equal import first_difference, run
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]

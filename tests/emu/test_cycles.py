@@ -9,7 +9,8 @@ import pytest
 
 from gossamer import toolchain
 from gossamer._util.selftest import judge
-from gossamer.native import NODE_FOLDERS, core_sources
+from gossamer.native import core_sources
+from gossamer.native._flags import NODE_FOLDERS
 from gossamer.toolchain import SELFTEST, Image, ToolchainError
 from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, Counts, link, run
 from gossamer.twin_emu._cycles.chip import MODEL

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen import camera_of
+from gossamer.codegen._camera.text import camera_of
 from gossamer.codegen._formats.read import parse_model
 from gossamer.codegen.ir import DType
 from gossamer.codegen.program import Settings, Target, compile_graph

@@ -11,9 +11,9 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet.image import build_fleet_image
 from gossamer.native._plan import memory_plan
 from gossamer.spec._roles import roles_of
 from gossamer.spec.constants import PHASES, Block

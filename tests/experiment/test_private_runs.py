@@ -14,9 +14,10 @@ from gossamer import models
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import _privacy, load_experiment
 from gossamer.experiment._accounting import Spending, epsilon_of, least_noise
-from gossamer.spec import node_secret
+from gossamer.spec._secret_draws import node_secret
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Workload, predict
+from gossamer.timing import predict
+from gossamer.timing._workload import Workload
 from tests.messages import mentions
 
 _draw = np.random.default_rng(0)

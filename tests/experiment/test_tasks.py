@@ -17,8 +17,9 @@ from gossamer import models
 from gossamer._study import Outcome, TimedOutcome, load_study
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import load_experiment, load_fleet
+from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import dump
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.job import Job
 from gossamer.runs.jobs import prepare
 from tests.fleet.sensors import write_fleet

@@ -20,10 +20,10 @@ from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.otherwise import History
+from gossamer.fleet._trial.what_if import History
 from gossamer.runs.watching import Terminal
 from gossamer.twin_emu._cycles import time_model
 from tests.fit.conftest import Backwards

@@ -23,7 +23,8 @@ from gossamer.fleet._esp_idf.board_files import pins_folder
 from gossamer.fleet._traces.board import trace_of
 from gossamer.fleet._traces.rows import blank_rows
 from gossamer.fleet._twin.devices.setup import pack_setup
-from gossamer.native import FIRMWARE, NODE_FOLDERS, executable, generated_file
+from gossamer.native import FIRMWARE, executable, generated_file
+from gossamer.native._flags import NODE_FOLDERS
 
 COMPONENTS = FIRMWARE / "port/esp_idf/board"
 STARTS = Path(__file__).parents[2] / "examples/start"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.samples_file import dump_samples
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given

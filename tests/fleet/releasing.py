@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.experiment import load_fleet
 from gossamer.fleet._broker.courier import Courier
 from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._firmware.build import build_folder
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.partitions import build_folder
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.spec.constants import MessageType
 from tests.fleet.sensors import APP
 

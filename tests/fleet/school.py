@@ -10,7 +10,7 @@ from sklearn import datasets
 from sklearn.ensemble import RandomForestClassifier
 from sklearn.neural_network import MLPClassifier
 
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._protocol.numbers import _number_of
 from gossamer.fleet._weights.starting import image_of

@@ -14,10 +14,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet.image import build_fleet_image
-from gossamer.native import CHECKED, FAST, FIRMWARE, NATIVE, core_sources, executable, fleet_sources, shared_path
-from gossamer.spec import GivenRows
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._image.image import build_fleet_image
+from gossamer.native import CHECKED, FAST, FIRMWARE, NATIVE, core_sources, executable, shared_path
+from gossamer.native._build import fleet_sources
+from gossamer.spec._given import GivenRows
 from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Trouble
 

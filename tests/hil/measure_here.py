@@ -5,7 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from gossamer.native import FIRMWARE, NODE_FOLDERS, find_compiler
+from gossamer.native import FIRMWARE, find_compiler
+from gossamer.native._flags import NODE_FOLDERS
 
 
 def build_measure(into: Path) -> Path:

@@ -11,13 +11,13 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
 from gossamer.experiment._boards import MIB, MODULES, Profile
 from gossamer.experiment._placement import Placement
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._firmware.build import places_of
 from gossamer.fleet._folder.releases.review import review
 from gossamer.fleet._folder.releases.store import Store
 from gossamer.fleet._image.profiles import fleet_partitions
-from gossamer.fleet.partitions import places_of
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing._memory import LINE_S, memory_wait_s
 from gossamer.twin_emu._cycles.board import Board

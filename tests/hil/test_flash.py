@@ -16,8 +16,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.hil import Port, restart_chip
+from gossamer.hil import Port
 from gossamer.hil.diagnosis import explain
+from gossamer.hil.flash import _restart_chip as restart_chip
 from gossamer.hil.flash import ask_chip, flash_board
 from gossamer.toolchain import EsptoolError, _esptool_child
 from tests.hil.rom import ESP32_PROGRAM, FLASH_BEGIN, FLASH_DATA, MAC, MD5, SECURITY, SYNC, Rom, slip

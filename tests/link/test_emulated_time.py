@@ -17,7 +17,7 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.link._emulated_time import EmulatedTime
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
-from gossamer.timing import Speeds
+from gossamer.timing._speeds import Speeds
 from tests.link_fakes import KEY, small_job
 from tests.messages import mentions
 

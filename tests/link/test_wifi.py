@@ -13,7 +13,8 @@ import pytest
 import gossamer as gs
 from gossamer._network.medium import Presence
 from gossamer._network.shaping import ROUTE
-from gossamer.experiment import load_experiment, sends_over_wifi
+from gossamer.experiment import load_experiment
+from gossamer.experiment._setup import sends_over_wifi
 from gossamer.link.free import medium_of
 from tests.archives import unpack
 from tests.link.test_radio import Sleepers

@@ -11,7 +11,8 @@ import pytest
 
 from gossamer import models
 from gossamer.errors import ExperimentError
-from gossamer.experiment import Experiment, dump, load_experiment, with_files
+from gossamer.experiment import Experiment, dump, load_experiment
+from gossamer.experiment._named_files import with_files
 from gossamer.experiment._patterns import matching
 from gossamer.models.files._dates import day_order, seconds_of_day, unix_time
 from tests.messages import mentions

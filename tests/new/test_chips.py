@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet._new.chips import fit_chips
+from gossamer.fleet._scoring.score import Confusion, Score
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.score import Confusion, Score
 from gossamer.spec.nn import F32
 
 pytestmark = pytest.mark.long

@@ -12,7 +12,8 @@ from gossamer._results.classes import ClassScores
 from gossamer.cli import main
 from gossamer.cli._new_signals import _choose_network, _false_alarms, _repeats, _rest_notes
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._new.signals import (
@@ -37,13 +38,12 @@ from gossamer.fleet._new.signals.writing import write_fleet_file
 from gossamer.fleet._new.tables import write_weights
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._scoring.guesses import Mistake
+from gossamer.fleet._scoring.score import Score
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.boards import Event
-from gossamer.fleet.image import build_fleet_image
-from gossamer.fleet.score import Score
 from gossamer.models.files import Recording
-from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 from tests.messages import mentions
 from tests.new.signals import HEADER, gesture, lines, write, write_blocks
 from tests.new.test_signals import plan_of, write_log

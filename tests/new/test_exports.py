@@ -13,7 +13,7 @@ from gossamer._util import memory, progress
 from gossamer._util.progress import showing_progress
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._new.signals import Request, read_signals, reading
 from gossamer.fleet._new.tables import read_tables

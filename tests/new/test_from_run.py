@@ -13,7 +13,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._weights.starting import read_given

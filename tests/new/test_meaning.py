@@ -11,7 +11,9 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import READING, DataSection, TracesSection, complete_data, load_fleet
+from gossamer.experiment import READING, DataSection, complete_data
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._new.signals import Request, make_plan, read_signals
 from gossamer.fleet._new.tables import read_tables
 from gossamer.fleet._traces.reading import Wanted, read_recording

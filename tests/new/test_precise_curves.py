@@ -10,7 +10,7 @@ from sklearn.datasets import load_diabetes
 
 import gossamer
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._new.quantity_preview import feature_bytes
 from gossamer.fleet._scoring.errors import Estimates, error_warnings
 from gossamer.fleet._traces.targets import full_rows

@@ -16,7 +16,7 @@ from sklearn.linear_model import LinearRegression
 import gossamer
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.regression import answers_to
 from gossamer.fleet._new.quantity_preview import is_linear, wider_scaling
 from gossamer.fleet._new.tables import deal, read_tables, stray_warnings

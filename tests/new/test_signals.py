@@ -20,9 +20,9 @@ from gossamer.fleet._new.signals import Plan, Request, make_plan, read_signals
 from gossamer.fleet._new.signals.traces import write_traces
 from gossamer.fleet._new.signals.writing import _model_lines
 from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet.boards import Event
-from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import UNKNOWN
+from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
+from gossamer.spec._spotting import UNKNOWN
 from tests.new.signals import HEADER, gesture, lines, write, write_blocks
 from tests.outside import outside
 

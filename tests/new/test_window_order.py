@@ -10,9 +10,10 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.experiment import dump, load_experiment, load_fleet, load_stored_fleet
+from gossamer.experiment import dump, load_experiment
 from gossamer.experiment._data_source import fleet_source
-from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet._config.fleet import load_fleet, load_stored_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.models import deal
 from tests.messages import mentions
 from tests.new.signals import CONVOLUTION, shakes

@@ -11,14 +11,14 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import scaling_of
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._new.signals import rehearsed_windows
 from gossamer.fleet._new.signals.training import Samples
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import scaling_of
 from tests.messages import mentions
 from tests.new.signals import write_blocks
 

@@ -11,7 +11,6 @@ from gossamer.native import (
     CHECKED,
     FAST,
     FIRMWARE,
-    LINE_TABLES,
     NATIVE,
     BuildError,
     Inputs,
@@ -23,6 +22,7 @@ from gossamer.native import (
     shared_library,
     shared_path,
 )
+from gossamer.native._flags import LINE_TABLES
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
 

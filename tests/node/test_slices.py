@@ -7,7 +7,7 @@ import struct
 import numpy as np
 import pytest
 
-from gossamer.spec import cut_slices
+from gossamer.spec._slices import cut_slices
 from gossamer.spec.constants import Pace, PolicyKind, Robust, Unit
 from gossamer.spec.settings import Settings
 from gossamer.spec.units import Units

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from gossamer import models
-from gossamer.experiment import load_experiment, load_fleet
+from gossamer.experiment import load_experiment
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image import memory
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._twin.boards import build_board

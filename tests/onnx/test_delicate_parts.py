@@ -8,8 +8,10 @@ import numpy as np
 import onnx
 import pytest
 
-from gossamer.codegen import Pin, Quantizing, quantize_on
+from gossamer.codegen._quantization._calibration import Wanted as Quantizing
 from gossamer.codegen._quantization._delicate import find_delicate
+from gossamer.codegen._quantization._pins import Pin
+from gossamer.codegen._quantization.quantize_file import quantize_on
 from gossamer.codegen.ir import DType
 from gossamer.codegen.program import compile_graph
 from tests.messages import mentions

@@ -13,10 +13,13 @@ import onnx
 import pytest
 
 import gossamer as gs
-from gossamer.codegen import Quantizing, parse_model, quantize_on, write_tflite
 from gossamer.codegen._formats import _scans, write
+from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen._formats.write import write as write_tflite
 from gossamer.codegen._inspection import onnx_runtime
+from gossamer.codegen._quantization._calibration import Wanted as Quantizing
 from gossamer.codegen._quantization._simulator import Simulator
+from gossamer.codegen._quantization.quantize_file import quantize_on
 from gossamer.codegen.ir import Graph, ModelError
 from gossamer.codegen.program import compile_graph
 from tests.onnx.nets import Net, converted, errors

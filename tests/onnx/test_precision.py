@@ -14,9 +14,13 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen import Pin, Quantizing, oracle, quantize_input, read_model, source
 from gossamer.codegen._formats.channels import arranged_samples
+from gossamer.codegen._formats.read import read_model
+from gossamer.codegen._inspection import oracle, source
+from gossamer.codegen._inspection.accuracy import quantize as quantize_input
+from gossamer.codegen._quantization._calibration import Wanted as Quantizing
 from gossamer.codegen._quantization._calibration import calibrate
+from gossamer.codegen._quantization._pins import Pin
 from gossamer.codegen._quantization._precision import candidates
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen.ir import Array, Graph

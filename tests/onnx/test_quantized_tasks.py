@@ -12,8 +12,9 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen import Pin, Quantizing, quantize_on
 from gossamer.codegen._quantization._calibration import Precision
+from gossamer.codegen._quantization._calibration import Wanted as Quantizing
+from gossamer.codegen._quantization._pins import Pin
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator
 from gossamer.codegen._quantization._states import find_states
@@ -22,6 +23,7 @@ from gossamer.codegen._quantization._tasks.decisions import Decisions
 from gossamer.codegen._quantization._tasks.finding import find_tasks
 from gossamer.codegen._quantization._tasks.task import Answers
 from gossamer.codegen._quantization._tasks.values import Values
+from gossamer.codegen._quantization.quantize_file import quantize_on
 from gossamer.codegen.program import compile_graph
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted

@@ -9,7 +9,7 @@ import onnx
 import pytest
 
 import gossamer as gs
-from gossamer.codegen import parse_model
+from gossamer.codegen._formats.read import parse_model
 from gossamer.codegen._inspection import host
 from gossamer.codegen._quantization._front_end import find_front_end
 from gossamer.codegen.ir import DType, ModelError

@@ -8,8 +8,6 @@ from collections.abc import Iterable, Iterator
 from functools import cache
 from pathlib import Path
 
-from gossamer._lazy import shared_names
-
 ROOT = Path(__file__).parents[2]
 ROOMS = ("models", "twin_sim", "twin_emu", "hil", "codegen")  # of gossamer, each a folder of its own
 OURS = ("gossamer", *ROOMS)
@@ -19,14 +17,6 @@ SOURCES = sorted(path for package in OURS for path in (ROOT / package).rglob("*.
 def module_name(path: Path) -> str:
     parts = path.relative_to(ROOT).with_suffix("").parts
     return ".".join(parts[:-1] if parts[-1] == "__init__" else parts)
-
-
-LAZY = {  # the names that packages import when they are asked for, and where these are defined
-    f"gossamer.{module_name(path).removeprefix('gossamer.')}.{name}": ".".join(home)
-    for path in SOURCES
-    if path.name == "__init__.py" and "share_lazily(" in path.read_text("utf-8")
-    for name, home in shared_names(path).items()
-}
 
 
 def inside(module: str, parts: Iterable[str]) -> list[str]:
@@ -47,15 +37,8 @@ def nodes_of(tree: ast.AST) -> list[ast.AST]:
 
 
 def imports(tree: ast.AST, path: Path) -> Iterator[tuple[int, str]]:
-    """Yield line and name of every import, `models.data` for gossamer.models.data; `from a import b` may mean a.b.
-
-    A lazy name counts as an import of its module by whoever asks for it, and not by the package that offers it.
-    """
-    offered = set(map(".".join, shared_names(path).values())) if path.name == "__init__.py" else ()
-    for line, written in full_names(tree, path):
-        if written in offered or written == "gossamer._lazy.share_lazily":
-            continue
-        name = LAZY.get(written, written)
+    """Yield line and name of every import, `models.data` for gossamer.models.data; `from a import b` may mean a.b."""
+    for line, name in full_names(tree, path):
         assert name.split(".")[0] not in ROOMS, f"{path}:{line}: write gossamer.{name}"
         within = name.removeprefix("gossamer.")
         yield line, within if within.split(".")[0] in ROOMS else name

@@ -100,7 +100,6 @@ PACKAGES = {
     "gossamer.runs._reference_work": "numpy",
     "gossamer.runs._ray": "ray",
     "gossamer.spec": "numpy",
-    "gossamer.spec.lr": "",
     "gossamer.toolchain._esptool_child": "esptool",
     "gossamer.track": "mlflow numpy",
     "hil": "",

@@ -11,7 +11,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.native import NODE_FOLDERS, available
+from gossamer.native import available
+from gossamer.native._flags import NODE_FOLDERS
 from gossamer.rules import RulesError, RulesFaultError, c_source, load, rules_hash
 from gossamer.spec import rng
 from gossamer.spec.constants import Stream

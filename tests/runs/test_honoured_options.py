@@ -8,7 +8,7 @@ from pydantic import BaseModel
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._measurements import Measurements
 from gossamer.runs._honoured import OPTIONS, unhonoured_options
-from gossamer.spec import task_of
+from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Task
 from tests.messages import mentions
 

@@ -20,7 +20,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import load_experiment
 from gossamer.report import along
 from gossamer.runs.studying import run_trial
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 from tests.link_fakes import small_job
 from tests.messages import mentions
 from tests.timing.pairs import FLASH_S, MESSAGE_S, cost_of, outcome_of, pair

@@ -13,7 +13,7 @@ import soundfile
 from gossamer._extras.typed import WordingError, beside
 from gossamer._util.files import bundled
 from gossamer.cli import main
-from gossamer.experiment import read_backbone
+from gossamer.fleet._config.backbone_file import read_backbone
 from tests.messages import mentions
 
 pytestmark = pytest.mark.slow(group="speech training")
@@ -58,7 +58,7 @@ def trained(torch, tmp_path_factory):
 
 
 def prepared(root, dictionary=None):
-    from gossamer._exporting import Listener
+    from gossamer._exporting.common import Listener
     from gossamer._extras.speech.request import SpeechRequest
     from gossamer._extras.speech.run import prepare
 

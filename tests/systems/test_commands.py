@@ -85,7 +85,8 @@ def use_runs():
 
 def make_models():
     from gossamer._extras.backbones.layers import Layers
-    from gossamer.codegen import shapes, write_tflite
+    from gossamer.codegen._formats.write import write as write_tflite
+    from gossamer.codegen._passes import shapes
     from gossamer.codegen.ir import Activation, ConvOptions, DType, Tensor
 
     draw, net = np.random.default_rng(0), Layers(Tensor("x", (1, 6, 6, 2), DType.FLOAT32))

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from gossamer import toolchain
-from gossamer.codegen import host, random_inputs
+from gossamer.codegen._inspection import host
+from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.models import zoo

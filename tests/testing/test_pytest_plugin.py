@@ -12,7 +12,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._traces.synthetic.voices import synthetic_traces
 from tests.messages import mentions
 from tests.testing.projects import ROOT, failure, run_pytest

@@ -13,8 +13,8 @@ import pytest
 import gossamer as gs
 from gossamer._exporting.options import Kind, kind_of
 from gossamer._extras.esphome import export_bundle
-from gossamer.codegen import read_model
 from gossamer.codegen._formats import _listing
+from gossamer.codegen._formats.read import read_model
 from tests.messages import mentions
 
 ARRAY = b"const unsigned char model[] = {0x1c, 0x00, 0x00, 0x00, 0x54, 0x46, 0x4c, 0x33};"

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer.codegen import Package
 from gossamer.codegen._package import _room
+from gossamer.codegen._package.kinds import Package
 from gossamer.models import zoo
 from tests.messages import mentions
 

@@ -21,13 +21,17 @@ from gossamer._network import Channel
 from gossamer._study import TimedOutcome
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Placement, RadioSection, load_experiment
-from gossamer.native import memory_plan
+from gossamer.experiment import RadioSection, load_experiment
+from gossamer.experiment._placement import Placement
+from gossamer.native._plan import memory_plan
 from gossamer.report import cost_lines
 from gossamer.report._tally import Tally
 from gossamer.runs.progress import BarProgress, LineProgress
 from gossamer.runs.studying import run_trial
-from gossamer.timing import Clock, Cost, Counts, Workload
+from gossamer.timing import Cost
+from gossamer.timing._clock import Clock
+from gossamer.timing._network import Counts
+from gossamer.timing._workload import Workload
 from gossamer.track import _curves
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job

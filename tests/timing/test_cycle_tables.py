@@ -10,7 +10,9 @@ from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.spec.constants import FeatureType, LayerKind
 from gossamer.spec.nn import Model
-from gossamer.timing import CYCLE_TABLES, Table, Workload, _tuned_layers, board_table
+from gossamer.timing import Table, _tuned_layers
+from gossamer.timing._tuned import CYCLE_TABLES, board_table
+from gossamer.timing._workload import Workload
 from gossamer.twin_sim import open_place
 from tests.messages import mentions
 from tests.sim.free_runs import column, rows_of

@@ -15,7 +15,10 @@ from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.experiment._origins import describe_origins
 from gossamer.spec.constants import PHASES, MessageType
-from gossamer.timing import Timeline, Workload, cycle_table_of, predict, table_warnings
+from gossamer.timing import predict
+from gossamer.timing._timeline import Timeline
+from gossamer.timing._tuned import cycle_table_of, table_warnings
+from gossamer.timing._workload import Workload
 from tests.messages import mentions
 from tests.timing.measured import COMPUTING, PLANTED, heap, slower, write_measured
 from tests.timing.pairs import FLASH_S, cost_of, outcome_of, pair

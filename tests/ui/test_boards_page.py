@@ -17,8 +17,8 @@ from scipy.signal import firwin, resample_poly
 
 from gossamer._extras.browser.site import write_site
 from gossamer._starters import begin
-from gossamer.experiment import load_fleet
-from gossamer.fleet.trace import read_fleet_trace
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._traces.trace import read_fleet_trace
 from gossamer.live import FileServer
 from tests.fleet.browser.browser import needs_zig, starter_site
 from tests.fleet.browser.test_browser_runtime import site_of

@@ -10,7 +10,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen import CheckOutcome as Outcome
+from gossamer.codegen._inspection.check import Outcome
 from gossamer.codegen.forests.check import run_forest
 from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestProgram

@@ -11,18 +11,10 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.codegen import CheckOutcome as Outcome
-from gossamer.codegen import (
-    calls_functions,
-    camera_of,
-    checked_inputs,
-    clear_unwritten,
-    host,
-    judged_bytes,
-    oracle,
-    random_inputs,
-    undefined_results,
-)
+from gossamer.codegen._camera.text import camera_of
+from gossamer.codegen._inspection import host, oracle
+from gossamer.codegen._inspection._judge_limits import clear_unwritten, undefined_results
+from gossamer.codegen._inspection.check import Outcome, calls_functions, checked_inputs, judged_bytes, random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import Array
 from gossamer.codegen.program import Program, Settings

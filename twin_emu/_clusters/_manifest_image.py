@@ -20,7 +20,8 @@ from typing import Final
 
 from gossamer._util.pins import CONSTRAINTS, PYTHON
 from gossamer.errors import RunError
-from gossamer.native import FIRMWARE, added_sources
+from gossamer.native import FIRMWARE
+from gossamer.native._rules import added_sources
 from gossamer.rules import c_source, load
 from gossamer.twin_emu.firmware import node_image
 from gossamer.twin_sim.native_nodes import prebuild

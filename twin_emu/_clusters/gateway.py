@@ -16,7 +16,8 @@ from typing import Final, NamedTuple
 from gossamer._network.shaping import LinkModel
 from gossamer._util.broker import Address
 from gossamer.errors import RunError
-from gossamer.link import Carrier, FramesLostError
+from gossamer.link import Carrier
+from gossamer.link._mqtt_end import FramesLostError
 from gossamer.link.delayed import DelayedCarrier
 from gossamer.link.lines import Line, Lines, NodeLog
 from gossamer.link.mqtt import Gateway, open_gateway

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from gossamer.codegen import Camera
+from gossamer.codegen._camera.text import Camera
 from gossamer.codegen.emit import ctype, emit
 from gossamer.codegen.ir import Array
 from gossamer.codegen.program import Program

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from gossamer.codegen import random_inputs
+from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.lower import Call
 from gossamer.codegen.program import Program
 from gossamer.twin_emu._cycles.board import DEFAULT, Board

@@ -9,7 +9,8 @@ from functools import partial
 from typing import Any, Final
 
 from gossamer._util.processors import processors
-from gossamer.codegen import DATA_RAM_BYTES, Split
+from gossamer.codegen._esp32s3.cores import Split
+from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
 from gossamer.codegen.ir import shape_text
 from gossamer.codegen.lower import Call, Function, Struct
 from gossamer.codegen.program import Program

@@ -13,17 +13,13 @@ from gossamer._exporting.common import Listener
 from gossamer._extras import esphome
 from gossamer._extras.backbones import recipes, samples, sources, timm
 from gossamer._extras.backbones.sources import Found
-from gossamer.codegen import (
-    fold,
-    host,
-    parse_model,
-    real_outputs,
-    refuse_foreign,
-    shapes,
-    stream,
-    write_all,
-    write_marked,
-)
+from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen._formats.write import write_marked
+from gossamer.codegen._inspection import host
+from gossamer.codegen._output import refuse_foreign, write_all
+from gossamer.codegen._passes import fold, shapes
+from gossamer.codegen._passes.streaming import stream
+from gossamer.codegen._quantization.quantize_file import real_outputs
 from gossamer.codegen.ir import Array, Graph, ModelError, OperatorError, shape_text
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.errors import GossamerError

@@ -9,10 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import ArrayLike
 
-from gossamer.codegen import (
-    output_shapes,
-    shapes,  # noqa: F401 (registers the rules of all operators)
-)
+from gossamer.codegen._passes._shape_rules import output_shapes
 from gossamer.codegen.ir import (
     AxisOptions,
     DType,

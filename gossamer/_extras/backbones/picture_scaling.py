@@ -11,7 +11,8 @@ from gossamer.fleet._config.front import FrontSection
 from gossamer.fleet._image.front import runnable_front
 from gossamer.fleet._image.recordings import scaling_for_spread
 from gossamer.native import BuildError
-from gossamer.spec import Backbone, Model
+from gossamer.spec._fronts import Backbone
+from gossamer.spec._fronts.model import Model
 
 _FEATURES_MAX: Final = 2048  # a board stores no longer examples
 

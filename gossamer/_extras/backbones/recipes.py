@@ -8,9 +8,12 @@ from dataclasses import replace
 import numpy as np
 
 from gossamer._extras.backbones.layers import PICTURE, Layers
-from gossamer.codegen import fitted, measure_ranges, shapes, to_int8, to_signed
+from gossamer.codegen._passes import shapes
+from gossamer.codegen._quantization._quantizer import fitted, to_int8
+from gossamer.codegen._quantization._unsigned import to_signed
+from gossamer.codegen._quantization.quantize_model import measure_ranges
 from gossamer.codegen.ir import Array, Graph, LeakyOptions, Quantization
-from gossamer.spec import LEVELS
+from gossamer.spec._fronts.words import LEVELS
 
 _HEADROOM, _OUTPUT_HEADROOM = 1.15, 1.4  # clear speech exceeds the ranges of a hundred samples, most of all at the end
 _V1_LAST, _V1_INNER, _V1_INNER_CHANNELS = 26, 18, 64  # operators of MobileNet v1 (docs/fleets/front-ends.md)

@@ -16,7 +16,8 @@ from gossamer.errors import GossamerError
 from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.pictures import PICTURES, read_picture
-from gossamer.spec import HOP, RATE_HZ, log_mel
+from gossamer.spec._fronts._sound import log_mel
+from gossamer.spec._fronts._tables import HOP, RATE_HZ
 
 _WINDOW: Final = 76 * HOP  # samples that the speech embedding reads
 _SOUNDS, _PICTURES = 96, 32  # at most

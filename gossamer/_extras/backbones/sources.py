@@ -13,7 +13,7 @@ from typing import Final
 
 from gossamer._extras.backbones import timm
 from gossamer._util.installing import install_extra
-from gossamer.codegen import plain_bytes
+from gossamer.codegen._formats.model_file import plain_bytes
 from gossamer.errors import GossamerError
 
 _IN_PACKAGE: Final = "openwakeword/resources/models/embedding_model.tflite"

@@ -9,7 +9,9 @@ from typing import Final
 from gossamer._util.installing import install_extra
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.front import front_sources
-from gossamer.native import FIRMWARE, BuildError, Compiler, core_sources, executable, find_zig, fleet_sources
+from gossamer.native import FIRMWARE, BuildError, Compiler, core_sources, executable
+from gossamer.native._build import fleet_sources
+from gossamer.native._compiler import find_zig
 
 PORT: Final = FIRMWARE / "port" / "browser"
 _FOLDERS: Final = ("fleet", "fleet/include", "port/bare", "toolchain/include")

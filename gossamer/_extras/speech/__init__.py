@@ -6,13 +6,3 @@ phrases, `examples` and `rooms` draw batches, `training` fits the `network`, `ex
 
 `shipped` makes the files with which commands for english_2 are typed, with the help of `spelling` and `voices`.
 """
-
-from typing import TYPE_CHECKING
-
-from gossamer._lazy import share_lazily
-
-if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer._extras.speech.request import SpeechRequest
-    from gossamer._extras.speech.run import train_speech
-
-share_lazily(globals())

@@ -21,7 +21,7 @@ from torch import nn
 from gossamer._extras.speech.lexicon import PAUSE, Spelled
 from gossamer._extras.speech.progress import tracked
 from gossamer._extras.speech.spectra import I64, Spectra, levels_of
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _STRIDE: Final = 2  # frames per step of the search
 _STATES: Final = 2  # per unit

@@ -11,7 +11,7 @@ from typing import Final
 
 import torch
 
-from gossamer._exporting import Listener
+from gossamer._exporting.common import Listener
 from gossamer._extras.speech.corpora import read_corpus, word_folders, words_of
 from gossamer._extras.speech.household import Order, draw_order
 from gossamer._extras.speech.orders import Orders, Takes, phonemes_of, takes_of
@@ -24,7 +24,7 @@ from gossamer._extras.speech.tuning import Tuner
 from gossamer._extras.speech.voices import speak
 from gossamer._extras.typed import SUFFIX
 from gossamer._util.files import bundled, write_together
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _PARENT: Final = bundled("models") / "speech" / "english_2.tflite"
 _FAR: Final = 0.3  # At least this share of the examples is heard across a room.

@@ -16,11 +16,19 @@ from torch.nn.functional import linear
 from gossamer._extras.backbones.layers import Layers
 from gossamer._extras.speech.network import LAYERS, WINDOW, Ear
 from gossamer._extras.speech.validation import Embed
-from gossamer.codegen import fitted, fold, measure_ranges, parse_model, shapes, stream, to_int8, write_marked
+from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen._formats.write import write_marked
+from gossamer.codegen._passes import fold, shapes
+from gossamer.codegen._passes.streaming import stream
+from gossamer.codegen._quantization._quantizer import fitted, to_int8
+from gossamer.codegen._quantization.quantize_model import measure_ranges
 from gossamer.codegen.ir import Activation, ConvOptions, DType, Graph, PoolOptions, Tensor
 from gossamer.fleet._config.backbone_file import read_backbone
 from gossamer.fleet._image.backbone import runnable
-from gossamer.spec import BANDS, F32, LEVELS, SPREAD
+from gossamer.spec._fronts import F32
+from gossamer.spec._fronts._tables import BANDS
+from gossamer.spec._fronts.words import LEVELS
+from gossamer.spec._learners.examples import SPREAD
 
 _NAME: Final = "the speech model"
 

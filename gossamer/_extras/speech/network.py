@@ -11,7 +11,7 @@ from torch import Tensor, nn
 from torch.nn.functional import normalize, pad
 
 from gossamer._extras.speech.cuts import UNITS_MAX
-from gossamer.spec import BANDS
+from gossamer.spec._fronts._tables import BANDS
 
 WINDOW: Final = 124  # frames that one output sees; the front end's window has 128
 FEATURES: Final = 96

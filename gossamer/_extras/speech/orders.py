@@ -18,7 +18,7 @@ from gossamer._extras.speech.network import WINDOW
 from gossamer._extras.speech.spectra import LINES, Spectra, power_spectra
 from gossamer._extras.speech.splicing import Splicer
 from gossamer._extras.typed import pronounce
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _SHIFT_FRAMES: Final = 20  # A board wants a typed command in five successive windows, up to so far off centre.
 _SYNTHETIC: Final = 0.2  # Synthetic voices say this share of the commands.

@@ -12,7 +12,7 @@ from torch.nn.functional import interpolate
 
 from gossamer._extras.speech.network import WINDOW
 from gossamer._extras.speech.spectra import band_weights, power_spectra
-from gossamer.spec import BANDS, HOP
+from gossamer.spec._fronts._tables import BANDS, HOP
 
 _HISS_FRAMES: Final = 20_000
 _REVERBERATION_S: Final = torch.linspace(0.15, 0.9, 12)  # until it has fallen by 60 dB

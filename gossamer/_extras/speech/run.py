@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 import torch
 
-from gossamer._exporting import Listener
+from gossamer._exporting.common import Listener
 from gossamer._extras.speech.aligning import Alignment, align
 from gossamer._extras.speech.corpora import Utterance, read_corpus, recordings, word_folders, words_of
 from gossamer._extras.speech.cuts import Cuts, list_cuts

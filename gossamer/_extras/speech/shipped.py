@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 import torch
 
-from gossamer._exporting import Listener
+from gossamer._exporting.common import Listener
 from gossamer._extras.speech.corpora import read_corpus, words_of
 from gossamer._extras.speech.encoder import Heard, fit_encoder, listen
 from gossamer._extras.speech.lexicon import read_dictionary

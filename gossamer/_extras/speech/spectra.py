@@ -22,7 +22,8 @@ from gossamer._util.files import whole_file
 from gossamer.errors import RunError
 from gossamer.fleet._traces.audio import is_silent, read_audio
 from gossamer.fleet._traces.entries import Entry
-from gossamer.spec import BANDS, F32, FRAME, HOP, POINTS, RATE_HZ, bank, taper
+from gossamer.spec._fronts import F32
+from gossamer.spec._fronts._tables import BANDS, FRAME, HOP, POINTS, RATE_HZ, bank, taper
 
 LINES: Final = POINTS // 2  # the line at 4 kHz is in no band
 FRAMES_PER_HOUR: Final = 3600 * RATE_HZ // HOP

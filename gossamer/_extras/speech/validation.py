@@ -14,7 +14,9 @@ from scipy.signal import fftconvolve, lfilter
 from gossamer._extras.speech.corpora import Utterance
 from gossamer._extras.speech.spectra import I64, levels_of, power_spectra
 from gossamer.errors import GossamerError
-from gossamer.spec import BANDS, F32, HOP, RATE_HZ, spot_events, step_weights
+from gossamer.spec._fronts import F32
+from gossamer.spec._fronts._tables import BANDS, HOP, RATE_HZ, step_weights
+from gossamer.spec._spotting import spot_events
 
 ALARMS_PER_HOUR: Final = 1.5  # that the limit leaves, for three words; the aim is at most 2 in other talk
 _WORDS, _LESSONS, _DRAWS = 3, 3, 200

@@ -20,7 +20,7 @@ from scipy.signal import resample_poly
 
 from gossamer._extras.speech.lexicon import Dictionary
 from gossamer._extras.speech.progress import tracked
-from gossamer.spec import RATE_HZ
+from gossamer.spec._fronts._tables import RATE_HZ
 
 Voice = Callable[[str], bytes]  # returns a WAV file
 

@@ -181,7 +181,7 @@ def try_fleet(
     from gossamer.cli._next_step import after_trial, print_next
     from gossamer.cli._verdicts import judging
     from gossamer.fleet._trial.request import TryRequest
-    from gossamer.runs import Thresholds, of_boards
+    from gossamer.runs._judging.thresholds import Thresholds, of_boards
 
     thresholds = Thresholds(
         min_accuracy=min_accuracy,

@@ -115,7 +115,7 @@ def speech(
 
     English commands need no training, because a model is built in. Repeat an interrupted command to continue.
     """
-    from gossamer._extras.speech import SpeechRequest
+    from gossamer._extras.speech.request import SpeechRequest
     from gossamer.cli._speech import train_speech_model
 
     train_speech_model(SpeechRequest(corpora, out, steps, seed, dictionary, noise or (), without, commands, talk or ()))

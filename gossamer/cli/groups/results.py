@@ -201,7 +201,8 @@ def study(
     """
     from gossamer.cli._study import StudyRequest, run_studies
     from gossamer.cli._verdicts import judging
-    from gossamer.runs import Thresholds, check_engine
+    from gossamer.runs._engines import check_engine
+    from gossamer.runs._judging.thresholds import Thresholds
 
     check_engine(engine.value, jobs, ray_address)
     request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live, figures)

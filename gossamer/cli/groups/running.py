@@ -275,7 +275,9 @@ def run(
     from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
     from gossamer.report import check_matplotlib
-    from gossamer.runs import naming_newer_run, of_boards, watch_rounds
+    from gossamer.runs._judging.boards import watch_rounds
+    from gossamer.runs._judging.newer import naming_newer_run
+    from gossamer.runs._judging.thresholds import of_boards
 
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"

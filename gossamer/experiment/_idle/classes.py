@@ -31,7 +31,7 @@ def in_classes(e: Setup) -> Iterator[Idle]:
 
 def read_only_by(program: Program, entries: Set[str]) -> list[str]:
     """List a class's options that matter only if the node calls one of these methods."""
-    from gossamer.rules import option_readers
+    from gossamer.rules._checking.option_readers import option_readers
 
     return [option for option, readers in option_readers(program.read).items() if readers <= entries]
 

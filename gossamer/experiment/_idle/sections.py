@@ -13,7 +13,7 @@ from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._rules_needs import chooses_steps
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.experiment._setup import Setup
-from gossamer.rules import SCORES, ScoreSource, score_named
+from gossamer.rules._scores import SCORES, ScoreSource, score_named
 
 _AVERAGED_SCORES: Final = tuple(score.name.lower() for score, row in SCORES.items() if row.source is ScoreSource.STEPS)
 

@@ -11,7 +11,8 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.experiment import Experiment, inherited_warnings, ranges
+from gossamer.experiment import Experiment, ranges
+from gossamer.experiment._experiment_file import inherited_warnings
 from gossamer.fleet._as_data.samples import BoardSamples
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._scoring.scoring import has_events

@@ -22,7 +22,8 @@ from gossamer._system import system
 from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.experiment import BURSTS_PLANNED, CLASSES_TESTED, READING
+from gossamer.experiment import CLASSES_TESTED, READING
+from gossamer.experiment._data import BURSTS_PLANNED
 from gossamer.fleet._as_data.tables import read_fleet, with_weights_named
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._folder.folder import JOURNAL
@@ -40,7 +41,7 @@ from gossamer.fleet._twin.devices.setup import pack_device
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP, SLOW_STEP_MS, stored_samples
 from gossamer.fleet._weights.starting import image_of
 from gossamer.link.processes import files_for
-from gossamer.spec import Row
+from gossamer.spec._given import Row
 from gossamer.spec.constants import KEY_BYTES
 from gossamer.spec.nn import F32, I64, Bool
 

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from gossamer.errors import Problem, RunError
-from gossamer.experiment import WINDOWS_ORDERED, Experiment
+from gossamer.experiment import Experiment
+from gossamer.experiment._data import WINDOWS_ORDERED
 from gossamer.fleet._as_data import earlier_runs
 from gossamer.fleet._as_data.from_weights import add_fleet_start
 from gossamer.fleet._as_data.planning import add_burst_plan

@@ -17,7 +17,8 @@ from gossamer.fleet._config.config import class_crc
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._protocol.lessons import OUTCOMES
 from gossamer.fleet._protocol.owner import TROUBLES
-from gossamer.spec import ANOMALY, CHANGED, UNKNOWN
+from gossamer.spec._learners.anomaly import ANOMALY, CHANGED
+from gossamer.spec._spotting import UNKNOWN
 
 _UNKNOWN: Final = "unknown class"
 _OTHER_CLASSES: Final = "has other classes than those announced (run gossamer fleet announce)"

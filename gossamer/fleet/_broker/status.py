@@ -17,7 +17,8 @@ from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._protocol.owner import TROUBLES, Here
 from gossamer.fleet._scoring.limits import limit_in_use
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
-from gossamer.spec import ANOMALY, CHANGED, NORMAL, UNKNOWN
+from gossamer.spec._learners.anomaly import ANOMALY, CHANGED, NORMAL
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Lesson
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers

@@ -26,7 +26,7 @@ from gossamer.fleet._protocol.owner import TROUBLES, Here, Owner
 from gossamer.fleet._replay.run_folder import Rows, open_record
 from gossamer.fleet._twin.boards import Event
 from gossamer.record import Recorder, is_run, recorded_engine
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Ask, Note, Trouble
 from gossamer.spec.messages import Metrics
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from gossamer.errors import GossamerError
 from gossamer.fleet._config.speech_entry import read_speech_entry
-from gossamer.spec import Backbone
+from gossamer.spec._fronts import Backbone
 
 _TYPES: Final = {0: "float32", 1: "float16", 2: "int32", 3: "uint8", 7: "int16", 9: "int8"}  # of the schema
 _DAMAGE: Final = (struct.error, IndexError, ValueError, TypeError, AttributeError, OverflowError)

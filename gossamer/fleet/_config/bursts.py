@@ -13,7 +13,7 @@ from gossamer.experiment._load import Tables
 from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.fleet._config.config import RECORD_BYTES, SAMPLES_BYTES, FleetConfig
-from gossamer.spec import learner_named
+from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import (
     HEADER_BYTES,
     SEAL_BYTES,

@@ -51,7 +51,7 @@ from gossamer.fleet._config.named_boards import missing_part, named_boards
 from gossamer.fleet._config.pins import PinProblem, check_board_pins, check_pins
 from gossamer.fleet._config.traces import Texts, TracesSection
 from gossamer.fleet._config.trial import TrialSection, check_trial
-from gossamer.spec import FleetLearner, learner_class
+from gossamer.spec._learners import FleetLearner, learner_class
 from gossamer.spec.constants import (
     DRIFT_PERCENT_MAX,
     LAYERS_MAX,

@@ -69,7 +69,8 @@ from gossamer.fleet._config.trial import STORED_MEASUREMENTS, TrialSection
 from gossamer.fleet._config.typed import check_typed
 from gossamer.fleet._config.weights import SOURCES, layer_options, layers_of
 from gossamer.fleet._config.window_order import by_channel, reads_by_reading, was_reordered
-from gossamer.spec import Backbone, FleetLearner, SpeechEntry, learner_class, learner_named
+from gossamer.spec._fronts import Backbone, SpeechEntry
+from gossamer.spec._learners import FleetLearner, learner_class, learner_named
 from gossamer.spec.constants import Learner
 
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]

@@ -14,7 +14,7 @@ from gossamer.errors import GossamerError
 from gossamer.experiment._explain import Finding, explain_choice
 from gossamer.experiment._section import Section
 from gossamer.fleet._config.backbone_file import read_backbone
-from gossamer.spec import Backbone, FrontEnd, front_class
+from gossamer.spec._fronts import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet

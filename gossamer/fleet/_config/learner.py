@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, get_type_hints
 from pydantic import create_model
 
 from gossamer.experiment._section import Section
-from gossamer.spec import FleetLearner, learner_class
+from gossamer.spec._learners import FleetLearner, learner_class
 from gossamer.spec.constants import Learner
 
 

@@ -14,7 +14,7 @@ from gossamer.experiment._explain import Finding
 from gossamer.experiment._load import Tables
 from gossamer.experiment._quantity_layers import count_inputs, widened
 from gossamer.fleet._config.config import FleetConfig
-from gossamer.spec import learner_named
+from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import QUANTITY_BYTES
 
 RANGE_NAMES: Final = ("lowest values", "low values", "high values", "highest values")

@@ -8,7 +8,8 @@ from typing import Any, Final
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._load import Tables
 from gossamer.fleet._config.config import FleetSection
-from gossamer.spec import ROW_FEATURES_MAX, learner_named
+from gossamer.spec._fronts.rows import ROW_FEATURES_MAX
+from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import QUANTITY_BYTES
 
 _RATE_HZ: Final = 10  # `fleet try` plays this many rows per second.

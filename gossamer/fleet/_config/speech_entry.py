@@ -10,7 +10,8 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from gossamer.errors import GossamerError
-from gossamer.spec import POOLED_MAX, SpeechEntry
+from gossamer.spec._fronts import SpeechEntry
+from gossamer.spec._fronts._tables import POOLED_MAX
 
 _NAME: Final = b"gossamer.words"
 _ALIGNMENT: Final = 16  # of a buffer's data

@@ -8,7 +8,7 @@ from gossamer.experiment._explain import Finding
 from gossamer.experiment._section import Section
 from gossamer.fleet._config.config import USE_EXAMPLES, FleetModel, FleetSection
 from gossamer.fleet._config.front import SPEECH_MODELS, FrontSection
-from gossamer.spec import learner_class
+from gossamer.spec._learners import learner_class
 
 _BUILT_IN_FRONT = f'front = {{ kind = "words", file = "{SPEECH_MODELS[-1]}" }}'
 

@@ -17,7 +17,7 @@ from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.added_classes import earlier_models
 from gossamer.fleet._image.image import fleet_words, given_rows_of, has_same_front, scaling_of
 from gossamer.fleet._image.trained_on import sample_entries
-from gossamer.spec import GivenRows
+from gossamer.spec._given import GivenRows
 from gossamer.spec.constants import Block, LayerKind
 from gossamer.spec.image import Image, parse_image
 

@@ -11,7 +11,7 @@ from typing import Final
 from gossamer.errors import RunError
 from gossamer.fleet._config.config import class_crc
 from gossamer.fleet._twin.log_lines import name_ordinals
-from gossamer.hil import Port, restart_chip
+from gossamer.hil import Port
 from gossamer.hil._idf.console import (
     IN_LOADER,
     JOIN_S,
@@ -23,6 +23,7 @@ from gossamer.hil._idf.console import (
     lines_after_restart,
 )
 from gossamer.hil._last_words import CRASH
+from gossamer.hil.flash import _restart_chip as restart_chip
 from gossamer.hil.usb import UsbBench
 
 RUNS: Final = re.compile(r"gossamer: board (\d+) runs")

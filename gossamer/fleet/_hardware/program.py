@@ -18,10 +18,10 @@ from gossamer.fleet._esp_idf.board_files import psram_options
 from gossamer.fleet._esp_idf.sdkconfig import RADIO, read_settings
 from gossamer.fleet._firmware.build import flash_mb_of
 from gossamer.fleet._image.memory import board_sizes
-from gossamer.hil import check_module
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.idf import Idf
 from gossamer.hil._idf.program import Program, read_program, run_build
+from gossamer.hil._modules import check_module
 from gossamer.spec.image import parse_image
 
 _TARGET: Final = "esp32s3"

@@ -13,14 +13,14 @@ import numpy as np
 
 from gossamer._util.cache import cache_folder, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import write_together
-from gossamer.codegen import file_name, fingerprint_of
+from gossamer.codegen._weights_file import file_name, fingerprint_of
 from gossamer.codegen.emit import emit, weights_file
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import DType
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target
 from gossamer.native import FAST, FIRMWARE, BuildError, shared_library
-from gossamer.spec import I8, Backbone
+from gossamer.spec._fronts import I8, Backbone
 
 DEFINITION: Final = "backbone.c"  # defines gs_backbone; ESP-IDF's component finds the other files beside it
 _NAME: Final = "backbone_net"

@@ -10,13 +10,13 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.experiment import boards_block
+from gossamer.experiment._placement import boards_block
 from gossamer.fleet._config.config import class_crc
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.burst_plan import round_new_word
 from gossamer.fleet._image.front import front_block, front_tables
 from gossamer.fleet._image.given_examples import command_rules, given_rows
-from gossamer.spec import GivenRows
+from gossamer.spec._given import GivenRows
 from gossamer.spec.constants import (
     FLEET_VERSION,
     FLEET_WORDS,

@@ -16,7 +16,7 @@ from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.fleet._image.outlines import lacks_room_for_outlines
 from gossamer.fleet._image.splits import has_rules_sized_by_rounds, splits_block
 from gossamer.fleet._image.wear import round_messages
-from gossamer.spec import Roles
+from gossamer.spec._roles import Roles
 from gossamer.spec.constants import (
     BURST_ADDRESSED_MAX,
     BURST_SHARING_ROUNDS,

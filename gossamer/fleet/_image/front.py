@@ -11,7 +11,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.fleet._config.front import FrontSection
-from gossamer.spec import F32, FrontEnd, Model, Sound, features_crc
+from gossamer.spec._fronts import F32, FrontEnd
+from gossamer.spec._fronts._sound import Sound
+from gossamer.spec._fronts._tables import features_crc
+from gossamer.spec._fronts.model import Model
 
 _CLAMPED_SHARE, _LEVELS_MIN = 0.25, 4
 

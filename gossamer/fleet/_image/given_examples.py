@@ -10,7 +10,7 @@ from gossamer._extras.typed.vocabulary import vocabulary_of
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._config.front import SPEECH_MODELS
 from gossamer.fleet._config.typed import can_be_typed, text_encoder
-from gossamer.spec import CommandRules, GivenRows
+from gossamer.spec._given import CommandRules, GivenRows
 
 
 def given_rows(fleet: Fleet) -> GivenRows:

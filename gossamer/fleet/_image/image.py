@@ -36,7 +36,8 @@ from gossamer.fleet._image.recordings import measure_scaling as measure_scaling
 from gossamer.fleet._image.trained_on import TrainedOn, trained_blocks
 from gossamer.fleet._image.voters import asking_blocks, read_voters
 from gossamer.fleet._traces.trace import Trace
-from gossamer.spec import GivenRows, Roles
+from gossamer.spec._given import GivenRows
+from gossamer.spec._roles import Roles
 from gossamer.spec.constants import FLEET_VERSION as FLEET_VERSION  # Releases had it here.
 from gossamer.spec.constants import FLEET_WORDS, IMAGE_HEADER_BYTES, Block, FeatureType
 from gossamer.spec.errors import MalformedError

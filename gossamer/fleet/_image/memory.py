@@ -31,8 +31,10 @@ from gossamer.fleet._esp_idf.sdkconfig import enables_psram, is_at_broker
 from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.fleet._image.profiles import Finding, Needs, check_group
 from gossamer.hil._idf.partition_tables import image_room_bytes
-from gossamer.native import FIRMWARE, SIZES_ONLY, BuildError, core_sources, fleet_sources, shared_library
-from gossamer.spec import roles_of
+from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
+from gossamer.native._build import fleet_sources
+from gossamer.native._flags import SIZES_ONLY
+from gossamer.spec._roles import roles_of
 from gossamer.spec.constants import COORDINATOR
 from gossamer.spec.image import parse_image
 

@@ -7,12 +7,13 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.experiment import MAPPED_FLASH_BYTES, MIB, Partitions, Profile, checkpoints_bytes, remedies, shortage
+from gossamer.experiment import MIB, Profile
+from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Partitions, checkpoints_bytes, remedies, shortage
 from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.hil._idf.partition_tables import TABLES, places_of
-from gossamer.toolchain import build_options, module_files
+from gossamer.toolchain._modules import build_options, module_files
 
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 

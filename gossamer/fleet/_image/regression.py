@@ -31,7 +31,7 @@ from gossamer.spec.constants import QUANTITY_BYTES, QUANTITY_RANGES
 from gossamer.spec.nn import F32, Network, blocks, forward
 
 if TYPE_CHECKING:
-    from gossamer.models import Inference
+    from gossamer.models._inference import Inference
 
 _Layers = list[tuple[F64, F64]]  # Each dense layer's matrix and bias.
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
-from gossamer.experiment import plan_of
+from gossamer.experiment._rules_plan import plan_of
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.burst_plan import burst_length
 from gossamer.fleet._image.memory import board_sizes

@@ -14,7 +14,7 @@ import numpy as np
 from gossamer.fleet._image.regression import answers_to, board_weights
 from gossamer.fleet._image.weights_file import BYTES_PER_UNIT, Given
 from gossamer.fleet._traces.targets import TARGET, read_rows
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 if TYPE_CHECKING:
     from sklearn.neural_network import MLPRegressor

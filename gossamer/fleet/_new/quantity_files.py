@@ -10,7 +10,7 @@ from gossamer.experiment import as_toml
 from gossamer.fleet._image.row_tables import range_of
 from gossamer.fleet._new.tables.writing import replace_in
 from gossamer.runs._workflow import write_ci
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _MARGIN: Final = 1.2  # The project's checks fail at so many times the simulated error.
 _TEST: Final = '''\

@@ -29,7 +29,7 @@ from gossamer.fleet._traces.targets import (
     stored_inputs,
     stored_rows,
 )
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _FOLDS: Final = 5
 _UNITS: Final = 64

@@ -27,7 +27,7 @@ from gossamer.fleet._scoring.score_table import class_scores
 from gossamer.fleet._trial.request import SURE, TryRequest
 from gossamer.fleet._trial.trial import try_boards
 from gossamer.fleet._twin.boards import Event
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32

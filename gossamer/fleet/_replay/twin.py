@@ -15,7 +15,8 @@ from gossamer.fleet._image.image import F32
 from gossamer.fleet._protocol.journal import SAMPLE
 from gossamer.native import FAST, FIRMWARE, core_sources, declarations, shared_library
 from gossamer.native._units import tuning_flags
-from gossamer.spec import FleetLearner, Row
+from gossamer.spec._given import Row
+from gossamer.spec._learners import FleetLearner
 from gossamer.spec.constants import KEY_BYTES, Note
 from gossamer.spec.nn import Model
 

@@ -14,7 +14,7 @@ from gossamer._system import quoted
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet._traces.targets import TARGET, rows_in
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 F64 = NDArray[np.float64]
 REFERENCES: Final = {

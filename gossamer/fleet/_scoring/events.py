@@ -14,7 +14,8 @@ from numpy.typing import NDArray
 from gossamer._util.text import counted
 from gossamer.fleet._scoring.guesses import Guesses, Mistake, Truths
 from gossamer.fleet._traces.rows import NOBODY
-from gossamer.spec import Verdict, heard_awake, spot_events
+from gossamer.spec._spotting import spot_events
+from gossamer.spec._verdicts import Verdict, heard_awake
 
 LIMITS: Final = tuple(number / 100 for number in range(100))
 _HOUR_MS: Final = 3_600_000

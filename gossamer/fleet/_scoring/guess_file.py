@@ -18,7 +18,8 @@ from gossamer.fleet._scoring.score_table import shared_tests, unit_of
 from gossamer.fleet._scoring.scoring import Answers, follows_reports, has_events
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.report import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
-from gossamer.spec import ANOMALY, CHANGED, NORMAL, UNKNOWN
+from gossamer.spec._learners.anomaly import ANOMALY, CHANGED, NORMAL
+from gossamer.spec._spotting import UNKNOWN
 
 _SLOTS: Final = 1000  # of a timeline: about one per pixel
 _TIMELINES: Final = 24

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.field_orders import other_order
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._scoring.errors import Estimates
 from gossamer.fleet._scoring.events import Outcome, event_pairs
@@ -37,7 +36,6 @@ class Confusion:
     wrong_events: list[Mistake] = field(default_factory=list)
 
 
-@other_order("notices", "by_limit", "confusion", after="faults", first_is=Notices | None)
 @dataclass
 class Score:
     """Count what one board did and answered."""

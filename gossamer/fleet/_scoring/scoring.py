@@ -39,7 +39,10 @@ from gossamer.fleet._traces.targets import TARGET
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._twin.radio.espnow import RadioReport
-from gossamer.spec import ANOMALY, CHANGED, F32, UNKNOWN, Verdict
+from gossamer.spec._fronts import F32
+from gossamer.spec._learners.anomaly import ANOMALY, CHANGED
+from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec._verdicts import Verdict
 from gossamer.spec.constants import Trouble
 
 SHORT_TRACE: Final = "towards the end of the trace"  # when a board is scored whose trace ends before the others are

@@ -23,7 +23,7 @@ from gossamer.fleet._traces.decoders import heif_formats
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, Spool, blank_rows
 from gossamer.models.files import PictureError, as_shown, opened_picture
-from gossamer.spec import region_box
+from gossamer.spec._fronts._region import region_box
 
 if TYPE_CHECKING:
     from PIL.Image import Image as Picture

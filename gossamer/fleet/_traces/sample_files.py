@@ -25,7 +25,7 @@ from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.fleet._traces.targets import full_rows
 from gossamer.models import Dataset
 from gossamer.models.files import ONE_NUMBER, Findings, Remedies, bare, files_below, read_noting
-from gossamer.spec import row_readings
+from gossamer.spec._fronts.rows import row_readings
 
 _HEADER_LETTERS: Final = 1 << 16
 _COUNTS_MAX: Final = 32767

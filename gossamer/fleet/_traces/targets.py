@@ -16,7 +16,7 @@ from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._config.quantity import RANGE_NAMES
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.rows import NOBODY
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 from gossamer.spec.constants import QUANTITY_BYTES, QUANTITY_QUARTILE
 from gossamer.spec.front import BYTES_PER_UNIT, to_bytes
 

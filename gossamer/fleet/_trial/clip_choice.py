@@ -21,7 +21,8 @@ from gossamer.fleet._scoring.scoring import Answers, has_events
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.fleet._trial.cutting import cut_clip
 from gossamer.report import Clip, ClipGroup, ClipKind
-from gossamer.spec import ANOMALY, NORMAL, UNKNOWN
+from gossamer.spec._learners.anomaly import ANOMALY, NORMAL
+from gossamer.spec._spotting import UNKNOWN
 
 CLIPS_MAX, CLIPS_BYTES = 400, 3_000_000  # with these, a page stays below 5 MB
 _AROUND_MS: Final = 200  # of a missed event, whose label may cut a word short

@@ -11,7 +11,7 @@ from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._protocol.messages import PIN_CAUSES, Line
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._twin.log_lines import in_plain_words, name_ordinals
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 
 BURST_EVENT: Final = "burst"  # The kind of an event whose value is a line about a burst.
 _TOGETHER_MS: Final = 5000  # Boards report one command within this time, at most (SPEC.md 15.23).

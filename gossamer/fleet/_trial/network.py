@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from gossamer.errors import RunError
-from gossamer.experiment import has_independent_frames
+from gossamer.experiment._frames import has_independent_frames
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import RadioOptions, read_radio_options, sketch_radio_options
 from gossamer.fleet._trial.sketches import has_sketch_radio

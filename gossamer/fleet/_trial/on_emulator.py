@@ -24,8 +24,9 @@ from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._traces.trace import Trace
 from gossamer.fleet._twin.boards import Air, Board, Event, Message
 from gossamer.link.processes import die_with
-from gossamer.native import FIRMWARE, core_sources, fleet_sources
-from gossamer.spec import RATE_HZ
+from gossamer.native import FIRMWARE, core_sources
+from gossamer.native._build import fleet_sources
+from gossamer.spec._fronts._tables import RATE_HZ
 from gossamer.spec.constants import PHASES
 from gossamer.toolchain import BARE, COUNTED, INSTRUCTIONS_A_CYCLE, MACHINE, Image, find_emulator
 from gossamer.twin_emu.firmware import PORT, RUN_TIME

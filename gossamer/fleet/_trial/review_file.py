@@ -35,7 +35,8 @@ from gossamer.fleet._scoring.scoring import Answers, count_lessons, has_events
 from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.fleet._trial.clip_choice import choose_clips, count_dark
 from gossamer.fleet._trial.cutting import frame_url
-from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, RegionView, Review, ScoreTable, Spread, SpreadBoard
+from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable, Spread, SpreadBoard
+from gossamer.report._region import RegionView
 
 _FRAMES_SHOWN: Final = 4
 

@@ -8,7 +8,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen import host, read_model
+from gossamer.codegen._formats.read import read_model
+from gossamer.codegen._inspection import host
 from gossamer.codegen.ir import Graph, Tensor, shape_text
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import RunError

@@ -32,7 +32,7 @@ from gossamer.fleet._protocol.journal import CHAPTER, SAMPLE, Entry, read_journa
 from gossamer.fleet._protocol.numbers import by_position
 from gossamer.fleet._replay.twin import Twin
 from gossamer.fleet._weights.starting import given_for
-from gossamer.spec import roles_of
+from gossamer.spec._roles import roles_of
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network, evaluate

@@ -33,8 +33,9 @@ from gossamer.fleet._twin.outputs import shares_outputs
 from gossamer.fleet._twin.radio.espnow import RadioModel, loses_packet
 from gossamer.fleet._twin.radio.traffic import Work, is_data_broadcast, is_on_air
 from gossamer.link.lines import NodeLog
-from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, executable, fleet_sources
-from gossamer.native._build import core_with_fast_digests
+from gossamer.native import FAST, FIRMWARE, BuildError, executable
+from gossamer.native._build import core_with_fast_digests, fleet_sources
+from gossamer.native._flags import LINE_TABLES
 from gossamer.native._units import tuning_flags
 from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note
 from gossamer.spec.wire import Header

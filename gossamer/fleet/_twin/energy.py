@@ -8,7 +8,8 @@ from typing import Self
 
 from gossamer._network import Channel
 from gossamer.experiment import Experiment, RadioSection
-from gossamer.timing import NOMINAL_MAH, Currents
+from gossamer.timing._cost import NOMINAL_MAH
+from gossamer.timing._power import Currents
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ from gossamer.fleet._traces.cells import UnknownClassError
 from gossamer.fleet._traces.trace import NOBODY
 from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.native import FIRMWARE
-from gossamer.spec import Row
+from gossamer.spec._given import Row
 from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Note, Trouble
 
 IDLE_APP: Final = FIRMWARE / "port/pc/idle"

@@ -304,7 +304,8 @@ def _of_fleet(folder: FleetFolder) -> Given:
 
 def _of_run(folder: Path) -> Given:
     """Return the mean of the nodes' last weights or, if that has lost what they learned, those of the best node."""
-    from gossamer.models import Inference, kept_job  # Only this source needs the package.
+    from gossamer.models._inference import Inference
+    from gossamer.models._kept import kept_job  # Only this source needs the package.
     from gossamer.models.prepare import load_weights
 
     run = read_run(folder)

@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import Check
-from gossamer.spec import Metric
+from gossamer.spec._metric import Metric
 
 FIGURE_THRESHOLDS: Final = ("min_accuracy", "target", "max_bytes", "max_seconds", "max_joules")
 

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from gossamer.errors import GossamerError
 from gossamer.record import Run
-from gossamer.spec import ACCURACY, Metric
+from gossamer.spec._metric import ACCURACY, Metric
 
 
 @dataclass(frozen=True, kw_only=True)

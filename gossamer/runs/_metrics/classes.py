@@ -18,7 +18,7 @@ _PRODUCTS_MAX: Final = 200_000_000  # NumPy needs about half a second for so man
 
 def class_scores(job: Job, weights: F32 | None) -> ClassScores | None:
     """Score weights [P, N] on the common test samples: those of all honest nodes, or of some if that takes long."""
-    from gossamer.models import Inference
+    from gossamer.models._inference import Inference
 
     model = job.experiment.network
     honest = np.flatnonzero(~liars(Settings.from_words(job.config)))

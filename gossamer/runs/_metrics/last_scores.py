@@ -54,7 +54,7 @@ def last_weights(job: Job, nodes: Sequence[int], crcs: NDArray[Any], weights: F3
 
 def common_scores(job: Job, weights: dict[int, F32]) -> dict[int, float]:
     """Score weights on the common test samples, by node. An error that overflows is infinite."""
-    from gossamer.models import Inference
+    from gossamer.models._inference import Inference
 
     if not weights:
         return {}
@@ -67,7 +67,7 @@ def common_scores(job: Job, weights: dict[int, F32]) -> dict[int, float]:
 
 def local_scores(job: Job, weights: dict[int, F32]) -> dict[int, float]:
     """Score weights on their node's own test samples, by node. Nodes without such samples are left out."""
-    from gossamer.models import Inference
+    from gossamer.models._inference import Inference
 
     if not weights:
         return {}

@@ -18,7 +18,7 @@ from gossamer import native, twin_sim
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.job import Job
-from gossamer.models import Inference
+from gossamer.models._inference import Inference
 from gossamer.place import Place, Row, Tell
 from gossamer.runs._metrics.built_in import BUILT_IN, Callback
 from gossamer.runs._metrics.callbacks import call, load_callback
@@ -26,7 +26,7 @@ from gossamer.runs._metrics.view import Evaluation
 from gossamer.spec.nn import F32
 from gossamer.spec.robust import liars
 from gossamer.spec.settings import Settings
-from gossamer.timing import Workload
+from gossamer.timing._workload import Workload
 
 _PARTED: Final = "the weights differ from the simulator's, so the extra metrics end here"
 

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from gossamer.errors import GossamerError
-from gossamer.experiment import READING, Experiment, Training, in_one_place, trained_with, without_sharing
+from gossamer.experiment import READING, Experiment
+from gossamer.experiment._references import Training, in_one_place, trained_with, without_sharing
 from gossamer.job import Job
 from gossamer.runs._metrics.references import SHARD_MAX, one_node_job
 from gossamer.runs._metrics.simulating import final_weights
@@ -61,7 +62,7 @@ def _with_validation(dealt: Dealt, seed: int) -> Dealt:
 
 def _merit(job: Job, pooled: Dealt, training: Training) -> tuple[float, float]:
     """Train a candidate. Greater merits are better: the score decides, and the loss breaks its ties."""
-    from gossamer.models import Inference
+    from gossamer.models._inference import Inference
 
     head = job.experiment.experiment
     steps, rounds = min(int(job.local_steps.sum()) * head.rounds, _STEPS_MAX), min(head.rounds, _ROUNDS_MAX)

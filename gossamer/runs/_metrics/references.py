@@ -12,7 +12,8 @@ import numpy as np
 
 from gossamer._results.constant import constant_score
 from gossamer.errors import GossamerError
-from gossamer.experiment import READING, Experiment, in_one_place, without_sharing
+from gossamer.experiment import READING, Experiment
+from gossamer.experiment._references import in_one_place, without_sharing
 from gossamer.job import Job
 from gossamer.runs._metrics.last_scores import common_scores, local_scores
 from gossamer.runs._metrics.simulating import final_weights

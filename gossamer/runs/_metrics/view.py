@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.experiment import Experiment
-from gossamer.models import Inference, Samples
+from gossamer.models._inference import Inference, Samples
 from gossamer.spec.nn import F32, Bool
 
 

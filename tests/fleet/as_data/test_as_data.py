@@ -14,7 +14,8 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Experiment, dump, load_experiment, load_fleet
+from gossamer.experiment import Experiment, dump, load_experiment
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._trial.study_file import FleetOutcome, load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP

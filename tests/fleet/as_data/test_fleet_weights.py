@@ -14,8 +14,9 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import dump, load_experiment, load_fleet
+from gossamer.experiment import dump, load_experiment
 from gossamer.fleet._as_data.tables import fleet_tables
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.learned_rows import row_checksum, write_learned_rows
 from gossamer.fleet._image.samples_file import dump_samples
 from gossamer.fleet._image.trained_on import TrainedOn

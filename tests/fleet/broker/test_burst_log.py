@@ -13,10 +13,10 @@ import pytest
 
 from gossamer.errors import RunError
 from gossamer.fleet._broker.burst_log import BurstLog
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.journal import Entry
-from gossamer.fleet.owner import Heard, Owner
-from gossamer.fleet.watch import watching
+from gossamer.fleet._broker.watch import watching
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._protocol.journal import Entry
+from gossamer.fleet._protocol.owner import Heard, Owner
 from gossamer.report import BurstPart, read_bursts
 from gossamer.report._bursts import bursts_section
 from gossamer.spec.constants import BurstEvent, Note

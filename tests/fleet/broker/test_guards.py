@@ -15,12 +15,12 @@ import pytest
 
 from gossamer import record
 from gossamer.cli import _fleet, main
-from gossamer.fleet import boards
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.watch import watching
+from gossamer.fleet._broker.watch import watching
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._trial import trial as trying
+from gossamer.fleet._twin import boards
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
-from gossamer.runs import trying
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.broker.test_owner import built_in, carry

@@ -11,11 +11,11 @@ import pytest
 from jinja2.sandbox import SandboxedEnvironment
 
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
 from gossamer.fleet._broker.entities import replacing
+from gossamer.fleet._broker.home_assistant import discovery
 from gossamer.fleet._broker.person import Interview, questions_discovery
 from gossamer.fleet._broker.questions import Question
-from gossamer.fleet.home import discovery
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from tests.fleet.sensors import write_fleet

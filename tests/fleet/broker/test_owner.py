@@ -14,18 +14,18 @@ from gossamer.cli import main
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._quantization.quantize import of_bytes, quantize_network
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
-from gossamer.fleet import at_broker
-from gossamer.fleet.at_broker import FleetBroker
-from gossamer.fleet.boards import Air
-from gossamer.fleet.fetch import Fetcher, write_fetched
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.home import discovery
-from gossamer.fleet.image import data_key
-from gossamer.fleet.owner import Owner
-from gossamer.fleet.recall import recall
-from gossamer.fleet.replay import replay
-from gossamer.fleet.watch import Watcher, watching
+from gossamer.fleet._broker import at_broker
+from gossamer.fleet._broker.at_broker import FleetBroker
+from gossamer.fleet._broker.home_assistant import discovery
+from gossamer.fleet._broker.watch import Watcher, watching
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import data_key
+from gossamer.fleet._protocol.owner import Owner
+from gossamer.fleet._replay.fetch import Fetcher, write_fetched
+from gossamer.fleet._replay.recall import recall
+from gossamer.fleet._replay.replay import replay
+from gossamer.fleet._twin.boards import Air
 from gossamer.record import read_events, read_run
 from gossamer.report import body
 from gossamer.spec.constants import Ask, Note, OwnerType

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 
 from gossamer._extras.browser.site import write_site
 from gossamer._extras.browser.starters import starter_fleet
-from gossamer.experiment import Fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._traces.synthetic.voices import _spoken
 
 needs_zig = pytest.mark.skipif(not importlib.util.find_spec("ziglang"), reason="pip install -e '.[cc]'")

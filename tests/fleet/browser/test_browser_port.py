@@ -14,11 +14,11 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from PIL import Image
 
 from gossamer._extras.browser.module import PORT, compile_module
-from gossamer.experiment import Fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.front import front_sources
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.image import data_key
-from gossamer.fleet.trace import read_fleet_trace
+from gossamer.fleet._image.image import data_key
+from gossamer.fleet._traces.trace import read_fleet_trace
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.native import FIRMWARE
 from gossamer.spec.constants import MessageType
 from gossamer.spec.wire import Header, parse_frame

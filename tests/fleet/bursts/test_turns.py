@@ -5,13 +5,13 @@ from collections import Counter
 
 import pytest
 
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.burst_plan import broadcasts, burst_length, speakers
 from gossamer.fleet._image.bursts import air_ms, burst_cautions
 from gossamer.fleet._image.rules import rules_sources
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.replay import replay
+from gossamer.fleet._replay.replay import replay
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Trouble
 from gossamer.spec.wire import Header
 from tests.fleet.bursts.test_bursts import ENVELOPE_BYTES, MINUTE_MS, assert_all_know, teach

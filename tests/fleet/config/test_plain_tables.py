@@ -11,9 +11,9 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet.trace import NOBODY, find_traces, read_trace
+from gossamer.fleet._traces.trace import NOBODY, find_traces, read_trace
 from gossamer.spec.image import parse_image
 from tests.fleet.sensors import DOOR, read_folder, write_files
 

@@ -12,15 +12,17 @@ import tflite
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError
-from gossamer.experiment import with_speech_entry
+from gossamer.fleet._config.speech_entry import with_speech_entry
 from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet.boards import Air, Board, build_board
-from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
-from gossamer.fleet.trace import read_fleet_trace
+from gossamer.fleet._traces.trace import read_fleet_trace
+from gossamer.fleet._twin.boards import Air, Board, build_board
 from gossamer.models import zoo
-from gossamer.spec import UNKNOWN, SpeechEntry, log_mel
+from gossamer.spec._fronts import SpeechEntry
+from gossamer.spec._fronts._sound import log_mel
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Block, Lesson, Trouble
 from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.front_ends.test_sensing import SOUND, assert_streams_agree

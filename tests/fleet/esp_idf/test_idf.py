@@ -17,14 +17,14 @@ import pytest
 
 from gossamer._util.broker import Address
 from gossamer.cli import _fleet_owner, main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._esp_idf.board_files import pins_folder
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import data_key
-from gossamer.fleet.journal import read_journal
-from gossamer.fleet.owner import Owner
-from gossamer.fleet.partitions import places_of, table_of
-from gossamer.fleet.replay import replay
+from gossamer.fleet._firmware.build import places_of, table_of
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import data_key
+from gossamer.fleet._protocol.journal import read_journal
+from gossamer.fleet._protocol.owner import Owner
+from gossamer.fleet._replay.replay import replay
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from gossamer.record import read_run

@@ -8,7 +8,7 @@ import pytest
 
 from gossamer._starters import STARTS
 from gossamer.cli import main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._hardware.hooked import build_hooked, hooked_variants
 from gossamer.fleet._hardware.program import Variant, check_ram
 from gossamer.hil import Port

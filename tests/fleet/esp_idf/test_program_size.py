@@ -13,9 +13,10 @@ import pytest
 
 from gossamer._starters import STARTS, begin
 from gossamer.cli import main
-from gossamer.experiment import FREE_FLASH_BYTES, load_fleet
+from gossamer.experiment import FREE_FLASH_BYTES
 from gossamer.experiment._room import backbone_room_bytes
 from gossamer.fleet._config.board import CODECS, BoardKind, Sense
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.named_boards import missing_part, named_boards
 from gossamer.fleet._image.memory import check_backbone
 from gossamer.native import FIRMWARE

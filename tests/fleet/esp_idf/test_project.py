@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet.partitions import table_of
+from gossamer.fleet._firmware.build import table_of
 from tests.fleet.esp_idf.portable_code import configure_components
 from tests.hil.idf.project import FLEET, NODE, PROJECT, fleet_sources
 from tests.hil.idf.test_project import needs_cmake, registered

@@ -13,9 +13,9 @@ import pytest
 from gossamer._starters import begin
 from gossamer._system import system
 from gossamer.cli import main
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image import memory as _fit
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import without_class_names
+from gossamer.fleet._image.image import without_class_names
 from gossamer.native import BuildError
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions

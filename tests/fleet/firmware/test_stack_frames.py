@@ -7,7 +7,7 @@ import pytest
 from gossamer.fleet._firmware.application import stacks
 from gossamer.fleet._firmware.application.compiled import read_compiled
 from gossamer.fleet._firmware.application.sketches import read_sketch, sketches_in
-from gossamer.fleet.boards import app_flags, app_sources
+from gossamer.fleet._twin.boards import app_flags, app_sources
 from gossamer.native import FIRMWARE
 from tests.messages import mentions
 

@@ -21,11 +21,11 @@ from gossamer.errors import RunError
 from gossamer.fleet._broker.courier import Courier, Status
 from gossamer.fleet._broker.rollout import Plan, Rollout
 from gossamer.fleet._folder.changes import Cost
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._folder.releases.review import loses, lost_learning, review
 from gossamer.fleet._folder.releases.store import Store
+from gossamer.fleet._image.image import image_crc
 from gossamer.fleet._image.profiles import Finding
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import image_crc
 from gossamer.spec.constants import Verdict
 from tests.archives import unpack
 from tests.fleet.image.test_front_models import write_pictures

@@ -12,14 +12,14 @@ import pytest
 
 from gossamer._system import system
 from gossamer.cli import _fleet_owner, main
-from gossamer.experiment import load_fleet
 from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._folder.releases.store import Store
 from gossamer.fleet._image.samples_file import dump_samples
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._weights.starting import image_of
-from gossamer.fleet.folder import FleetFolder
 from tests.fleet.rehearsed import NO_SAMPLES, write_project
 from tests.fleet.school import GIVEN, GivenSchool, table_of
 from tests.fleet.sharing import House

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.experiment import load_fleet
-from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.native import FIRMWARE, core_sources, shared_library
 from gossamer.spec.constants import CORE_ERRORS, FLEET_WORDS, Front
 from gossamer.spec.front import Tables, feature_count, features, to_bytes

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer._starters import begin
 from gossamer.errors import GossamerError
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features
 from tests.fleet.front_ends.test_front import windows

@@ -9,7 +9,7 @@ import pytest
 from numpy.typing import NDArray
 from scipy.signal import lfilter
 
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.given_examples import given_rows
 from gossamer.fleet._image.recordings import measure_scaling
 from gossamer.spec._lessons import lesson_window

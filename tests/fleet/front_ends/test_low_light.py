@@ -20,10 +20,10 @@ from gossamer._extras.backbones.samples import generated_pictures
 from gossamer._extras.esphome import export_bundle
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes, check_fit
-from gossamer.fleet.image import build_fleet_image
 from gossamer.spec._fronts._light import darken, is_dark, level
 from gossamer.spec.constants import IMAGE_HEADER_BYTES, Lesson, Trouble
 from gossamer.spec.front import to_bytes

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from numpy.lib.stride_tricks import sliding_window_view
 
-from gossamer.experiment import Fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.front import front_features, stream_features
 from gossamer.spec._fronts._sound import Sound, log_mel
 from gossamer.spec._fronts.model import Model

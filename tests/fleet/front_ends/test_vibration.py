@@ -16,16 +16,16 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._broker.home_assistant import discovery
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._firmware.build import table_of
 from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._scoring.machines.clipping import clipping_notes
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.home import discovery
-from gossamer.fleet.image import build_fleet_image
-from gossamer.fleet.partitions import table_of
-from gossamer.fleet.replay import replay
-from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.fleet._traces.trace import NOBODY, Trace
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.spec._watching import Watch
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes

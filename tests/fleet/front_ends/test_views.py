@@ -14,13 +14,13 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.pictures import read_picture, read_picture_trace
 from gossamer.fleet._traces.playing import read_played
-from gossamer.fleet.image import build_fleet_image
 from gossamer.spec._fronts._signature import judge, signatures
 from gossamer.spec.constants import IMAGE_HEADER_BYTES, Trouble
 from gossamer.spec.front import to_bytes

@@ -15,8 +15,8 @@ from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F40
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet._hardware.emulated import console, emulator
+from gossamer.fleet._twin.boards import build_board
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.fleet.boards import build_board
 from gossamer.hil._idf import idf
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import write_fleet

@@ -11,7 +11,7 @@ from gossamer._api._try import try_request
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet._hardware.emulated.project import find_chip_tools
-from gossamer.runs.trying import open_try
+from gossamer.fleet._trial.trial import open_try
 from tests.fleet import rtos_app
 from tests.messages import mentions
 

@@ -21,7 +21,8 @@ import pytest
 
 from gossamer._util.keys import fingerprint_of
 from gossamer.errors import RunError
-from gossamer.experiment import Profile, load_fleet
+from gossamer.experiment import Profile
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.register import Register
 from gossamer.fleet._hardware import console, report
 from gossamer.fleet._hardware.monitor import Keyboard
@@ -36,7 +37,7 @@ from gossamer.hil._idf.partition_tables import TABLES
 from gossamer.hil._idf.sectors import Sectors
 from gossamer.hil.usb import UsbBench
 from gossamer.link.lines import Stream
-from gossamer.runs import TerminalDialog
+from gossamer.runs._dialog import TerminalDialog
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import DOOR, write_files
 from tests.messages import mentions

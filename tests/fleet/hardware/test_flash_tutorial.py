@@ -19,10 +19,10 @@ import pytest
 
 from gossamer._extras.browser.description import check_runnable
 from gossamer.cli import _hil, _live, main
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._esp_idf.board_files import pins_folder
+from gossamer.fleet._firmware.build import table_of
 from gossamer.fleet._hardware import console
-from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
 from gossamer.native import FIRMWARE
 from tests.fleet.device_bench import Scene

@@ -14,7 +14,7 @@ from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F40
 from gossamer._testing import clock
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._hardware.usb import air, link
 from gossamer.fleet._traces.synthetic.voices import synthetic_traces
 from gossamer.toolchain import pack_identity

@@ -10,12 +10,13 @@ import pytest
 import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
-from gossamer.experiment import load_experiment, load_fleet
+from gossamer.experiment import load_experiment
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.burst_plan import burst_length, effort
 from gossamer.fleet._image.bursts import burst_cautions
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.journal import read_journal
-from gossamer.fleet.replay import replay
+from gossamer.fleet._protocol.journal import read_journal
+from gossamer.fleet._replay.replay import replay
 from gossamer.report import read_bursts
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image

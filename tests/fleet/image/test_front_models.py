@@ -17,15 +17,15 @@ from gossamer.cli import main
 from gossamer.codegen._formats.write import write
 from gossamer.codegen.ir import DType, FusedOptions, Options, Padding, PoolOptions
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._firmware.build import table_of
+from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.front import front_sources
+from gossamer.fleet._image.image import build_fleet_image, fleet_words, has_same_front
 from gossamer.fleet._image.memory import Fit, board_sizes, check_fit
+from gossamer.fleet._traces.trace import read_fleet_trace
 from gossamer.fleet._trial.on_emulator import EmulatedAir
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_fleet_image, fleet_words, has_same_front
-from gossamer.fleet.partitions import table_of
-from gossamer.fleet.trace import read_fleet_trace
+from gossamer.fleet._twin.boards import Air, build_board
 from tests.fleet.sensing import RATE_HZ, beep, dense, ear, eye, fleet_of, hiss, write_file
 from tests.fleet.sensors import APP, KEY
 from tests.fleet.trial.test_commands import has_emulator, needs_emulator

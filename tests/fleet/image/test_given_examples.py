@@ -5,7 +5,8 @@ import struct
 import numpy as np
 import pytest
 
-from gossamer.spec import GivenRows, _wordings
+from gossamer.spec import _wordings
+from gossamer.spec._given import GivenRows
 from tests.fleet.sharing import House
 
 pytestmark = pytest.mark.long

@@ -11,19 +11,19 @@ import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.inputs import input_files
 from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._firmware.chip_memory import ChipMemory
 from gossamer.fleet._folder.changes import compare
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import fleet_words
 from gossamer.fleet._image.samples_file import dump_samples, read_samples
 from gossamer.fleet._image.trained_on import TrainedOn, choose_samples, fair_shares, samples_that_fit, trained_blocks
 from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet._replay.fetch import Learned, given_of, write_fetched
 from gossamer.fleet._weights.protection import only_gains_protection
 from gossamer.fleet._weights.starting import given_in, image_of, read_given
-from gossamer.fleet.fetch import Learned, given_of, write_fetched
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import fleet_words
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 from tests.fleet.rehearsed import NO_SAMPLES, SAMPLES, SCALING, write_project

@@ -12,16 +12,16 @@ from numpy.typing import NDArray
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
 from gossamer.fleet._broker.status import Status
-from gossamer.fleet.boards import Air, Event
-from gossamer.fleet.fetch import Fetcher
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import scaling_of
-from gossamer.fleet.journal import SAMPLE
-from gossamer.fleet.owner import Owner
-from gossamer.fleet.recall import recall
-from gossamer.fleet.replay import replay
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import scaling_of
+from gossamer.fleet._protocol.journal import SAMPLE
+from gossamer.fleet._protocol.owner import Owner
+from gossamer.fleet._replay.fetch import Fetcher
+from gossamer.fleet._replay.recall import recall
+from gossamer.fleet._replay.replay import replay
+from gossamer.fleet._twin.boards import Air, Event
 from gossamer.spec._learners import anomaly
 from gossamer.spec.constants import Ask, MessageType, Note
 from gossamer.spec.front import to_bytes

@@ -11,15 +11,15 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.fleet._esp_idf.sdkconfig import read_radio_options
+from gossamer.fleet._firmware.build import table_of
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import data_key
+from gossamer.fleet._protocol.journal import SAMPLE
+from gossamer.fleet._protocol.owner import Owner
+from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._trial.on_emulator import EmulatedAir
+from gossamer.fleet._twin.boards import Air, Event, build_board
 from gossamer.fleet._twin.radio.espnow import RadioModel
-from gossamer.fleet.boards import Air, Event, build_board
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import data_key
-from gossamer.fleet.journal import SAMPLE
-from gossamer.fleet.owner import Owner
-from gossamer.fleet.partitions import table_of
-from gossamer.fleet.replay import replay
 from gossamer.link.broker import LocalBroker
 from gossamer.record import read_run
 from gossamer.spec.constants import Note

@@ -14,17 +14,17 @@ from numpy.typing import NDArray
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet.fetch import Fetcher
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
-from gossamer.fleet.journal import SAMPLE
-from gossamer.fleet.owner import Owner
-from gossamer.fleet.replay import replay
-from gossamer.spec import ANOMALY
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_fleet_image, fleet_words, scaling_of
+from gossamer.fleet._protocol.journal import SAMPLE
+from gossamer.fleet._protocol.owner import Owner
+from gossamer.fleet._replay.fetch import Fetcher
+from gossamer.fleet._replay.replay import replay
 from gossamer.spec._holding import hold_alarms
 from gossamer.spec._learners import anomaly
+from gossamer.spec._learners.anomaly import ANOMALY
 from gossamer.spec.constants import Ask
 from gossamer.spec.front import to_bytes
 from tests.archives import unpack

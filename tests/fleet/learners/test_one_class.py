@@ -10,8 +10,8 @@ import pytest
 from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
-from gossamer.fleet.home import discovery
+from gossamer.fleet._broker.home_assistant import discovery
+from gossamer.fleet._config.fleet import load_fleet
 from tests.messages import mentions
 
 

@@ -14,13 +14,13 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.cli._fleet import print_limits, print_scores
-from gossamer.experiment import load_fleet
+from gossamer.fleet._broker.home_assistant import discovery
 from gossamer.fleet._broker.status import requests_of
+from gossamer.fleet._broker.watch import watching
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._scoring.events import Outcome
 from gossamer.fleet._scoring.limits import weigh_limits
-from gossamer.fleet.home import discovery
-from gossamer.fleet.score import Score
-from gossamer.fleet.watch import watching
+from gossamer.fleet._scoring.score import Score
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
 from gossamer.report import body

@@ -3,7 +3,7 @@
 import pytest
 
 from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet.boards import event_of
+from gossamer.fleet._twin.boards import event_of
 
 AT_258_MS = "02010000"
 

@@ -8,7 +8,7 @@ import pytest
 
 from gossamer.fleet._broker.status import Status
 from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet.boards import Air, Board
+from gossamer.fleet._twin.boards import Air, Board
 
 
 @pytest.mark.parametrize("place", ["class", "subclass", "instance"])

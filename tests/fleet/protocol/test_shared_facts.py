@@ -12,7 +12,8 @@ from gossamer.experiment import RadioSection
 from gossamer.fleet._protocol import journal_sizes
 from gossamer.fleet._twin.radio.espnow import Work
 from gossamer.hil._idf.partition_tables import TABLES, places_of
-from gossamer.native import FIRMWARE, NODE_FOLDERS
+from gossamer.native import FIRMWARE
+from gossamer.native._flags import NODE_FOLDERS
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.sensors import KEY

@@ -17,9 +17,9 @@ from gossamer._fitting.spreading import label_next, spread_labels
 from gossamer._util.statistics import Interval
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.models import load
 from gossamer.runs.watching import Watcher
 from tests.fleet.sensors import APP, write_files, write_fleet

@@ -6,7 +6,8 @@ import subprocess
 import pytest
 
 from gossamer.codegen._tools.source_lists import texts
-from gossamer.native import FIRMWARE, executable, find_compiler, fleet_sources
+from gossamer.native import FIRMWARE, executable, find_compiler
+from gossamer.native._build import fleet_sources
 
 RUNTIME = FIRMWARE / "fleet_runtime"
 FILES = sorted(RUNTIME.rglob("*.[ch]"))

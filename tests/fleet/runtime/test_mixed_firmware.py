@@ -12,17 +12,17 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_fleet_image, scaling_of
 from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._protocol.owner import Here
+from gossamer.fleet._replay.replay import replay
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.fleet.boards import Air, build_board
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_fleet_image, scaling_of
-from gossamer.fleet.owner import Here
-from gossamer.fleet.replay import replay
 from gossamer.native import executable
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
 from gossamer.spec.messages import Metrics
 from tests.archives import unpack

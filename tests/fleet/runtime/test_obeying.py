@@ -7,8 +7,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.spec import UNKNOWN, CommandRules, GivenRows, Verdict, heard_awake
-from gossamer.spec._verdicts import Listener
+from gossamer.spec._given import CommandRules, GivenRows
+from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec._verdicts import Listener, Verdict, heard_awake
 from tests.fleet.image.test_given_examples import start
 from tests.fleet.sharing import House
 

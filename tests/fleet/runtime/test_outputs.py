@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from gossamer.fleet.image import data_key
+from gossamer.fleet._image.image import data_key
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Trouble
 from tests.builds import both_builds
 from tests.fleet.sharing import House

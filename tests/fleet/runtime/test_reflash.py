@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet.boards import Air
-from gossamer.fleet.fetch import Fetcher
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_fleet_image, data_key, scaling_of, without_class_names
-from gossamer.fleet.journal import SAMPLE
-from gossamer.fleet.replay import replay
+from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_fleet_image, data_key, scaling_of, without_class_names
+from gossamer.fleet._protocol.journal import SAMPLE
+from gossamer.fleet._replay.fetch import Fetcher
+from gossamer.fleet._replay.replay import replay
+from gossamer.fleet._twin.boards import Air
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of, write_fleet
 

@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 from gossamer.fleet._trial.on_emulator import EmulatedAir
-from gossamer.fleet.boards import Air, Event, build_board
-from gossamer.spec import UNKNOWN
+from gossamer.fleet._twin.boards import Air, Event, build_board
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Block
 from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.sensors import parts_of

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.experiment import load_fleet
-from gossamer.fleet.image import build_fleet_image
-from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable, fleet_sources
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import build_fleet_image
+from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable
+from gossamer.native._build import fleet_sources
 from tests.fleet.sensors import write_fleet
 
 pytestmark = pytest.mark.long

@@ -13,7 +13,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._image.weights_file import Given, front_of
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._scoring.lesson_effect import (
@@ -30,11 +30,11 @@ from gossamer.fleet._scoring.lesson_summary import summarize_lessons
 from gossamer.fleet._scoring.scoring import Answers, judge_board
 from gossamer.fleet._traces.board import trace_of
 from gossamer.fleet._traces.rows import blank_rows
+from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards
+from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.fleet.boards import Event
 from gossamer.report._review import answers_section, read_review
-from gossamer.runs.trying import SURE, TryRequest, try_boards
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 from tests.messages import mentions
 
 HEAD = 'name = "f"\n[model]\nweights = "weights.npz"\nbursts = true\nlayers = [2, 4, 3]\n[fleet]\nscaling = "data"\n'

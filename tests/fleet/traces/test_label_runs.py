@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.recordings import TraceReader
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.spec.constants import Trouble

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.experiment import TracesSection
+from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._traces.reading import Wanted, read_recording
 from tests.messages import mentions
 

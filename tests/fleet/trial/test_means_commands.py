@@ -16,13 +16,13 @@ from gossamer._fitting.from_fleet import fleet_problem
 from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
-from gossamer.fleet.fetch import Fetcher
-from gossamer.fleet.home import discovery
-from gossamer.fleet.image import build_fleet_image
-from gossamer.fleet.journal import read_journal
-from gossamer.fleet.recall import recall
-from gossamer.fleet.watch import watching
+from gossamer.fleet._broker.home_assistant import discovery
+from gossamer.fleet._broker.watch import watching
+from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fleet._protocol.journal import read_journal
+from gossamer.fleet._replay.fetch import Fetcher
+from gossamer.fleet._replay.recall import recall
 from gossamer.report import read_bursts
 from gossamer.spec.constants import BurstEvent, Note
 from tests.fleet.broker.test_owner import built_in, carry

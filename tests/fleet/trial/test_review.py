@@ -22,17 +22,17 @@ from PIL import Image
 from gossamer.cli import main
 from gossamer.cli._fleet import print_scores
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._broker.status import Status, Statuses
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._scoring.machines.anomalies import Faults
 from gossamer.fleet._scoring.machines.notices import Notices, Run
+from gossamer.fleet._scoring.score import Score
 from gossamer.fleet._scoring.scoring import Answers, judge_boards
+from gossamer.fleet._traces.trace import NOBODY, Trace
 from gossamer.fleet._trial import clip_choice as _clip_choice
 from gossamer.fleet._trial.cutting import _picture, cut_clip
 from gossamer.fleet._trial.review_file import write_review
-from gossamer.fleet.boards import Event
-from gossamer.fleet.score import Score
-from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.fleet._twin.boards import Event
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
 from gossamer.report import Clip, Review, body, read_boards

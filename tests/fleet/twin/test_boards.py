@@ -11,11 +11,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet.boards import Air, Event
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import data_key
-from gossamer.fleet.replay import replay
-from gossamer.fleet.rows import links_of
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import data_key
+from gossamer.fleet._replay.replay import replay
+from gossamer.fleet._replay.run_folder import links_of
+from gossamer.fleet._twin.boards import Air, Event
 from gossamer.spec.constants import COORDINATOR, MessageType, Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Frame, Header, pack_frame, parse_frame

@@ -11,16 +11,16 @@ import pytest
 
 from gossamer._network.shaping import LinkModel
 from gossamer.cli._fleet import _report_radio
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._traces.playing import idle_trace
+from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards
+from gossamer.fleet._twin.boards import Air, Board, Message
 from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioModel, Work
-from gossamer.fleet.boards import Air, Board, Message
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import build_fleet_image
-from gossamer.fleet.replay import replay
-from gossamer.runs.trying import SURE, TryRequest, try_boards
 from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType, Note
 from gossamer.spec.wire import Frame, Header, pack_frame
 from tests.fleet.runtime.test_rows import LIMITED, WITH_RANGES, rows_at, write_fleet

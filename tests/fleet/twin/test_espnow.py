@@ -11,7 +11,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
 from gossamer.fleet._scoring.scoring import explain_troubles
 from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioModel, RadioReport, Work

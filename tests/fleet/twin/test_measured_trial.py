@@ -9,8 +9,8 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import load_fleet
 from gossamer.experiment._measurements import Measurements
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._esp_idf.sdkconfig import RadioOptions
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._protocol.journal import read_journal

@@ -7,8 +7,8 @@ import pytest
 from gossamer.errors import RunError
 from gossamer.fleet._esp_idf.app_options import option_flags
 from gossamer.fleet._protocol.messages import Line
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.fleet._twin.missing_names import build_remedy
-from gossamer.fleet.boards import Air, build_board
 from gossamer.native import BuildError
 from tests.fleet.rtos_app import APP, EXPECTED, PULSE, play_scenes
 from tests.messages import mentions

@@ -15,7 +15,7 @@ from gossamer import RunningFleet
 from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._esp_idf.sdkconfig import INBOX, RadioOptions
 from gossamer.fleet._twin.radio.espnow import RadioModel, Work
 from gossamer.spec.constants import Note

@@ -13,14 +13,14 @@ from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.from_fleet import fleet_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet._image.image import fleet_words, scaling_of
 from gossamer.fleet._image.outlines import outlines_in
 from gossamer.fleet._image.weights_file import Given, front_of
+from gossamer.fleet._replay.fetch import Learned, write_fetched
 from gossamer.fleet._weights.starting import image_of, read_given
-from gossamer.fleet.fetch import Learned, write_fetched
-from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import fleet_words, scaling_of
 from gossamer.runs.watching import Terminal
 from gossamer.spec.constants import BURST_ADAPTIVE, Block
 from gossamer.spec.image import parse_image

@@ -15,9 +15,9 @@ import pytest
 from gossamer._extras.browser.site import write_site
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._weights.starting import image_of
-from gossamer.spec import GivenRows
+from gossamer.spec._given import GivenRows
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 from tests.fleet.browser.browser import RATE_HZ, needs_node, needs_zig, run_script, scenes, starter, starter_site, turns

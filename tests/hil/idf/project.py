@@ -8,8 +8,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer import native
-from gossamer.native import CHECKED, FIRMWARE, NODE_FOLDERS, core_sources, executable, shared_object
+from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_object
+from gossamer.native._build import fleet_sources as native_fleet_sources
+from gossamer.native._flags import NODE_FOLDERS
 
 HERE: Final = Path(__file__).parent
 STUBS: Final = HERE / "stubs"
@@ -95,7 +96,7 @@ def command(
 
 def fleet_sources() -> list[Path]:
     """List what is built of the component for fleets, as its CMakeLists.txt does."""
-    return [*native.fleet_sources(), *sorted(FLEET.glob("src/*.c"))]
+    return [*native_fleet_sources(), *sorted(FLEET.glob("src/*.c"))]
 
 
 FLEET_FOLDERS: Final = tuple(

@@ -24,7 +24,7 @@ from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.node_program import variant_for
 from gossamer.hil._idf.wireless import WirelessBench
 from gossamer.link.coordinator import Coordinator
-from gossamer.runs import TerminalDialog
+from gossamer.runs._dialog import TerminalDialog
 from gossamer.runs._wired import bare_bench
 from tests.fleet.flashing import APP, IDENTITY, IMAGE, NVS, SAMPLES, table_bytes
 from tests.hil.idf.desk import HOST, PASSWORD, WIFI, Desk, NodeChip, desk  # noqa: F401

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.native import FIRMWARE, fleet_sources
+from gossamer.native import FIRMWARE
+from gossamer.native._build import fleet_sources
 from tests.hil.idf.project import FLEET, FLEET_FOLDERS, command, kconfig
 
 pytestmark = pytest.mark.long

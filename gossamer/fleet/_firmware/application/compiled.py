@@ -28,7 +28,8 @@ from gossamer.fleet._firmware.application.program import (
     own_tasks,
     split_by_file,
 )
-from gossamer.native import FIRMWARE, NODE_FOLDERS, BuildError, Compiler, Inputs, find_compiler
+from gossamer.native import FIRMWARE, BuildError, Compiler, Inputs, find_compiler
+from gossamer.native._flags import NODE_FOLDERS
 
 # ESP-IDF's default level. Without inlining, each frame is charged to the function that declares its variables.
 _FLAGS: Final = ("-std=c11", "-w", "-Og", "-fno-inline", "-fno-optimize-sibling-calls", "-DGS_STATIC_CHECK")

@@ -10,7 +10,8 @@ from typing import Final
 from gossamer._system import quoted
 from gossamer._util.files import write_whole
 from gossamer._util.keys import guarding
-from gossamer.codegen import Package, check_package_names, title_of, write_package, written_before
+from gossamer.codegen._package.folder import write_package, written_before
+from gossamer.codegen._package.kinds import Package, check_package_names, title_of
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.cmake import linked_folder

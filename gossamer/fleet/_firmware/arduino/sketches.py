@@ -7,7 +7,7 @@ import textwrap
 from pathlib import Path
 from typing import Final
 
-from gossamer.codegen import c_string
+from gossamer.codegen._literals import c_string
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._firmware.arduino.sources import count_features, takes_floats
 

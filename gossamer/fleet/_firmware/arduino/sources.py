@@ -11,13 +11,14 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._bundling import with_includes
-from gossamer.codegen import c_string
+from gossamer.codegen._literals import c_string
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.backbone import export_backbone
 from gossamer.fleet._image.rules import rules_text
 from gossamer.fleet._protocol.numbers import needs_numbers
-from gossamer.native import FIRMWARE, core_sources, fleet_sources
-from gossamer.spec import Backbone
+from gossamer.native import FIRMWARE, core_sources
+from gossamer.native._build import fleet_sources
+from gossamer.spec._fronts import Backbone
 from gossamer.spec.constants import Block, Front, Learner, PolicyKind
 from gossamer.spec.image import Image, parse_image
 

@@ -15,7 +15,7 @@ from typing import Final
 from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.hil._idf.idf import Idf
-from gossamer.toolchain import idf_tools_folders
+from gossamer.toolchain._find import idf_tools_folders
 
 FLASH: Final = "chip-flash.bin"
 EFUSES: Final = "chip-efuses.bin"

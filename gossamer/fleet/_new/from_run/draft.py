@@ -26,7 +26,7 @@ from gossamer.fleet._new.from_run.files import write_fleet_file
 from gossamer.fleet._new.from_run.learning import Learning
 from gossamer.fleet._new.from_run.reading import kept_of
 from gossamer.fleet._weights.starting import image_with_given, read_given
-from gossamer.models import dump_kept
+from gossamer.models._kept import dump_kept
 
 _SAMPLES_BYTES: Final = 40_000  # A board holds its samples in RAM, with one byte per feature.
 _KEEP_USUAL: Final = 200

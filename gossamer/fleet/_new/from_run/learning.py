@@ -15,7 +15,8 @@ from typing import Any, Final
 from gossamer._results.recorded import Recorded
 from gossamer._util.details import Detail
 from gossamer.errors import RunError
-from gossamer.experiment import TAGS, WORKED_OUT, Experiment, Section, assumed_by, names_rules, split
+from gossamer.experiment import TAGS, Experiment, Section, assumed_by, names_rules, split
+from gossamer.experiment._own_rules import WORKED_OUT
 from gossamer.fleet._config.config import FleetConfig
 from gossamer.fleet._config.converting import Rewriter
 from gossamer.fleet._config.quantity import PRECISE_FEATURES_MAX

@@ -32,7 +32,7 @@ from gossamer.fleet._new.signals import Request, inputs_of
 from gossamer.fleet._new.tables import DATA, listed, thinned
 from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._new.with_samples import write_samples
-from gossamer.spec import ROW_FEATURES_MAX
+from gossamer.spec._fronts.rows import ROW_FEATURES_MAX
 from gossamer.spec.constants import TALLY_TEACHERS_MAX
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import Network, blocks, forward

@@ -30,7 +30,7 @@ from gossamer.fleet._new.tables.left_out import note_lines
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.fleet._scoring.errors import Estimates, error_lines, error_warnings, reference_errors
 from gossamer.fleet._traces.targets import TARGET, full_rows
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 
 _LOSS_NOTED: Final = 1.03
 

@@ -17,7 +17,8 @@ from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment
 from gossamer.fleet._config.weights import MODEL_FILE_WAYS, is_model_file
 from gossamer.job import Job
-from gossamer.models import deal, kept_job
+from gossamer.models import deal
+from gossamer.models._kept import kept_job
 from gossamer.record import read_run
 from gossamer.spec.constants import TALLY_TEACHERS_MAX, Task
 

@@ -24,7 +24,7 @@ from gossamer.fleet._scoring.scoring import Answers, judge_boards
 from gossamer.fleet._traces.trace import Trace
 from gossamer.fleet._twin.boards import Event
 from gossamer.models.files import F64, Recording
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.nn import F32
 
 _TREES: Final = 100

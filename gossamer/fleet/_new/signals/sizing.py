@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.fleet._new.signals.planning import Plan
-from gossamer.spec import Motion
+from gossamer.spec._fronts.motion import Motion
 
 _HIDDEN: Final = (8, 32)
 _WEIGHTS_MAX: Final = 6500  # So many fit into an ESP32-S3's RAM beside Wi-Fi.

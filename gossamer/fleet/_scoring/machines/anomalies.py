@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.fleet._scoring.guesses import Mistake, Truths
-from gossamer.spec import ANOMALY, NORMAL
+from gossamer.spec._learners.anomaly import ANOMALY, NORMAL
 
 _I64 = NDArray[np.int64]
 _TIMES_LISTED: Final = 5

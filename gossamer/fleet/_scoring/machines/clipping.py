@@ -10,7 +10,7 @@ import numpy as np
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.front import front_features
 from gossamer.fleet._traces.trace import Trace
-from gossamer.spec import F32
+from gossamer.spec._fronts import F32
 from gossamer.spec.front import to_bytes
 
 _CLIPPED_SHARE: Final = 0.02

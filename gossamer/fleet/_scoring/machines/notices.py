@@ -28,7 +28,7 @@ from gossamer.fleet._scoring.machines.appliance_runs import (
 )
 from gossamer.fleet._traces.rows import NOBODY, RELEASED
 from gossamer.fleet._traces.trace import Trace
-from gossamer.spec import UNKNOWN
+from gossamer.spec._spotting import UNKNOWN
 
 _I64 = NDArray[np.int64]
 _Presses = list[tuple[int, int]]  # The time and the label of each.

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.spec import RATE_HZ
+from gossamer.spec._fronts._tables import RATE_HZ
 
 Audio = NDArray[np.float64]
 _FRAME: Final = 128  # samples; frames overlap by half

@@ -21,7 +21,7 @@ from gossamer._extras.typed.commands import NO_CLASS, Wording
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._traces.synthetic.formants import say
 from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.spec import RATE_HZ
+from gossamer.spec._fronts._tables import RATE_HZ
 
 _VOICES, _TIMES = 4, 6
 _LESSONS: Final = 2  # Per voice and class, in a fleet with a wake word.

@@ -9,7 +9,7 @@ from typing import Final, get_args
 
 from gossamer.fleet._config.device import AdcInputs, DeviceSection
 from gossamer.fleet._config.fleet import Fleet
-from gossamer.spec import region_units
+from gossamer.spec._fronts._region import region_units
 
 DEVICE_FILE: Final = "device.bin"
 _REGISTERS: Final = 256
