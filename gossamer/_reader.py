@@ -20,15 +20,12 @@ from gossamer._results.extra_columns import ExtraColumns, Values, extra_of
 from gossamer._results.recorded import (
     EXPERIMENT,
     METRICS,
-    MODEL,
     Recorded,
     read_info,
     read_recorded_experiment,
-    recorded_reading,
     way_to_weights,
 )
 from gossamer.errors import RunError
-from gossamer.experiment import ONE_CLOCK
 from gossamer.place import Row
 from gossamer.report import framed, render, run_figure, write_report
 
@@ -101,10 +98,10 @@ class Run(Recorded):
 
     @cached_property
     def _predictor(self) -> Predictor:
-        from gossamer.models._kept import kept_job
+        from gossamer._results.inference_job import inference_job
         from gossamer.models._predicting import Predictor
 
-        return Predictor(kept_job(self.folder / MODEL, self.experiment, recorded_reading(self.folder)))
+        return Predictor(inference_job(self))
 
     def _repr_html_(self) -> str:
         """Show the run's page in a notebook."""
@@ -136,7 +133,7 @@ class RunReader:
         self._experiment = read_recorded_experiment(self.folder, info)
         head = self._experiment.experiment
         model = self._experiment.network
-        has_states = head.pace == "free" and info.get("reading", 1) >= ONE_CLOCK
+        has_states = head.pace == "free"
         self._columns = Columns(
             head.nodes, len(model.tensors), head.rounds, not model.objective.has_classes, has_states
         )

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.interface import Interface
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._placement import Placement
 from gossamer.experiment._privacy import Privacy
 from gossamer.spec._burst_plan import RoundPlans
@@ -52,7 +52,6 @@ class Job:
     roles: Roles = field(default_factory=Roles)  # how each node saves memory, as the image says
     placements: Mapping[int, Placement] = field(default_factory=dict)  # for each group of [[boards]] that has nodes
     recorded_warnings: tuple[str, ...] = ()  # the same as `warnings`, which a run's record keeps
-    reading: int = READING  # an older one computes as the version did that recorded a run
     interface: Callable[[], Interface] = _undescribed  # returns what the model's inputs and outputs mean
     privacy: Privacy | None = None  # the guarantee and the secret of private training
     round_plans: RoundPlans | None = None  # if the experiment has [burst]

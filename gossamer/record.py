@@ -39,6 +39,7 @@ from numpy.typing import NDArray
 from gossamer import __version__
 from gossamer._reader import Run, RunReader, read_run
 from gossamer._results.classes import ClassScores
+from gossamer._results.corrections import REVISION
 from gossamer._results.longer import is_longer
 from gossamer._results.recorded import (
     EVENTS,
@@ -60,7 +61,6 @@ from gossamer._results.recorded import (
     read_info,
     read_recorded_experiment,
     recorded_engine,
-    recorded_reading,
     round_ends,
     way_on,
 )
@@ -68,7 +68,7 @@ from gossamer._results.references import stored_references
 from gossamer._system import system
 from gossamer._util.files import partial_files, whole_file, write_whole
 from gossamer.errors import GossamerError, RunError, close_it
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._kept_files import ORIGIN, with_kept_files
 from gossamer.place import Row
 from gossamer.spec.constants import WIRE_VERSION
@@ -87,7 +87,6 @@ __all__ = [
     "read_events",
     "read_run",
     "recorded_engine",
-    "recorded_reading",
 ]
 
 
@@ -132,7 +131,7 @@ class Recorder:
             "versions": _versions(experiment),
             "git": _git_describe(),
             "machine": f"{platform.system()} {platform.machine()}",
-            "reading": READING,
+            "reading": REVISION,
             "facts": {},
         }
         if "bits" in experiment.policy.model_fields_set:  # The recorded experiment states every option.

@@ -37,13 +37,13 @@ def dump_kept(job: Job) -> bytes:
     return content.getvalue()
 
 
-def kept_job(path: Path, experiment: Experiment, reading: int) -> Job:
+def kept_job(path: Path, experiment: Experiment) -> Job:
     """Return the job of such a file. It has one shard of a few samples, and is good for inference only.
 
     Folders of versions before 0.11 lack the file, and need their data instead. Raises GossamerError.
     """
     if not path.exists():
-        return _with_few_samples(job_of(experiment, deal(experiment, reading=reading)))
+        return _with_few_samples(job_of(experiment, deal(experiment)))
     try:
         with path.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as file:
             about = json.loads(file["about"].item())

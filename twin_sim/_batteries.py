@@ -63,7 +63,7 @@ class _OnBatteries:
             what = "the rules fail when they are tried out beforehand, so their energy cannot be modelled"
             raise RunError(what, "energy.battery_mah", "run without it to see whether they fail in a real round")
         self._workload = workload
-        self._clock = Clock(self._job.experiment, workload, self._job.reading)
+        self._clock = Clock(self._job.experiment, workload)
         recorded_j = np.zeros((0, len(self._spent_j)))
         if committed and is_run(self._folder):
             run = read_run(self._folder)

@@ -18,7 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._network import Timetable
-from gossamer.experiment import ONE_CLOCK, chooses_steps
+from gossamer.experiment import chooses_steps
 from gossamer.job import Job
 from gossamer.link._events import ENDLESS, EventClock, let_leave
 from gossamer.link._in_process import InProcess
@@ -27,7 +27,6 @@ from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, MessageType
 from gossamer.spec.wire import Header
-from gossamer.timing._speeds import Speeds  # It was released in this module.
 from gossamer.timing._timeline import Timeline
 from gossamer.timing._workload import Workload
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
@@ -50,7 +49,6 @@ class VirtualTime(EventClock, InProcess):
     def __init__(self, nodes: NativeNodes, speeds: Timeline | Pace, timetable: Timetable) -> None:
         super().__init__()
         self.on_commit: Callable[[int, int], None] | None = None  # is told each node and round that will be reported
-        self.extra_s: Callable[[int, int, int], float] | None = None  # `Speeds.extra_s`, if rules choose the steps
         self.chooses_steps = False  # whether a `Timeline` must be told the steps of each round
         self._nodes = nodes
         self._speeds = speeds
@@ -86,10 +84,7 @@ class VirtualTime(EventClock, InProcess):
         work_s = self._speeds.work_s(node, head.type, head.round)
         if work_s == math.inf:
             return (), work_s
-        answers = self._nodes.take(node, frame)
-        if self.extra_s is not None and head.type == _ROUND:
-            work_s += self.extra_s(node, head.round, self._nodes.local_steps(node))
-        return answers, work_s
+        return self._nodes.take(node, frame), work_s
 
     def receive(self, timeout_s: float) -> Sequence[tuple[int, bytes]]:
         """Go to the time when a node says something, or that far; return what is said then."""
@@ -109,11 +104,9 @@ class EventPlace:
         self._job = job
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
         self._nodes = NativeNodes(job, key, threads=1)
-        speeds = pace or (Timeline(job, workload) if job.reading >= ONE_CLOCK else Speeds(job))
+        speeds = pace or Timeline(job, workload)
         self._time = VirtualTime(self._nodes, speeds, timetable)
         self._time.chooses_steps = chooses_steps(job.experiment)
-        if isinstance(speeds, Speeds) and self._time.chooses_steps:
-            self._time.extra_s = speeds.extra_s
         self._leaving = {absence.node for absence in job.experiment.churn.absent or () if absence.returns_s is None}
         self._reported: dict[int, NDArray[np.float32]] = {}  # The last reported weights of the nodes that leave.
         self._is_wanted: Callable[[int], bool] = lambda number: False

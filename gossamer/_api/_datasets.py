@@ -10,20 +10,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._api._torch_datasets import TorchReader, is_torch_data, refusal
-from gossamer.experiment import READING
 from gossamer.models.files import is_picture, pixels_of
 
 
-def without_datasets(
-    given: Mapping[str, Any], channels_first: bool, reading: int = READING, noted: list[str] | None = None
-) -> dict[str, Any]:
+def without_datasets(given: Mapping[str, Any], channels_first: bool, noted: list[str] | None = None) -> dict[str, Any]:
     """Return [data] with pairs of arrays in the place of the data sets in `x`, `shards` and `test`.
 
     `features` and `label` then name their columns. Warnings for the run's record are added to `noted`.
     Raises: ExperimentError.
     """
     data = dict(given)
-    reader = _Reader(data, channels_first, reading)
+    reader = _Reader(data, channels_first)
     if "shards" in data:
         data["shards"] = shards = _partitions(data["shards"])
         if isinstance(shards, list):
@@ -78,10 +75,10 @@ def _partitions(value: Any) -> Any:
 class _Reader:
     """Read the columns that [data] names, or else the obvious ones."""
 
-    def __init__(self, data: Mapping[str, Any], channels_first: bool, reading: int) -> None:
+    def __init__(self, data: Mapping[str, Any], channels_first: bool) -> None:
         self._features, self._label = data.get("features"), data.get("label")
         self._others = [data[key] for key in ("split", "group") if isinstance(data.get(key), str)]
-        self._channels_first, self._reading = channels_first, reading
+        self._channels_first = channels_first
         self.torch = TorchReader()
         self.changes: list[str] = []
         self.was_used = self.has_pictures = False
@@ -138,7 +135,7 @@ class _Reader:
         try:
             if not isinstance(values, list) or not is_picture(values[0]):
                 return np.asarray(values)
-            pixels = pixels_of(values, self.changes, self._reading)
+            pixels = pixels_of(values, self.changes)
         except ValueError as error:
             mend = error.args[1] if len(error.args) > 1 else "give all samples one shape"
             raise refusal(key, f"column {name!r}: {error.args[0]}", mend) from error

@@ -27,8 +27,6 @@ from gossamer._util.given_form import FORM_FILE, GivenForm
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment import (
     CLASS_PARTITIONS,
-    OUTPUTS_NAMED,
-    READING,
     TAGS,
     Experiment,
     as_toml_line,
@@ -37,7 +35,8 @@ from gossamer.experiment import (
     names_rules,
 )
 from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
-from gossamer.record import GIVEN, check_free, different_keys, is_run, recorded_reading
+from gossamer.record import GIVEN, check_free, different_keys, is_run
+from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs.running import RunRequest, folder_of
 from gossamer.runs.watching import Terminal
 from gossamer.spec._tasks import task_of
@@ -102,7 +101,7 @@ class Files:
 @contextmanager
 def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
     """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
-    files, given = as_files(experiment, options), options
+    files = as_files(experiment, options)
     options = from_here(files, options)
     if files.file is not None and not files.others:
         yield replace(request, experiment=files.file, overrides=overrides(options))
@@ -117,15 +116,11 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
             files.write(made)
             # The new file no longer shows which of its options were meant for another policy.
             request = replace(request, untold=inherited_warnings(loaded))
-        is_resumed = request.resume and is_run(folder)
-        if not is_resumed or recorded_reading(folder) >= OUTPUTS_NAMED:
-            files.name_outputs(made, options)
+        files.name_outputs(made, options)
         request = replace(request, warnings=tuple(files.warnings))
-        if is_resumed:
-            if _changed_file(files, folder / GIVEN) and (reading := recorded_reading(folder)) < READING:
-                # That version decoded the pictures of a data set in another way.
-                files = replace(as_files(experiment, given, reading), sections=files.sections)
-                files.write(made)
+        if request.resume and is_run(folder):
+            stored = files.file or folder / GIVEN / _FILE
+            refuse_corrected(folder, stored, overrides(options, folder / GIVEN), request.place_options)
             _check_same(files, path, folder / GIVEN)
         else:
             check_free(folder)
@@ -236,19 +231,19 @@ def _rules(cls: type, section: str) -> dict[str, bytes]:
     return {f"{cls.__name__}.py": as_file(cls, "policy" if section == "policy" else "schedule").encode()}
 
 
-def as_files(experiment: Given, options: Options = None, reading: int = READING) -> Files:
+def as_files(experiment: Given, options: Options = None) -> Files:
     """Turn sections, or an experiment that was read, into files; so, too, the classes among options that change it.
 
     Raises: GossamerError.
     """
-    files = _as_files(experiment, reading)
+    files = _as_files(experiment)
     for key, value in (options or {}).items():
         if isinstance(value, type):
             files.others |= _rules(value, key.partition(".")[0])
     return files
 
 
-def _as_files(experiment: Given, reading: int) -> Files:
+def _as_files(experiment: Given) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
@@ -263,7 +258,7 @@ def _as_files(experiment: Given, reading: int) -> Files:
     if isinstance(given := sections.get("data"), Mapping):
         model = sections.get("model")
         is_torch = hasattr(model.get("layers") if isinstance(model, Mapping) else model, "named_modules")
-        sections["data"] = without_datasets(given, is_torch, reading, files.warnings)
+        sections["data"] = without_datasets(given, is_torch, files.warnings)
     if isinstance(given := sections.get("data"), Mapping) and not _has_targets(sections.get("train")):
         sections["data"] = _with_blank_labels(given)
     if isinstance(given := sections.get("data"), Mapping) and "shards" in given:

@@ -18,6 +18,7 @@ from gossamer._exporting._scaling import scaled_as_in_c
 from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.networks import ModelRequest, check_request, export_model
 from gossamer._exporting.trained import Trained
+from gossamer._results.inference_job import inference_job, misreadings_of
 from gossamer._results.recorded import MODEL
 from gossamer._util.interface import Interface
 from gossamer._util.text import counted
@@ -39,9 +40,8 @@ from gossamer.fleet._replay.recall import recall
 from gossamer.job import Job
 from gossamer.models._describing import model_inputs
 from gossamer.models._inference import Inference
-from gossamer.models._kept import kept_job
-from gossamer.record import Run, read_run, recorded_reading
-from gossamer.runs._recovering import recover_weights
+from gossamer.record import Run, read_run
+from gossamer.runs._recovering import recover_weights, weights_in_state
 from gossamer.runs.jobs import prepare
 from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import LayerKind
@@ -291,7 +291,8 @@ def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     if not run.rounds:
         raise RunError("no round was recorded", str(run.folder), "continue it with gossamer run --resume")
     weights = run.weights()
-    job = _job_of(run, listener, needs_data=weights is None)
+    weights = weights_in_state(run) if weights is None else weights
+    job = _job_of(run, listener, weights)
     if weights is None:
         listener.say(f"{run.folder}: computing {counted(run.rounds, 'round')} again to recover the weights")
         weights = recover_weights(run, job)
@@ -316,15 +317,20 @@ def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     return _Learned(inference.network, flat, graph_of(job, flat, shard, name), known, classes, job, training, test)
 
 
-def _job_of(run: Run, listener: Listener, *, needs_data: bool) -> Job:
-    """Return a run's job with its data or, if they are gone, with the samples that it kept. Raises GossamerError."""
+def _job_of(run: Run, listener: Listener, weights: F32 | None) -> Job:
+    """Return a run's job with its data or, if they are gone or read differently, with the samples that it kept.
+
+    Without `weights`, the data are needed to compute them. Raises GossamerError.
+    """
+    if weights is not None and misreadings_of(run):
+        return inference_job(run, weights)
     try:
-        return prepare(run.folder / "experiment.toml", [], listener.warn, reading=recorded_reading(run.folder))
+        return prepare(run.folder / "experiment.toml", [], listener.warn)
     except ExperimentError as error:
-        if needs_data or not (run.folder / MODEL).is_file():
+        if weights is None or not (run.folder / MODEL).is_file():
             raise
         listener.note(f"{error.problems[0]}; calibrating and testing on the samples in {run.folder / MODEL} instead")
-        return kept_job(run.folder / MODEL, run.experiment, recorded_reading(run.folder))
+        return inference_job(run)
 
 
 def _warn_of_divergence(run: Run, node: int, listener: Listener) -> None:

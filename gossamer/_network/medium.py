@@ -77,17 +77,16 @@ class Medium(Protocol):
 class Links:
     """Be the links of the experiment (`Medium`): each pair of nodes has its own, with bandwidth, delay and losses.
 
-    If `senders_wait`, a node holds its frames until its slowest link has sent them; their delay is not waited for.
+    A node holds its frames until its slowest link has sent them; their delay is not waited for.
     """
 
-    def __init__(self, shaper: LinkModel, presence: Presence, senders_wait: bool = True) -> None:
+    def __init__(self, shaper: LinkModel, presence: Presence) -> None:
         self.lost: list[bytes] = []
         self.idle: list[int] = []
         self._links = shaper
         self._presence = presence
         self._under_way: Agenda[tuple[int, list[bytes]]] = Agenda()  # node, copies of a frame
         self._missed = 0
-        self._senders_wait = senders_wait
         self._sending: Agenda[int] = Agenda()  # the source of each frame that is not sent yet
         self._unsent: Counter[int] = Counter()  # by source
         self._began_s: dict[int, float] = {}  # by source that is sending
@@ -110,10 +109,9 @@ class Links:
     def offer_all(self, frames: Sequence[bytes], now_s: float) -> None:
         """Do the same with several frames, which takes hardly longer than with one if their fates are drawn."""
         for frame, (src, dst, sent_s, arrival_s, copies) in zip(frames, self._links.carry(frames, now_s), strict=True):
-            if self._senders_wait:
-                self._sending.put(sent_s, src)
-                self._unsent[src] += 1
-                self._began_s.setdefault(src, now_s)
+            self._sending.put(sent_s, src)
+            self._unsent[src] += 1
+            self._began_s.setdefault(src, now_s)
             if copies:
                 self._under_way.put(arrival_s, (dst, copies))
             else:

@@ -64,12 +64,10 @@ class Radio:
         experiment: Experiment,
         shaper: LinkModel,
         presence: Presence,
-        retries_losses: bool = True,
         collides: bool = True,
     ) -> None:
         self._collides = collides
-        # Earlier runs gave up a frame that [link] dropped at once. A measured throughput includes the retries.
-        self._retries_losses = retries_losses and not has_measured_loss(experiment)
+        self._retries_losses = not has_measured_loss(experiment)  # A measured throughput includes the retries.
         self._channel = Channel.between_nodes(experiment)
         head, self._options = experiment.experiment, self._channel.options
         nodes = head.nodes

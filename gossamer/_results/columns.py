@@ -22,7 +22,7 @@ _NUMBERS: Final = {  # by the letters of `struct` and numpy
     if name not in {"node", "tensor_crcs", "ticks", "at_s", "states_s", "extra", *SCORES}
 }
 _NO_TICKS: Final = (0,) * len(PHASES)  # rows of wire version 1 have none
-_NO_STATES: Final = (0.0,) * len(STATES)  # Rows in real time have none.
+_NO_STATES: Final = (0.0,) * len(STATES)  # Rows in real time, and those before version 0.14, have none.
 _RESERVED_ROWS: Final = 10_000_000  # at most; they take memory once they are filled, and spare the pauses of growing
 _AT_ONCE_BYTES: Final = 1 << 18  # smaller rounds are taken apart together
 

@@ -6,7 +6,7 @@ import hashlib
 import itertools
 import math
 import tomllib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -17,8 +17,6 @@ from pydantic import BeforeValidator, Field, ValidationError
 from gossamer._study._text import in_line
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import (
-    FREE_CORRECTED,
-    ONE_CLOCK,
     Experiment,
     NonNegative,
     Section,
@@ -33,10 +31,12 @@ from gossamer.experiment import (
     locate,
     names_rules,
 )
+from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
+from gossamer.experiment._unstated import full_names
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
-from gossamer.timing._tuned import CYCLE_TABLES, cycle_table_of
+from gossamer.timing._tuned import CYCLE_TABLES
 
 Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
 Name = Annotated[str, Field(min_length=1, max_length=64)]
@@ -147,22 +147,30 @@ class Trial:
     @cached_property
     def digest(self) -> str:
         """Return what names its result: the same for the same bits, whatever the experiment is called."""
+        return self._digest()
+
+    @cached_property
+    def digests(self) -> tuple[str, ...]:
+        """Return the names under which its result may be stored. Up to 0.26.0, a default counted if it was written."""
+        written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
+        return (self.digest, self._digest(written)) if written else (self.digest,)
+
+    def _digest(self, kept: Collection[str] = ()) -> str:
         values = {
             name: {key: value for key, value in options.items() if (name, key) not in _BITLESS}
-            for name, options in self.experiment.resolved().identity().items()
+            for name, options in self.experiment.resolved().identity(kept).items()
         }
+        cycles = CYCLE_TABLES[self.experiment.time.cycle_table_number]
         text = hashlib.sha256(f"spec {self.experiment.spec_version}\n{as_toml(values)}".encode())
         if (weights := self.experiment.model.weights) is not None:
             text.update(Path(weights).read_bytes())
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
-            text.update(f"reading {FREE_CORRECTED}".encode())  # earlier results are wrong, and must not be reused
+            text.update(b"reading 3")  # Stored trials are named with these two strings.
             if self.place == "sim" or (self.place == "emu" and self.experiment.has_virtual_clock):
-                text.update(
-                    f"reading {ONE_CLOCK}".encode() + CYCLE_TABLES[cycle_table_of(self.experiment)].read_bytes()
-                )
+                text.update(b"reading 9" + cycles.read_bytes())
         if drains(self.experiment):  # the modelled energy decides when nodes leave
-            text.update(STANDARD.read_bytes() + CYCLE_TABLES[cycle_table_of(self.experiment)].read_bytes())
+            text.update(STANDARD.read_bytes() + cycles.read_bytes())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())
         if self.place == "emu" and self.experiment.has_virtual_clock:

@@ -11,6 +11,7 @@ from typing import Final
 
 from pydantic import TypeAdapter
 
+from gossamer._results.corrections import Computed, corrections_since
 from gossamer._results.references import REFERENCES, stored_references
 from gossamer._study._file import Trial
 from gossamer._study._results import as_csv
@@ -26,12 +27,15 @@ REFERENCES_NOTE: Final = (
     "case, with an optimizer, a rate and a weight decay that were chosen on validation samples."
 )
 _REVISION: Final = 3  # Raise it when references are trained differently, so that stored ones are not used.
+_CORRECTED_UP_TO: Final = 7  # No stored references are older than this correction. Later ones change the key.
 
 
 def reference_key(trial: Trial) -> str:
     """Name the references of a trial. Trials that differ only in how nodes share have the same ones."""
     alone = replace(trial, experiment=without_sharing(trial.experiment), place="sim")
-    return f"{alone.digest}-{'local' if trial.is_local else 'common'}-{_REVISION}"
+    corrections = corrections_since(_CORRECTED_UP_TO, Computed(alone.experiment, alone.place))
+    corrected = "".join(f"-{correction.revision}" for correction in corrections)
+    return f"{alone.digest}-{'local' if trial.is_local else 'common'}-{_REVISION}{corrected}"
 
 
 class ReferenceCache:

@@ -7,7 +7,6 @@ import io
 import math
 import zlib
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from operator import itemgetter
@@ -18,6 +17,7 @@ from zipfile import BadZipFile
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.corrections import REVISION, Computed, corrections_since
 from gossamer._results.extra_columns import ExtraColumns, Values, extra_of, node_means
 from gossamer._results.guarantee import Guarantee
 from gossamer._results.last_scores import untested_nodes, with_last_scores
@@ -32,18 +32,10 @@ from gossamer._util.formats import check_format
 from gossamer._util.outcome import row_scores, scores_of
 from gossamer.errors import RunError
 from gossamer.experiment import (
-    COSTS_CORRECTED,
-    HEALS_NAMED,
-    PRIVACY_CORRECTED,
-    READING,
-    WIFI_LOSSLESS,
     Experiment,
-    drains,
-    has_partial_heal,
 )
-from gossamer.experiment._data import STATISTICS_APART
-from gossamer.experiment._frames import statistics_fault
-from gossamer.experiment._setup import sends_over_wifi
+from gossamer.experiment._defaults import filled
+from gossamer.experiment._unstated import revision_of, unstated
 from gossamer.place import Row
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import Cost
@@ -75,7 +67,6 @@ class Outcome:
     diverged: NDArray[np.int64] | None = field(default=None, kw_only=True)  # rounds of each node, [N]
     local: Values | None = field(default=None, kw_only=True)  # scores that count in place of the common test's
     noted: tuple[str, ...] = field(default=(), kw_only=True)  # the warnings about the trial's data and boards
-    reading: int = field(default=READING, kw_only=True)  # how its data was read; 1 if its file does not say
     usage: Usage | None = field(default=None, kw_only=True)  # what its cost is computed from
     cost: Cost | None = field(default=None, kw_only=True)  # by the options of the trial that it is scored for
     constant: float | None = field(default=None, kw_only=True)  # The score of the best constant answer.
@@ -115,9 +106,7 @@ class Outcome:
         """Add the modelled cost under an experiment's options, if the outcome has what that takes."""
         if self.usage is None:
             return self
-        # Trials with and without lossless Wi-Fi must not meet in one table. Those that cannot be repriced are outdated.
-        reading = max(self.reading, WIFI_LOSSLESS) if sends_over_wifi(experiment) else self.reading
-        return replace(self, cost=cost_of(experiment, self.usage.workload, self.usage.counts, reading))
+        return replace(self, cost=cost_of(experiment, self.usage.workload, self.usage.counts))
 
     def extra_means(self, name: str) -> Values:
         """Return an extra column's mean over the nodes, [R]; NaN if the trial has no such column."""
@@ -134,20 +123,8 @@ class Outcome:
         found += learning_warnings(experiment, self._measured(is_local=False), self.constant, int(self.tested.max()))
         return found + traffic_warnings(experiment, sums)
 
-    def is_outdated(self, experiment: Experiment) -> bool:
-        """Tell whether an earlier version was wrong about this trial, or left its last weights untested."""
-        if self.reading < WIFI_LOSSLESS and sends_over_wifi(experiment):
-            shaped_the_run = experiment.experiment.pace == "free" or drains(experiment)
-            if shaped_the_run or self.reading < COSTS_CORRECTED:
-                return True
-        if self.reading < PRIVACY_CORRECTED and experiment.train.is_private:
-            return True
-        if self.reading < HEALS_NAMED and has_partial_heal(experiment.faults, experiment.experiment.rounds):
-            return True
-        if self.reading < STATISTICS_APART and experiment.network.statistics.size:
-            rejected = self.traffic is not None and self.traffic[COUNTED.index("messages_rejected")].any()
-            if rejected or statistics_fault(experiment):
-                return True
+    def lacks_last_scores(self, experiment: Experiment) -> bool:
+        """Tell whether some nodes' last weights were never tested."""
         if self.last_scores is not None or self.traffic is None or experiment.experiment.eval_every == 1:
             return False
         took_part = self.traffic[COUNTED.index("present")] > 0
@@ -288,6 +265,7 @@ class Cache:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
+        self.faults: dict[str, None] = {}  # Those for which `load` has passed over a stored trial, in order.
 
     def make(self) -> None:
         """Make the folder, if it is missing. Raises RunError."""
@@ -302,13 +280,19 @@ class Cache:
         return {path.stem for path in self._folder.glob("*.npz")}
 
     def load(self, trial: Trial) -> Outcome | None:
-        """Return what was found before; None if nothing was, or it cannot be it. Raises RunError: a newer format."""
+        """Return what was found before; None if nothing was, or it cannot be it, or it was corrected since.
+
+        Raises: RunError for a newer format.
+        """
+        paths = (self._folder / f"{digest}.npz" for digest in trial.digests)
+        path = next(filter(Path.exists, paths), self._path(trial))
         try:
-            with self._path(trial).open("rb") as file, np.load(file, allow_pickle=False) as arrays:
-                check_format(arrays.get("format"), _FORMAT, self._path(trial))
+            with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
+                check_format(arrays.get("format"), _FORMAT, path)
+                revision = revision_of(arrays)
                 extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
                 later = {name: arrays.get(name) for name in _OPTIONAL}
-                later |= {"noted": tuple(map(str, arrays.get("noted", ()))), "reading": int(arrays.get("reading", 1))}
+                later |= {"noted": tuple(map(str, arrays.get("noted", ())))}
                 later["constant"] = float(arrays["constant"].item()) if "constant" in arrays else None
                 later["guarantee"] = Guarantee(*map(float, arrays["guarantee"])) if "guarantee" in arrays else None
                 later["usage"] = Usage.read(arrays, arrays["tested"].shape)
@@ -318,7 +302,15 @@ class Cache:
                     outcome = TimedOutcome(**vars(outcome), at_s=arrays["at_s"].reshape(outcome.tested.shape))
         except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
             return None
-        return outcome.scored_for(trial) if outcome.fits(trial.experiment) else None
+        if not outcome.fits(trial.experiment):
+            return None
+        experiment = trial.experiment
+        faults = [one.fault for one in corrections_since(revision, Computed(experiment, trial.place))]
+        then, now = unstated(experiment, revision), unstated(experiment)
+        if outcome.usage and then != now and filled(experiment, then) != filled(experiment, now):
+            faults.append("seconds and joules were modelled for older firmware")
+        self.faults |= dict.fromkeys(faults)
+        return None if faults or outcome.lacks_last_scores(experiment) else outcome.scored_for(trial)
 
     def save(self, trial: Trial, outcome: Outcome) -> None:
         """Keep an outcome: the whole file, or none. Raises RunError."""
@@ -334,15 +326,10 @@ class Cache:
                 arrays |= outcome.usage.arrays() if outcome.usage else {}
                 if outcome.usage is None and (at_s := outcome.reported_s()) is not None:
                     arrays["at_s"] = at_s
-                np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(outcome.reading), **arrays)
+                np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(REVISION), **arrays)
         except OSError as error:
             mend = "free some disk space and repeat the command; finished runs are kept"
             raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
-
-    def forget(self, trial: Trial) -> None:
-        """Delete an outcome that is wrong, if the folder allows it."""
-        with suppress(OSError):
-            self._path(trial).unlink()
 
     def _path(self, trial: Trial) -> Path:
         return self._folder / f"{trial.digest}.npz"

@@ -19,7 +19,7 @@ from gossamer.runs.bench import BenchRequest
 from gossamer.spec.constants import PHASES
 from gossamer.timing import STANDARD, Table
 from gossamer.timing._memory import memory_wait_s
-from gossamer.timing._tuned import board_costs, board_table, cycle_table_of
+from gossamer.timing._tuned import board_costs, board_table
 
 _HINT: Final = (
     "ratio: ticks / cycles. The ticks of share and evaluate include waits for the serial line and the flash. "
@@ -86,7 +86,7 @@ def show_cycles(request: Request) -> None:
     from gossamer.twin_emu._cycles.training import time_training
 
     job = prepare(request.experiment, request.overrides)
-    number = cycle_table_of(job.experiment)
+    number = job.experiment.time.cycle_table_number
     costs, found = board_costs(job, number), time_training(job)
     print(f"{'':<12}{'table':>15}{'cycle model':>15}{'ratio':>8}{'ms':>10}")
     parts = ("local steps", costs.train, found.train), ("test", costs.evaluation(len(job.test_y)), found.test)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.cli._printing import print_table, warn
-from gossamer.experiment import READING, Experiment, Profile, ranges
+from gossamer.experiment import Experiment, Profile, ranges
 from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
 from gossamer.experiment._rules_memory import RulesMemory, rules_memory, temporaries_hint
 from gossamer.job import Job
@@ -21,14 +21,12 @@ from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 _SMALL_BOARD: Final = 1 << 16  # bytes that a node should fit in
 
 
-def prepare(
-    path: Path, overrides: Sequence[str], quiet: bool = False, reading: int = READING, must_fit: bool = True
-) -> Job:
+def prepare(path: Path, overrides: Sequence[str], quiet: bool = False, must_fit: bool = True) -> Job:
     """Load an experiment and its data (`gossamer.runs.jobs.prepare`). Prints warnings, unless quiet.
 
     With `must_fit`, nodes that are too large for their `[[boards]]` are refused.
     """
-    job = jobs.prepare(path, overrides, _ignore if quiet else warn, reading)
+    job = jobs.prepare(path, overrides, _ignore if quiet else warn)
     if must_fit:
         check_profiles(job)
     return job

@@ -8,11 +8,12 @@ from pathlib import Path
 
 from gossamer._util.text import counted
 from gossamer.cli._check import prepare
+from gossamer.cli._compare import warn_of_corrections
 from gossamer.cli._otherwise import print_otherwise
 from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, RunError
 from gossamer.job import Job
-from gossamer.record import read_run, recorded_reading
+from gossamer.record import read_run
 from gossamer.runs.running import build_core
 from gossamer.twin_sim.otherwise import History, check_overrides
 from gossamer.twin_sim.replay import replay
@@ -31,9 +32,9 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
     if run.privacy is not None and not run.privacy["repeatable"]:
         raise RunError("was trained with secret noise", str(folder), "run it again with train.dp_repeatable = true")
     check_overrides(overrides)
-    file, reading = folder / "experiment.toml", recorded_reading(folder)
-    job = prepare(file, [], quiet=bool(overrides), reading=reading, must_fit=False)
-    other = _prepare_other(file, overrides, reading) if overrides else None
+    file = folder / "experiment.toml"
+    job = prepare(file, [], quiet=bool(overrides), must_fit=False)
+    other = _prepare_other(file, overrides) if overrides else None
     if other is not None and other.task.metric != run.metric:
         raise RunError("a replay cannot change the task", "--set train.task", "use `gossamer run`")
     build_core("sim", Printer(), job.image)
@@ -41,6 +42,7 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
     so_far = f"{found.equal} of {found.recorded} node-rounds with the same bits"
     if found.parting is not None:
         print(f"first difference: {found.parting}, after {so_far}")
+        warn_of_corrections(run)
     elif found.weights is None:
         print(f"the journal ends early, after {so_far}")
     else:
@@ -53,10 +55,10 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
     return found.weights is not None
 
 
-def _prepare_other(file: Path, overrides: Sequence[str], reading: int) -> Job:
+def _prepare_other(file: Path, overrides: Sequence[str]) -> Job:
     """Load the other settings; no mend asks for another pace, which a replay refuses. Raises ExperimentError."""
     try:
-        return prepare(file, overrides, reading=reading, must_fit=False)
+        return prepare(file, overrides, must_fit=False)
     except ExperimentError as error:
         pace, anew = 'choose experiment.pace = "lockstep"', "make a new run in lockstep, with `gossamer run`"
         problems = [replace(one, mend=one.mend and one.mend.replace(pace, anew)) for one in error.problems]

@@ -35,14 +35,6 @@ class Stated:
         return table in self.written or bool(self.keys_of(table))
 
 
-@dataclass(frozen=True)
-class Planned:
-    """The options that the plan has changed, and the warning if it could not be followed."""
-
-    keys: tuple[tuple[str, str], ...] = ()
-    warnings: tuple[str, ...] = ()
-
-
 def named_fleet(data: Any) -> str | None:
     """Return the fleet file that a table [data] names before it is validated, if any."""
     match data:
@@ -60,8 +52,11 @@ class DataSource(Protocol):
     def add_start(self, tables: Tables, path: Path, stated: Stated) -> None:
         """Add the weights that nodes start from, after the overrides and before validation."""
 
-    def add_plan(self, tables: Tables, sections: Mapping[str, Section], path: Path, stated: Stated) -> Planned:
-        """Add the options that follow from the validated `sections`, unless the user has chosen them."""
+    def add_plan(self, tables: Tables, sections: Mapping[str, Section], path: Path, stated: Stated) -> tuple[str, ...]:
+        """Add the options that follow from the validated `sections`, unless the user has chosen them.
+
+        Return the warnings if that plan cannot be followed.
+        """
 
     def digest(self, path: Path, with_weights: bool) -> str:
         """Return `data.sha256`."""
@@ -69,17 +64,11 @@ class DataSource(Protocol):
     def files(self, path: Path) -> list[Path]:
         """Return the further files that the source reads."""
 
-    def read(self, experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Problem]]:
-        """Return the samples as a version with this reading made them, or what is wrong with them."""
+    def read(self, experiment: Experiment) -> tuple[Dataset | None, list[Problem]]:
+        """Return the samples, or what is wrong with them."""
 
     def describe_features(self, path: Path, is_reordered: bool) -> dict[str, Any]:
         """Return what the features mean, for `Interface.front`."""
-
-    def as_begun(self, experiment: Experiment, recorded: Experiment, reading: int) -> Experiment:
-        """Return an experiment with the defaults that its recorded run got from the source, so that it can resume."""
-
-    def misreading(self, experiment: Experiment, reading: int) -> str | None:
-        """Say what a version with this reading did wrong with the samples, if anything."""
 
     def write_best(self, found: Found, folder: Path, warn: Callable[[str], None]) -> list[str]:
         """Write the settings of a study's best cases in the source's own format, and return lines about them."""

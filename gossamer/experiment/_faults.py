@@ -46,6 +46,7 @@ class Effects:
     noises: list[Noise] = field(default_factory=list)
     slowdowns: list[Slowdown] = field(default_factory=list)
     problems: list[tuple[int, str, str]] = field(default_factory=list)  # the event's place in the file, what, the mend
+    heals_part: bool = False  # Some `heal` leaves its fault in place for other nodes.
 
 
 def nodes_of(names: Sequence[int | str], groups: Mapping[str, Sequence[int]]) -> tuple[int, ...]:
@@ -62,13 +63,8 @@ def schedule(section: FaultsSection) -> list[Fault]:
     return [Fault(event.round, event.do, nodes_of(event.nodes, section.groups)) for event in events]
 
 
-def has_partial_heal(section: FaultsSection, rounds: int) -> bool:
-    """Tell whether a `heal` names only some nodes of a fault. Earlier versions healed the others too."""
-    return effects(section, rounds) != effects(section, rounds, heals_whole=True)
-
-
-def effects(section: FaultsSection, rounds: int, heals_whole: bool = False) -> Effects:
-    """Follow the faults through a run of so many rounds. With `heals_whole`, healing one node ends its whole fault."""
+def effects(section: FaultsSection, rounds: int) -> Effects:
+    """Follow the faults through a run of so many rounds."""
     result = Effects()
     away: dict[int, tuple[str, int]] = {}  # node -> by what, since which round
     cuts: list[tuple[int, tuple[int, ...], FaultEvent]] = []  # what is not healed yet: since when, whose
@@ -85,9 +81,10 @@ def effects(section: FaultsSection, rounds: int, heals_whole: bool = False) -> E
                 )
             cuts = [cut for cut in cuts if cut not in healed]
             _close(healed, event.round, result)
-            for _, affected, cause in healed if nodes and not heals_whole else ():
+            for _, affected, cause in healed if nodes else ():
                 if others := tuple(node for node in affected if node not in nodes):
                     cuts.append((event.round, others, cause))
+                    result.heals_part = True
         else:
             result.problems += _move(number, event, nodes, away, result)
     _close(cuts, rounds, result)

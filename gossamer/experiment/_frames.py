@@ -48,17 +48,6 @@ def scales_statistics(experiment: Setup) -> bool:
     return policy.program is None or policy.program.name != "FedBN"  # That method does not send them.
 
 
-def statistics_fault(experiment: Setup) -> str | None:
-    """Say how versions before 0.11.0 mistreated the running statistics of this experiment, if they did."""
-    if scales_statistics(experiment) and has_independent_frames(experiment):
-        return "the running statistics of batch normalization shared a scale with the weights"
-    program = experiment.policy.program
-    clips = experiment.policy.robust == "clipped" or (program is not None and program.name == "DpGaussian")
-    if clips and experiment.network.statistics.size:
-        return "the running statistics of batch normalization counted in the norm by which weights were clipped"
-    return None
-
-
 def check_frame_size(link: LinkSection, network: Model, policy: PolicySection) -> Iterator[Finding]:
     """Yield a finding if frames are too small for the model's messages."""
     is_sliced = policy.frames == "independent"

@@ -21,7 +21,6 @@ class Inheritance:
 
     warnings: tuple[str, ...] = field(default=(), compare=False)
     replaces_radio: bool = field(default=False, compare=False)  # An override has removed the file's `radio.kind`.
-    planned: tuple[tuple[str, str], ...] = field(default=(), compare=False)  # The options that a burst's plan set.
     # If `data.fleet_weights` is true by default, these are the file and the overrides that were loaded.
     source: tuple[Path, tuple[str, ...]] | None = field(default=None, compare=False)
 

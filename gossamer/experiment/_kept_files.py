@@ -74,15 +74,20 @@ def _copy_if_small(paths: list[Path], target: Path) -> dict[Path, Path]:
     return {path: target / path.relative_to(root) for path in paths}
 
 
+def record_info(file: Path) -> dict[str, Any] | None:
+    """Return the contents of `run.json` if a file is a run's own experiment, and otherwise None."""
+    try:
+        info = json.loads(file.with_name("run.json").read_bytes()) if file.name == "experiment.toml" else None
+    except (OSError, ValueError):
+        return None
+    return info if isinstance(info, dict) else None
+
+
 def find_moved_files(tables: Tables, file: Path) -> None:
     """Correct the paths in the tables of a run's own experiment file that its folder's move has broken."""
+    if (info := record_info(file)) is None:
+        return
     folder = file.parent
-    try:
-        info = json.loads((folder / "run.json").read_bytes()) if file.name == "experiment.toml" else None
-    except (OSError, ValueError):
-        return
-    if not isinstance(info, dict):
-        return
 
     def found(name: Any) -> Any:
         if isinstance(name, list):

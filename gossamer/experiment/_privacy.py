@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._accounting import NOISE_MAX, Spending, epsilon_of, first_true, least_noise
-from gossamer.experiment._data import PRIVACY_CORRECTED
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._policies import GistPolicy
 from gossamer.experiment._sections import ScheduleSection
@@ -25,8 +24,8 @@ from gossamer.spec.messages import Welcome
 if TYPE_CHECKING:
     from gossamer.experiment._setup import Setup
 
-_DELTA: Final = 1e-5
-_CLIP: Final = 1.0
+DEFAULT_DELTA: Final = 1e-5
+DEFAULT_CLIP: Final = 1.0
 _MTU_MIN: Final = HEADER_BYTES + Welcome.LAYOUT.size + SECRET_BYTES + TAG_BYTES
 # Through these names, rules would see the training samples without noise.
 _RAW_NAMES: Final = frozenset({"compute", "backward", "outputs", "targets", "logits", "logit_gradient", "see_loss"})
@@ -129,14 +128,14 @@ def _check_rules(e: Setup) -> Iterator[Finding]:
             yield key, f"{program.name} validates, but cannot use a private node's own samples", _COMMON
 
 
-def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int], reading: int) -> Privacy | None:
+def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int]) -> Privacy | None:
     """Plan the private training of nodes with so many samples of their own. Raises ExperimentError."""
     train = e.train
     if problems := [Problem("", ".".join(map(str, key)), what, mend) for key, what, mend in _conflicts(e)]:
         raise ExperimentError(problems)
     if not train.is_private:
         return None
-    delta = train.dp_delta or _DELTA
+    delta = train.dp_delta or DEFAULT_DELTA
     _check_delta(delta, sizes)
 
     def spending_of(samples: int) -> Spending:
@@ -144,8 +143,8 @@ def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int]
 
     held = [size for size in sizes if size]
     mean = max(train.batch, round(sum(held) / len(held)))  # A rate cannot exceed 1.
-    # Equal shards need no rate in their image, and the nodes of earlier runs each had their own.
-    common = spending_of(mean) if reading >= PRIVACY_CORRECTED and set(held) != {mean} else None
+    # Equal shards need no rate in their image.
+    common = spending_of(mean) if set(held) != {mean} else None
     by_node = [common if common and size else spending_of(max(size, train.batch) if size else 0) for size in sizes]
     spendings = {spending for spending in by_node if spending.samples}
     if train.dp_noise is not None:
@@ -156,7 +155,7 @@ def privacy_of(e: Setup, config: Mapping[str, int | float], sizes: Sequence[int]
         noise = max(least_noise(spending, train.dp_epsilon, delta) for spending in spendings)
         if noise > NOISE_MAX:
             _refuse("dp_epsilon", f"is too small even for a noise of {NOISE_MAX}", "raise it, or take fewer steps")
-    clip = float(np.float32(train.dp_clip or _CLIP))
+    clip = float(np.float32(train.dp_clip or DEFAULT_CLIP))
     if not 1e-30 < noise * clip < 1e30:
         _refuse("dp_clip", f"times the noise is {noise * clip:g}, which float32 cannot work with", "choose one near 1")
     if train.dp_repeatable:

@@ -9,7 +9,7 @@ from typing import Any
 
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._burst import BurstSection
-from gossamer.experiment._data import HEALS_NAMED, READING, DataSection
+from gossamer.experiment._data import DataSection
 from gossamer.experiment._energy import EnergySection
 from gossamer.experiment._faults import effects
 from gossamer.experiment._metrics import MetricsSection
@@ -94,10 +94,10 @@ class Setup(Section):
         own = isinstance(self.policy, OwnRules) or isinstance(self.schedule, OwnRules)
         return SPEC_VERSION if own else SPEC_VERSION_PLAIN
 
-    def plan(self, reading: int = READING) -> Plan:
+    def plan(self) -> Plan:
         """Return the plan, which says which nodes are linked in each round (SPEC.md 7)."""
         head, policy, link, churn = self.experiment, self.policy, self.link, self.churn
-        faults = effects(self.faults, head.rounds, heals_whole=reading < HEALS_NAMED)
+        faults = effects(self.faults, head.rounds)
         return Plan(
             seed=head.seed,
             nodes=head.nodes,
@@ -150,5 +150,5 @@ def _own_link(own: LinkBetween) -> OwnLink:
 
 
 def sends_over_wifi(experiment: Setup) -> bool:
-    """Tell whether nodes send frames over Wi-Fi, so that the results changed with `WIFI_LOSSLESS`."""
+    """Tell whether nodes send frames over Wi-Fi, where TCP repeats those that collide."""
     return experiment.radio.kind == "wifi" and experiment.policy.kind is not PolicyKind.LOCAL

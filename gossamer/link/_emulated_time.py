@@ -57,7 +57,7 @@ class _Task:
 class EmulatedTime(EventClock):
     """A `gossamer.link.Transport` around that of emulated nodes. Until `begin`, it passes frames on in real time."""
 
-    def __init__(self, job: Job, carrier: Transport, speeds: Timeline | Speeds, timetable: Timetable) -> None:
+    def __init__(self, job: Job, carrier: Transport, speeds: Timeline, timetable: Timetable) -> None:
         super().__init__()
         self.key_of: Callable[[int, int], bytes | None] = lambda node, type_: None  # For checking the reports' tags.
         self.local_steps: dict[tuple[int, int], int] = {}  # By node and round; the reader removes them.

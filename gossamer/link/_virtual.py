@@ -9,7 +9,7 @@ import numpy as np
 
 from gossamer._network import Timetable
 from gossamer.errors import GossamerError, NodeLostError
-from gossamer.experiment import ONE_CLOCK, Experiment
+from gossamer.experiment import Experiment
 from gossamer.job import Job
 from gossamer.link._emulated_time import EmulatedTime
 from gossamer.link._events import ENDLESS, let_leave
@@ -19,7 +19,6 @@ from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.link.journal import Journal
 from gossamer.place import Row, Tell
 from gossamer.spec.constants import PHASES
-from gossamer.timing._speeds import Speeds
 from gossamer.timing._timeline import Timeline
 
 _RESUMED: Final = "continues from the last committed round"
@@ -51,11 +50,11 @@ class VirtualCoordinator(FreeCoordinator):
         journal: Journal,
     ) -> None:
         timetable = Timetable(job.experiment)
-        self._speeds = Timeline(job) if job.reading >= ONE_CLOCK else Speeds(job)
+        self._speeds = Timeline(job)
         self._time = EmulatedTime(job, carrier, self._speeds, timetable)
         medium = medium_of(job, timetable)
         nodes = job.experiment.experiment.nodes
-        states = StateLog(nodes, self._speeds, medium, timetable) if isinstance(self._speeds, Timeline) else None
+        states = StateLog(nodes, self._speeds, medium, timetable)
         super().__init__(
             job,
             self._time,

@@ -16,7 +16,7 @@ from gossamer._network.medium import AlwaysThere, Links, Medium, Presence
 from gossamer._network.radio import Radio
 from gossamer._network.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
-from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, WIFI_LOSSLESS, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._setup import sends_over_wifi
 from gossamer.job import Job
 from gossamer.link._states import StateLog
@@ -50,12 +50,12 @@ def check_real_time(experiment: Experiment) -> None:
 def medium_of(job: Job, presence: Presence | None = None) -> Links | Radio | WifiQueue:
     """Return what carries an experiment's data: Wi-Fi, another radio, or links."""
     experiment, model, presence = job.experiment, LinkModel(job.plan), presence or AlwaysThere()
-    is_lossless = job.reading >= WIFI_LOSSLESS and sends_over_wifi(experiment)
+    is_lossless = sends_over_wifi(experiment)
     if is_lossless and not experiment.has_ranged_radio:
         return WifiQueue(experiment, model, presence)
     if experiment.radio.on:
-        return Radio(experiment, model, presence, job.reading >= COSTS_CORRECTED, collides=not is_lossless)
-    return Links(model, presence, senders_wait=job.reading >= FREE_CORRECTED)
+        return Radio(experiment, model, presence, collides=not is_lossless)
+    return Links(model, presence)
 
 
 class FreeCoordinator(Coordinator):

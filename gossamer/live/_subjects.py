@@ -68,7 +68,9 @@ class LiveStudy:
         """Return the report of the trials that have ended."""
         kept, found = self._cache.digests(), []
         for trial in self._study.trials:
-            if trial.digest in kept and (outcome := self._known.get(trial.digest) or self._cache.load(trial)):
+            if not kept.isdisjoint(trial.digests) and (
+                outcome := self._known.get(trial.digest) or self._cache.load(trial)
+            ):
                 self._known[trial.digest] = outcome
                 found.append((trial, outcome))
         return _study.body(self._study, found, ended=False)

@@ -9,6 +9,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from gossamer import native, twin_sim
+from gossamer._results.corrections import named
+from gossamer._results.recorded import STATE, corrections_of
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.record import Run
@@ -17,6 +19,19 @@ from gossamer.spec.nn import F32
 
 class OtherWeightsError(RunError):
     """The simulator has computed other weights than the nodes reported."""
+
+
+def weights_in_state(run: Run) -> F32 | None:
+    """Return the weights [P, N] after the last recorded round, if the run's saved state has them."""
+    from gossamer.twin_sim._saved_weights import saved_weights
+
+    if not run.rounds:
+        return None
+    try:
+        crcs = run.columns["weights_crc"][-1].tolist()
+        return saved_weights(run.folder / STATE, crcs, run.experiment.network.parameters)
+    except (RunError, OSError):  # They can still be computed.
+        return None
 
 
 def recover_weights(run: Run, job: Job) -> F32:
@@ -31,6 +46,8 @@ def recover_weights(run: Run, job: Job) -> F32:
             weights = weights_after(job, run.rounds, _engine(job), Path(empty))
         mend = "compare it with a run on sim"
     if weights is None or not run.is_last(weights):
+        if corrections := corrections_of(run):
+            mend = f"in the version that began it, {named(corrections)}, so run its experiment again"
         raise OtherWeightsError("the simulator's final weights differ from the recorded ones", str(run.folder), mend)
     return weights
 

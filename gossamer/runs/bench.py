@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from gossamer._results.recorded import is_run, read_info
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
-from gossamer.experiment import VIRTUAL_CHECKED, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._rules_memory import rules_memory, temporaries_hint
 from gossamer.hil import Bench, HilPlace, Port
 from gossamer.job import Job
@@ -118,8 +118,7 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
     if request.virtual:
         from gossamer.twin_emu._machines.virtual import VirtualBench
 
-        if job.reading >= VIRTUAL_CHECKED:  # Earlier versions began such runs, which can still be finished.
-            check_fits(job)
+        check_fits(job)
         return HilPlace(job, folder, VirtualBench(request.virtual, folder / "state" / "boards"), tell=tell)
     wanted, switches = wanted_boards(request), power_switches(request, lambda text: dialog.say(f"warning: {text}"))
     if request.flash:

@@ -7,21 +7,14 @@ from pathlib import Path
 
 from gossamer._results.recorded import as_begun
 from gossamer.errors import ExperimentError
-from gossamer.experiment import READING, Experiment, load_data, load_experiment, place_problems
+from gossamer.experiment import Experiment, load_data, load_experiment, place_problems
 from gossamer.job import Job
 
 
-def prepare(
-    path: Path,
-    overrides: Sequence[str],
-    warn: Callable[[str], None],
-    reading: int = READING,
-    resumed: Path | None = None,
-) -> Job:
+def prepare(path: Path, overrides: Sequence[str], warn: Callable[[str], None], resumed: Path | None = None) -> Job:
     """Load an experiment and its data; `warn` is told what is allowed but rarely meant.
 
-    A run that goes on has its own `reading` of files (`gossamer.record.recorded_reading`), and its folder
-    as `resumed`. Raises: ExperimentError, whose problems have their lines.
+    `resumed` is the folder of a run that goes on. Raises: ExperimentError, whose problems have their lines.
     """
     from gossamer import models
 
@@ -31,7 +24,7 @@ def prepare(
     for text in experiment.warnings():
         warn(text)
     try:
-        job = models.prepare(experiment, reading=reading)
+        job = models.prepare(experiment)
     except ExperimentError as error:
         raise place_problems(error, path, overrides) from error
     for text in job.warnings:

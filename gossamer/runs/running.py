@@ -18,12 +18,13 @@ from gossamer._results.references import constant_meaning, labelled
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._references import trained_with
 from gossamer.job import Job
 from gossamer.place import Tell
-from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine, recorded_reading
+from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
 from gossamer.report import accuracy_text, cost_lines, write_report
+from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs._judging.runs import DIFFERS, check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._metrics.built_in import Callback
@@ -42,7 +43,6 @@ from gossamer.runs.places import check_boards, check_place, lockstep_note, open_
 from gossamer.runs.watching import Watcher, in_words
 from gossamer.spec.constants import SEAL_BYTES
 from gossamer.spec.nn import F32
-from gossamer.timing._tuned import table_warnings
 from gossamer.timing._workload import Workload
 from gossamer.track import reach
 
@@ -73,6 +73,11 @@ class RunRequest:
     untold: tuple[str, ...] = ()  # Warnings that the file does not show, and that were not given yet.
     gives_up: Callable[[RunReader], bool] = lambda reader: False  # It is asked after each round, and interrupts.
 
+    @property
+    def place_options(self) -> str:
+        """The options of `gossamer run` that say where the nodes run."""
+        return f"--on {self.on}{self.bench.options() if self.bench else ''}"
+
 
 @dataclass(frozen=True)
 class Ending:
@@ -100,8 +105,9 @@ def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
 def _run(request: RunRequest, watcher: Watcher) -> Ending:
     folder = folder_of(request)
     resumed = folder if request.resume and is_run(folder) else None
-    reading = recorded_reading(folder) if resumed else READING
-    job = prepare(request.experiment, request.overrides, watcher.warn, reading, resumed)
+    if resumed is not None:
+        refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
+    job = prepare(request.experiment, request.overrides, watcher.warn, resumed)
     check_profiles(job, request.on)
     if resumed is not None and job.privacy is not None:
         check_resuming(job, folder, RunReader(folder).read().rounds == job.experiment.experiment.rounds)
@@ -126,7 +132,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             if job.privacy is not None:
                 recorder.note_privacy(guarantee_of(job))
                 watcher.say(job.privacy.describe())
-            for warning in (untold := [*request.untold, *table_warnings(job), *privacy_warnings(job)]):
+            for warning in (untold := [*request.untold, *privacy_warnings(job)]):
                 watcher.warn(warning)
             recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *untold])
             if (constant := constant_score(job, job.test_x, job.test_y)) is not None:
@@ -237,12 +243,12 @@ def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, watch
 
 def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: Watcher) -> None:
     watcher.say("training the baselines")
-    training = choose_training(job.experiment, job.reading)
+    training = choose_training(job.experiment)
     if isinstance(training, str):
         watcher.say(missing_references(training))
         return
     watcher.say(f"the baselines use {training}, which did best on validation samples")
-    found = train_references(trained_with(job.experiment, training), threads=threads, reading=job.reading)
+    found = train_references(trained_with(job.experiment, training), threads=threads)
     if note := missing_references(found):
         watcher.say(note)
     if not isinstance(found, str):
@@ -351,11 +357,10 @@ def resume_command(request: RunRequest, folder: Path) -> str:
     sets = "".join(f" --set {quoted(text)}" for text in request.overrides)
     engine = f" --engine {request.engine}" if request.engine != "auto" else ""
     file, out = quoted(request.experiment), quoted(folder)
-    boards = request.bench.options() if request.bench else ""
     track = f" --track {quoted(request.track)}" if request.track else ""
     stop = "" if request.stop_at is None else f" --target {request.stop_at} --stop-at-target"
     references = " --references" if request.references else ""
-    return f"gossamer run {file} --on {request.on}{boards}{engine}{sets}{track}{stop}{references} --out {out} --resume"
+    return f"gossamer run {file} {request.place_options}{engine}{sets}{track}{stop}{references} --out {out} --resume"
 
 
 def _rounds(recorder: Recorder) -> str:

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, SECTOR_BYTES
 from gossamer._util.streams import EnvironmentStream, between, fractions
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._measurements import FlashTimes
 from gossamer.spec.constants import PolicyKind
 from gossamer.timing._links import SeparateLinks
@@ -81,7 +81,7 @@ class Rounds:
 class Clock:
     """Price the rounds of an experiment."""
 
-    def __init__(self, experiment: Experiment, workload: Workload, reading: int = READING) -> None:
+    def __init__(self, experiment: Experiment, workload: Workload) -> None:
         self._experiment = experiment
         self._work = workload
         clocks_mhz = np.array(experiment.clocks_mhz())
@@ -90,10 +90,10 @@ class Clock:
         self._compute_ma = np.array([by_clock[mhz].compute for mhz in clocks_mhz.tolist()])
         self._idle_ma = np.array([by_clock[mhz].idle for mhz in clocks_mhz.tolist()])
         self.network = (
-            SharedChannel(experiment, workload, reading) if experiment.radio.on else SeparateLinks(experiment, workload)
+            SharedChannel(experiment, workload) if experiment.radio.on else SeparateLinks(experiment, workload)
         )
         self._cycle_s = slowness(experiment) / (clocks_mhz * 1e6)
-        self._slowdowns = experiment.slowdowns(reading)
+        self._slowdowns = experiment.slowdowns()
         self._flash_s = checkpoint_s(experiment, workload)
         self._has_radio = experiment.policy.kind is not PolicyKind.LOCAL
         self._sleeps = experiment.energy.wait == "sleep"

@@ -16,12 +16,11 @@ from gossamer._util.obstacle import Obstacle
 from gossamer._util.quantities import duration
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.experiment import COSTS_CORRECTED, READING, Experiment, drains, ranges
+from gossamer.experiment import Experiment, drains, ranges
 from gossamer.experiment._origins import Origins, emulated_obstacles, origins_of
 from gossamer.timing._accounts import Accounts, RoundsUntil
 from gossamer.timing._billing import affordable_joules, bill
 from gossamer.timing._clock import Clock, Rounds, checkpoint_sectors
-from gossamer.timing._earlier import EarlierFreeClock, earlier_bill, earlier_warnings
 from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts
 from gossamer.timing._obstacles import battery_obstacles, period_obstacles, stated_period_s, transmitter_obstacles
@@ -136,21 +135,23 @@ class Cost:
         return float(self.elapsed_s[rounds - 1]), float(self.spent_j[rounds - 1].sum())
 
 
-def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading: int = READING) -> Cost:
-    """Price the rounds of a run, of which there is at least one, as the version with its `reading` does."""
+def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost | None:
+    """Price the rounds of a run, of which there is at least one.
+
+    Return None for a free run whose rows do not say how the nodes spent their time.
+    """
     capacity_j, sectors = capacities_j(experiment), checkpoint_sectors(workload)
-    if counts.at_s is not None and counts.states_s is not None:
-        clock = Clock(experiment, workload, reading)
-        rounds = clock.read(counts.at_s, counts.states_s)
-    else:
-        clock = (Clock if counts.at_s is None else EarlierFreeClock)(experiment, workload, reading)
+    clock = Clock(experiment, workload)
+    if counts.at_s is None:
         rounds = clock.price(counts)
+    elif counts.states_s is None:
+        return None
+    else:
+        rounds = clock.read(counts.at_s, counts.states_s)
     each_j = rounds.all_joules
     powered = np.ones(each_j.shape, np.bool_)
-    is_earlier = reading < COSTS_CORRECTED
-    if drains(experiment) or not is_earlier:
-        powered[1:] = each_j.cumsum(axis=0)[:-1] < capacity_j
-    billed = earlier_bill(rounds, capacity_j, powered) if is_earlier else bill(rounds, capacity_j)
+    powered[1:] = each_j.cumsum(axis=0)[:-1] < capacity_j
+    billed = bill(rounds, capacity_j)
     is_empty = billed.is_empty
     # Currents and lives describe a run that goes on, so they count whole periods, each with its pause.
     duration_s = powered * rounds.duration_s
@@ -159,18 +160,15 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
     places = np.maximum(CHECKPOINT_PARTITION_BYTES // SECTOR_BYTES // sectors, CHECKPOINT_PLACES_MIN)
     empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
     lasted = min(empty.values(), default=len(each_j))
-    went_on = not is_earlier and not drains(experiment) and lasted < len(each_j)
+    went_on = not drains(experiment) and lasted < len(each_j)
     with np.errstate(divide="ignore", invalid="ignore"):
         flash_life_h = np.where(saved > 0, SECTOR_ERASES_MAX * places * powered_s / saved / 3600, np.inf)
         mean_ma = 1000 * (powered * each_j).cumsum(axis=0)[-1] / experiment.energy.volts / powered_s
     elapsed_s, spent_j, by_cause, accounts = billed.elapsed_s, billed.spent_j, billed.joules_by_cause, None
     if counts.at_s is not None:
-        if counts.states_s is None:
-            ended_s, waiting = duration_s.cumsum(axis=0), {}
-        else:
-            ended_s = np.maximum.accumulate(counts.at_s, axis=0)
-            elapsed_s = ended_s.max(axis=1)
-            waiting = affordable_joules(_until_the_end(experiment, clock, counts.at_s), capacity_j - spent_j[-1])
+        ended_s = np.maximum.accumulate(counts.at_s, axis=0)
+        elapsed_s = ended_s.max(axis=1)
+        waiting = affordable_joules(_until_the_end(experiment, clock, counts.at_s), capacity_j - spent_j[-1])
         by_cause = {cause: own_j + waiting.get(cause, 0) for cause, own_j in by_cause.items()}
         overdrawn_s = [float(ended_s[last - 1, node]) for node, last in empty.items() if went_on and last < len(each_j)]
         final_j = np.minimum(spent_j[-1] + sum(waiting.values()), np.maximum(capacity_j, spent_j[-1]))
@@ -193,7 +191,6 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
             *clock.network.warnings(),
             *_period_warnings(experiment, powered * rounds.busy_s, rounds.checkpoints),
             *_battery_warnings(experiment, empty),
-            *(earlier_warnings(experiment, rounds, billed) if is_earlier else ()),
         ),
         paid_rounds=lasted if went_on else None,
         fits_a_module=not workload.oversize_bytes.any(),

@@ -18,7 +18,7 @@ from gossamer.timing._measured import phase_ratios
 from gossamer.timing._phases import traffic_of
 from gossamer.timing._predicting import predict
 from gossamer.timing._rules import Rehearsal
-from gossamer.timing._tuned import OTHER_CYCLES, board_costs, board_table, cycle_table_of
+from gossamer.timing._tuned import OTHER_CYCLES, board_costs, board_table
 
 F64 = NDArray[np.float64]
 
@@ -33,7 +33,7 @@ class CountedCycles:
     """The conversion for the nodes of a job. It leaves out the phase `evaluate`, which holds the test."""
 
     def __init__(self, job: Job) -> None:
-        number = cycle_table_of(job.experiment, job.reading)
+        number = job.experiment.time.cycle_table_number
         costs, table = board_costs(job, number, Rehearsal.of(job)), board_table(number)
         cycles = [
             [table.of(work) for work in costs.phases(node, traffic, tested=False)]

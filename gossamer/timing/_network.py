@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer._network import Channel
 from gossamer._util.obstacle import Obstacle
-from gossamer.experiment import COSTS_CORRECTED, WIFI_LOSSLESS, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._measured_radio import has_measured_loss
 from gossamer.experiment._setup import sends_over_wifi
 from gossamer.place import Row
@@ -39,7 +39,7 @@ class Counts:
     local_steps: F64 | None = None  # if rules chose them
     at_s: F64 | None = None  # of free-running nodes
     frames_lost: F64 | None = None  # Trials of earlier versions did not keep it with the other counts.
-    states_s: F64 | None = None  # [R, N, STATES], of free-running nodes since `ONE_CLOCK`
+    states_s: F64 | None = None  # [R, N, STATES], of free-running nodes
 
     COLUMNS: ClassVar = ("present", "bytes_sent", "frames_sent", "bytes_received", "frames_received", "messages_merged")
 
@@ -58,6 +58,7 @@ class Counts:
         steps = None if chosen is None else np.nan_to_num(chosen)
         named = dict(zip(cls.COLUMNS[1:], counts, strict=True))
         lost = np.ascontiguousarray(columns["frames_lost"], np.float64)
+        states_s = states_s if states_s is not None and states_s.any() else None
         return cls(present > 0, **named, local_steps=steps, at_s=at_s, frames_lost=lost, states_s=states_s)
 
     @classmethod
@@ -97,15 +98,15 @@ def longest_delays_s(experiment: Experiment, workload: Workload) -> F64:
 class SharedChannel:
     """Let all nodes take turns on one channel, as [radio] describes."""
 
-    def __init__(self, experiment: Experiment, workload: Workload, reading: int) -> None:
+    def __init__(self, experiment: Experiment, workload: Workload) -> None:
         self._experiment, self._mtu_bytes = experiment, experiment.link.mtu_bytes
         self._has_server = experiment.policy.kind is PolicyKind.FEDAVG
         channel = Channel.between_nodes(experiment)
         self._channel = channel.direct() if self._has_server else channel
         is_addressed = experiment.burst.speakers is None  # A broadcast is never repeated.
         repeats_losses = is_addressed and not has_measured_loss(experiment)  # Measured retries are in the throughput.
-        self._retries = channel.options.retries if reading >= COSTS_CORRECTED and repeats_losses else 0
-        self._collides = reading < WIFI_LOSSLESS or not sends_over_wifi(experiment)
+        self._retries = channel.options.retries if repeats_losses else 0
+        self._collides = not sends_over_wifi(experiment)
         self._delay_s = longest_delays_s(experiment, workload)
         self.name = {"esp_now": "ESP-NOW", "wifi": "Wi-Fi", None: "a shared radio channel"}[experiment.radio.kind]
 

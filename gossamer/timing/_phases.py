@@ -10,7 +10,6 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import TESTS_DRAWN
 from gossamer.job import Job
 from gossamer.rules._scores import ScoreSource, score_of
 from gossamer.spec._roles import Method
@@ -96,7 +95,7 @@ class Costs:
         if not self.is_tuned:
             return None
         config, data, samples = self.job.config, self.job.experiment.data, self.job.test_x
-        if self.job.reading >= TESTS_DRAWN and (data.test_file or data.split):  # These may be sorted by class.
+        if data.test_file or data.split:  # These may be sorted by class.
             samples = samples[:: max(1, math.ceil(len(samples) / _SAMPLES_LOOKED_AT))]
         samples = samples[:_SAMPLES_LOOKED_AT]
         if self._features is FeatureType.U8:

@@ -9,7 +9,7 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import ONE_CLOCK, chooses_steps
+from gossamer.experiment import chooses_steps
 from gossamer.experiment._origins import cycle_ratios
 from gossamer.job import Job
 from gossamer.rules import RulesFaultError
@@ -17,15 +17,13 @@ from gossamer.spec.constants import PHASES, PolicyKind
 from gossamer.timing._memory import memory_wait_s
 from gossamer.timing._oversize import oversize_bytes
 from gossamer.timing._phases import Costs, Traffic, distinct_segments, held_out
-from gossamer.timing._predicting import predict
 from gossamer.timing._rules import BriefRehearsal
 from gossamer.timing._table import Table
-from gossamer.timing._tuned import board_costs, board_table, cycle_table_of
+from gossamer.timing._tuned import board_costs, board_table
 
 F64 = NDArray[np.float64]
 
 _TRAIN: Final = PHASES.index("train")
-_VIRTUAL: Final = [PHASES.index(name) for name in ("train", "validate", "share", "merge", "evaluate")]
 # The measurement that corrects each price. Like the framing of messages, a checkpoint's CRC is untuned code.
 _ACTIVITY_OF: Final = {
     "step": "training",
@@ -57,11 +55,6 @@ class Workload:
     to_each: F64  # messages per round to each peer
     to_some: F64  # further ones, which are spread over the peers
     trips: F64  # over the links in a round: 2 where messages are answers
-    # What the virtual time of a free run before `ONE_CLOCK` has charged, as instructions and as waits; otherwise 0.
-    virtual_step: F64
-    virtual_round: F64  # besides the steps and the test
-    virtual_test: F64
-    virtual_test_wait_s: F64
     oversize_bytes: F64  # The memory of a node that no module holds, or else 0.
 
     @classmethod
@@ -78,7 +71,7 @@ class Workload:
     @classmethod
     def rehearsed(cls, job: Job) -> Self:
         """Do the same, but raise RulesFaultError if the rules fail."""
-        return cls(**_board_columns(job), **_virtual_columns(job), oversize_bytes=oversize_bytes(job))
+        return cls(**_board_columns(job), oversize_bytes=oversize_bytes(job))
 
     def stored(self) -> dict[str, Any]:
         """Return JSON values: one number for an array whose nodes are all alike."""
@@ -96,7 +89,7 @@ class Workload:
 
 
 def _board_columns(job: Job) -> dict[str, F64]:
-    number = cycle_table_of(job.experiment, job.reading)
+    number = job.experiment.time.cycle_table_number
     costs, table = board_costs(job, number, BriefRehearsal.of(job)), board_table(number)
     nodes = len(job.shards)
     methods = [job.roles.of(node) for node in range(nodes)]
@@ -166,18 +159,3 @@ def _typical_traffic(costs: Costs) -> tuple[Traffic, float, float]:
     sent = to_each * peers + to_some
     traffic = Traffic(encoded=encoded, sent=sent, merged=min(sent, settings.fifo), merges=1)
     return replace(traffic, steps=habits.steps) if habits is not None else traffic, to_each, to_some
-
-
-def _virtual_columns(job: Job) -> dict[str, F64]:
-    head, nothing = job.experiment.experiment, np.zeros(len(job.shards))
-    if head.pace == "lockstep" or job.reading >= ONE_CLOCK:
-        return dict.fromkeys(("virtual_step", "virtual_round", "virtual_test", "virtual_test_wait_s"), nothing)
-    plain, tested = (predict(job, number)[:, _VIRTUAL] for number in (0, head.rounds - 1))
-    # If every round has a test, both predictions include it, and their difference is 0.
-    waits_s = memory_wait_s(job, tested=True) - memory_wait_s(job, tested=False)
-    return {
-        "virtual_step": plain[:, 0] / np.maximum(job.local_steps, 1),
-        "virtual_round": plain[:, 1:].sum(axis=1),
-        "virtual_test": (tested - plain).sum(axis=1),
-        "virtual_test_wait_s": waits_s.sum(axis=1),
-    }

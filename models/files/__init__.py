@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer._util.memory import check_memory
 from gossamer.errors import Problem
-from gossamer.experiment import CLASSES_TESTED, READING, DataSection
+from gossamer.experiment import DataSection
 from gossamer.models._dataset import Dataset, HoldOut
 from gossamer.models.files._blocks import (
     BLOCK_ROWS,
@@ -55,7 +55,7 @@ from gossamer.models.files._npz import read_npz
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers
 from gossamer.models.files._overview import first_columns, is_empty, later_cells
 from gossamer.models.files._parquet import parquet_table
-from gossamer.models.files._pictures import WHITENED, PictureError, as_shown, is_picture, opened_picture, pixels_of
+from gossamer.models.files._pictures import PictureError, as_shown, is_picture, opened_picture, pixels_of
 from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, find_column, folded, meant
 from gossamer.models.files._remedies import Remedies
 from gossamer.models.files._several import read_several
@@ -89,7 +89,6 @@ class Room:
 
 def read(
     data: DataSection,
-    reading: int = READING,
     room: Room | None = None,
     task: TaskDefinition | None = None,
     inputs: int | None = None,
@@ -97,8 +96,6 @@ def read(
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read the files of [data] and check every sample.
 
-    `reading` 1 reads as the first release did, for runs that began with it: every column is a feature, names stand in
-    the first line, bytes are divided by 255. Below 3, transparent pictures keep their hidden colours.
     `room` is what the nodes hold: a table with many more lines is not read.
     `task` says what the labels are; without one, they are classes.
     `inputs` is the number of features that the model takes, which decides whether an ID is one of them.
@@ -107,13 +104,12 @@ def read(
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
     """
-    return read_noting(Findings(str(Path(data.files[0]))), data, reading, room, task, inputs, public)
+    return read_noting(Findings(str(Path(data.files[0]))), data, room, task, inputs, public)
 
 
 def read_noting(
     findings: Findings,
     data: DataSection,
-    reading: int = READING,
     room: Room | None = None,
     task: TaskDefinition | None = None,
     inputs: int | None = None,
@@ -130,16 +126,16 @@ def read_noting(
         if data.kind == "csv":
             check_memory(sum(map(memory_to_read, contents)))
         if data.table_format is not None:
-            raw = read_tables(contents, data, findings, reading, labels, inputs)
+            raw = read_tables(contents, data, findings, labels, inputs)
         else:
             raw = _parse(data, contents, findings, labels)
         if data.is_by_file:
             raw = with_file_groups(raw, data)
         if data.hold_out == "last":
             # In a private run, no label may decide which other rows are tested.
-            heeds_classes = reading >= CLASSES_TESTED and public is None and (task is None or task.has_classes)
+            heeds_classes = public is None and (task is None or task.has_classes)
             raw = with_newest_held_out(raw, data, findings, heeds_classes)
-        dataset = check(raw, data, findings, reading, None if len(raw.y) or labels is Labels.CLASSES else task, public)
+        dataset = check(raw, data, findings, None if len(raw.y) or labels is Labels.CLASSES else task, public)
     except MemoryError as error:
         findings.say(*too_large(error))
         return None, findings.problems()

@@ -24,7 +24,7 @@ _ORIENTATION: Final = 0x0112  # EXIF's tag; from 5 on, width and height are swap
 _SLACK: Final = 0.01  # of an image's side: labelling tools round
 
 
-def read_boxes(data: DataSection, shape: tuple[int, int, int], reading: int) -> tuple[Dataset | None, list[Problem]]:
+def read_boxes(data: DataSection, shape: tuple[int, int, int]) -> tuple[Dataset | None, list[Problem]]:
     """Return the images of [data], stretched to `shape`, with their objects; or everything that is wrong."""
     listing = list_images(str(data.kind), data.file or (), data.test_file or ())
     if problems := listing.problems or _misfits(listing, data, shape):
@@ -33,7 +33,7 @@ def read_boxes(data: DataSection, shape: tuple[int, int, int], reading: int) -> 
     x = np.zeros((len(listing.images), *shape), np.uint8)
     found: list[tuple[float, ...]] = []
     for number, image in enumerate(listing.images):
-        if (frame := _decode(image, x[number], listing, reading)) is not None:
+        if (frame := _decode(image, x[number], listing)) is not None:
             found += [(number, names.index(label), *box) for label, box in _fitted(image, frame, names, listing)]
     if all(image.in_pixels and max(box.right, box.bottom) <= 1 for image in listing.images for box in image.boxes):
         listing.refuse("has all its boxes within the first pixel", "give boxes in pixels, not in fractions")
@@ -87,7 +87,7 @@ def _classes(listing: Listing, data: DataSection) -> tuple[str, ...]:
     return names
 
 
-def _decode(image: Annotated, pixels: NDArray[np.uint8], listing: Listing, reading: int) -> Size | None:
+def _decode(image: Annotated, pixels: NDArray[np.uint8], listing: Listing) -> Size | None:
     """Fill `pixels` with an image; return the width and height that its boxes refer to, or None if it is unfit."""
     from PIL import Image
 
@@ -96,7 +96,7 @@ def _decode(image: Annotated, pixels: NDArray[np.uint8], listing: Listing, readi
     try:
         with opened_picture(image.path) as opened:
             picture, size = _as_labelled(opened, 2 * max(width, height), image, listing)
-            small = as_shown(picture, channels, changes, reading).resize((width, height), Image.Resampling.BOX)
+            small = as_shown(picture, channels, changes).resize((width, height), Image.Resampling.BOX)
     except PictureError:
         listing.refuse("has an image that cannot be decoded", "restore it, or remove it", image.path.name)
         return None

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.text import counted
-from gossamer.experiment import READING, DataSection
+from gossamer.experiment import DataSection
 from gossamer.models._dataset import Column, Dataset, HoldOut, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
@@ -38,13 +38,12 @@ def check(
     raw: Raw,
     data: DataSection,
     findings: Findings,
-    reading: int = READING,
     task: TaskDefinition | None = None,
     public: HoldOut | None = None,
 ) -> Dataset:
     """Return the data set; where anything is wrong, one of the same shape with what is wrong left out.
 
-    `reading` and `public` are as in `models.files.read`. With a `task`, the samples have its targets and no classes.
+    `public` is as in `models.files.read`. With a `task`, the samples have its targets and no classes.
     Raises: UnreadableError where nothing can be made of it.
     """
     count = len(raw.x)
@@ -57,7 +56,7 @@ def check(
     if findings and not task and len(raw.y) != count:
         raise UnreadableError
     is_table = (raw.guessed or data.has_columns) and not raw.nested
-    if is_table and reading > 1:
+    if is_table:
         raw = without_counts(raw, findings)
     if public is not None:
         refuse_guessed_columns(raw, findings)
@@ -80,7 +79,7 @@ def check(
     features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), fitted, findings)
     if public is not None and scaling is not None:  # A private value may lie far outside those that were fitted.
         features = features.clip(-_FLOAT32_MAX, _FLOAT32_MAX)
-    if features.dtype == np.uint8 and scale == _BYTE and reading > 1:
+    if features.dtype == np.uint8 and scale == _BYTE:
         scale = _of_few_values(features[inspected], data, findings)
     offset = 0.0
     if data.scaling == "global" and features.dtype == np.uint8:

@@ -20,14 +20,14 @@ from numpy.typing import NDArray
 
 from gossamer._util.progress import report_lines
 from gossamer._util.text import counted, from_cell
-from gossamer.experiment import HEADERS_CORRECTED, LOGS_CORRECTED, READING, DataSection
+from gossamer.experiment import DataSection
 from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._dates import is_moment, time_direction
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._monitor import Capture, as_capture
 from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
 from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_column, label_names
-from gossamer.models.files._sheet import Row, Sheet, find_sheet, plain_sheet
+from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._text import UTF16_MARKS, Text, find_text
 
 READ_ERRORS: Final = (OSError, EOFError, zlib.error, UnreadableError, csv.Error)
@@ -45,7 +45,7 @@ _TRUTHS: Final = {"true": "1", "false": "0"}
 
 def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     """Read a table with commas, semicolons, tabs, bars or spaces between its cells. Raises: UnreadableError."""
-    data, reading, labels = request.data, request.reading, request.labels
+    data, labels = request.data, request.labels
     text = _text_of(content, findings)
     if all(chunk.isspace() for chunk in text.chunks()):
         findings.say("is empty", "write the column names in the first line, and one sample in each further line")
@@ -57,7 +57,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         *(data.features or ()),
     }
     try:
-        sheet, capture = open_sheet(text, frozenset(name.casefold() for name in wanted if name), reading)
+        sheet, capture = open_sheet(text, frozenset(name.casefold() for name in wanted if name))
         if not any(sheet.names):
             findings.say("has no line of column names", "write the column names in the first line")
             raise UnreadableError
@@ -67,8 +67,8 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         dates = [name for name in words if sheet.head[name] and is_moment(sheet.head[name][0])]
         if labels is Labels.CLASSES and _may_end_with_classes(sheet, data, words, dates):
             labels = Labels.ELSEWHERE
-        columns = Columns.of(sheet.names, data, findings, words, every=reading == 1, labels=labels, dates=dates)
-        mark = "." if reading == 1 else _mark(sheet, columns, data, findings)
+        columns = Columns.of(sheet.names, data, findings, words, labels=labels, dates=dates)
+        mark = _mark(sheet, columns, data, findings)
         lines = content.count(b"\n") or content.count(b"\r")
         table = _Table(sheet, columns, mark, findings)
         where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
@@ -129,16 +129,10 @@ def _are_few(garbled: int, rows: int) -> bool:
     return rows >= _GARBLED_ROWS_MIN and garbled <= max(1, _GARBLED_MAX * rows)
 
 
-def open_sheet(
-    text: Text, wanted: frozenset[str] = frozenset(), reading: int = READING
-) -> tuple[Sheet, Capture | None]:
+def open_sheet(text: Text, wanted: frozenset[str] = frozenset()) -> tuple[Sheet, Capture | None]:
     """Find the table in a text that is not empty. Raises: csv.Error."""
-    if reading == 1:
-        return plain_sheet(text), None
-    capture = as_capture(text) if reading >= LOGS_CORRECTED else None
-    sheet = find_sheet(
-        capture.text if capture else text, wanted, reading >= HEADERS_CORRECTED, reading >= LOGS_CORRECTED
-    )
+    capture = as_capture(text)
+    sheet = find_sheet(capture.text if capture else text, wanted)
     if capture and not sheet.header and 0 < len(capture.names) in (len(sheet.names), len(sheet.names) - 1):
         notes = tuple(note for note in sheet.notes if "column names" not in note)
         sheet = replace(sheet, names=(*capture.names, "label")[: len(sheet.names)], notes=notes)

@@ -48,13 +48,13 @@ def with_nested(pa: Any, schema: Any, columns: Columns, data: DataSection, findi
     return replace(columns, features=features, left=(*left, *((name, "holds no numbers") for name in words)))
 
 
-def nested_values(pa: Any, name: str, column: Any, findings: Findings, reading: int) -> NDArray[Any]:
+def nested_values(pa: Any, name: str, column: Any, findings: Findings) -> NDArray[Any]:
     """Return a column for which `is_nested` holds as [n, features], uint8 or float64; null numbers are NaN."""
     changes: list[str] = []
     try:
         if pa.types.is_struct(column.type):
             cells = (cell for chunk in column.chunks for cell in chunk.to_pylist())
-            values: NDArray[Any] = pixels_of(cells, changes, reading)
+            values: NDArray[Any] = pixels_of(cells, changes)
         else:
             values = _flattened(pa, column.combine_chunks())
     except ValueError as error:

@@ -20,18 +20,18 @@ from gossamer.models.files._raw import Columns, Raw, Request
 
 def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     """Read a table; null is a missing value. Raises: UnreadableError."""
-    data, reading, labels = request.data, request.reading, request.labels
+    data, labels = request.data, request.labels
     with _pyarrow(findings) as (pa, parquet):
         file = parquet.ParquetFile(pa.BufferReader(content))
         texts = [field.name for field in file.schema_arrow if not _is_number(pa, field.type)]
-        columns = Columns.of(file.schema_arrow.names, data, findings, texts, every=reading == 1, labels=labels)
+        columns = Columns.of(file.schema_arrow.names, data, findings, texts, labels=labels)
         columns = with_nested(pa, file.schema_arrow, columns, data, findings)
         if file.metadata.num_rows * len(columns.all) * 8 > BYTES_MAX:
             findings.say(f"has {file.metadata.num_rows:,} rows", f"allowed {BYTES_MAX:,} bytes in all")
             raise UnreadableError
         table = file.read(columns=list(columns.all), use_threads=False)
     findings.rows = range(table.num_rows)
-    values = [_numbers(pa, name, table.column(name), findings, reading) for name in columns.features]
+    values = [_numbers(pa, name, table.column(name), findings) for name in columns.features]
     targets = {name: _targets(name, table.column(name), findings) for name in columns.targets}
     if findings:
         raise UnreadableError
@@ -89,10 +89,10 @@ def _pyarrow(findings: Findings) -> Iterator[tuple[Any, Any]]:
         raise UnreadableError from error
 
 
-def _numbers(pa: Any, name: str, column: Any, findings: Findings, reading: int) -> NDArray[Any]:
+def _numbers(pa: Any, name: str, column: Any, findings: Findings) -> NDArray[Any]:
     kind = column.type
     if is_nested(pa, kind):
-        return nested_values(pa, name, column, findings, reading)
+        return nested_values(pa, name, column, findings)
     if kind == pa.uint8() and not column.null_count:
         whole: NDArray[np.uint8] = column.to_numpy()
         return whole

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import READING, WHITE_BACKGROUND
 from gossamer.models.files._bytes import BYTES_MAX
 
 if TYPE_CHECKING:
@@ -20,7 +19,6 @@ if TYPE_CHECKING:
 
 _FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
 _GREY: Final = ("1", "L", "LA")
-WHITENED: Final = "has transparent parts: they become white"
 _DEEP: Final = ("I", "F")  # how Pillow's modes of more than 8 bits begin
 
 
@@ -50,11 +48,8 @@ def opened_picture(source: bytes | Path, more_formats: tuple[str, ...] = ()) -> 
         raise PictureError(f"is a damaged picture: {str(error).strip()}") from error
 
 
-def as_shown(picture: Image, colours: int, changes: list[str], reading: int = READING) -> Image:
-    """Return a picture with 1 or 3 colours of 8 bits, on white where it is transparent; `changes` gets what was done.
-
-    Runs that began with a `reading` below 3 keep the colours that are stored under transparent parts, mostly black.
-    """
+def as_shown(picture: Image, colours: int, changes: list[str]) -> Image:
+    """Return a picture with 1 or 3 colours of 8 bits, on white where it is transparent. Add notes to `changes`."""
     from PIL.Image import alpha_composite, fromarray, new
 
     if picture.mode.startswith(_DEEP):  # Pillow's own conversion would clip these at 255
@@ -68,11 +63,8 @@ def as_shown(picture: Image, colours: int, changes: list[str], reading: int = RE
         if isinstance(clear, int):
             picture.putalpha(fromarray(np.where(levels == clear, 0, 255).astype(np.uint8)))
     if picture.has_transparency_data and np.asarray((layer := picture.convert("RGBA")).getchannel("A")).min() < 255:
-        if reading < WHITE_BACKGROUND:
-            changes.append("has transparent parts: they keep their hidden colours, as when this run began")
-        else:
-            changes.append(WHITENED)
-            picture = alpha_composite(new("RGBA", picture.size, "white"), layer)
+        changes.append("has transparent parts: they become white")
+        picture = alpha_composite(new("RGBA", picture.size, "white"), layer)
     with warnings.catch_warnings(action="ignore"):  # about a palette's transparency, which is dealt with
         return picture.convert("RGB" if colours == 3 else "L")
 
@@ -82,14 +74,14 @@ def is_picture(value: Any) -> bool:
     return "bytes" in value if isinstance(value, Mapping) else hasattr(value, "getbands")
 
 
-def pixels_of(pictures: Iterable[Any], changes: list[str], reading: int = READING) -> NDArray[np.uint8]:
+def pixels_of(pictures: Iterable[Any], changes: list[str]) -> NDArray[np.uint8]:
     """Return images of one size as [n, height, width, channels]: grey if all are, else RGB. See `as_shown`.
 
     Raises: ValueError with what is wrong and the fix.
     """
     arrays: list[NDArray[np.uint8]] = []
     for row, picture in enumerate(pictures):
-        arrays.append(_pixels(picture, row, changes, reading))
+        arrays.append(_pixels(picture, row, changes))
         (height, width, _), (first_height, first_width, _) = arrays[-1].shape, arrays[0].shape
         if (height, width) != (first_height, first_width):
             what = f"row {row} has {width} x {height} pixels, and row 0 has {first_width} x {first_height}"
@@ -101,7 +93,7 @@ def pixels_of(pictures: Iterable[Any], changes: list[str], reading: int = READIN
     return np.stack(full) if full else np.zeros((0, 1, 1, 1), np.uint8)
 
 
-def _pixels(picture: Any, row: int, changes: list[str], reading: int) -> NDArray[np.uint8]:
+def _pixels(picture: Any, row: int, changes: list[str]) -> NDArray[np.uint8]:
     from PIL import ImageOps
 
     if picture is None:
@@ -116,5 +108,5 @@ def _pixels(picture: Any, row: int, changes: list[str], reading: int) -> NDArray
         except PictureError as error:
             raise ValueError(f"row {row} has no image that can be decoded", "leave out this sample") from error
     colours = 1 if picture.mode in _GREY or picture.mode.startswith(_DEEP) else 3
-    array = np.asarray(as_shown(picture, colours, changes, reading), np.uint8)
+    array = np.asarray(as_shown(picture, colours, changes), np.uint8)
     return array.reshape(*array.shape[:2], -1)

@@ -41,10 +41,9 @@ def label_names(data: DataSection) -> tuple[str, ...]:
 
 @dataclass(frozen=True)
 class Request:
-    """How a format's `read_table` should read one file. `reading` is as in `models.files.read`."""
+    """How a format's `read_table` should read one file."""
 
     data: DataSection
-    reading: int
     labels: Labels
     is_test: bool  # The file is one of `data.test_file`.
 
@@ -113,11 +112,10 @@ class Columns:
         data: DataSection,
         findings: Findings,
         words: Sequence[str] = (),
-        every: bool = False,
         labels: Labels = Labels.CLASSES,
         dates: Sequence[str] = (),
     ) -> Columns:
-        """Choose among the columns of a table, of which `words` hold no numbers; `every` takes those without a name.
+        """Choose among the columns of a table, of which `words` hold no numbers.
 
         `dates` are those of the words that hold dates or times. Several columns of labels become targets.
         Names are taken whatever their case. Raises: UnreadableError where one is missing or stands there twice.
@@ -159,9 +157,7 @@ class Columns:
                     f"take it out of {findings.remedies.option('features')}",
                 )
         rest = [name for name in names if name not in (*taken, *chosen)]
-        left = [
-            (name, "" if every and data.features is None else _reason(name, data, words, findings)) for name in rest
-        ]
+        left = [(name, _reason(name, data, words, findings)) for name in rest]
         features = [name for name in chosen if name is not None]
         if data.features is None:
             features = [name for name, why in left if not why] or [name for name, why in left if why == WORDS]

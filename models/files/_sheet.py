@@ -102,11 +102,10 @@ def _quoted(chunks: Iterator[str]) -> Iterator[str]:
         is_open ^= len(parts) % 2 == 0
 
 
-def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True, knows_r: bool = False) -> Sheet:
+def find_sheet(text: Text, wanted: frozenset[str]) -> Sheet:
     """Look at the beginning of a text and tell how to read it; `wanted` are names of columns that are asked for.
 
-    Without `knows_samples`, a first row with a date or with fractions may be taken for names, as earlier releases did.
-    With `knows_r`, the header may lack a cell above the row numbers, as R writes it.
+    The header may lack a cell above the row numbers, as R writes it.
     Raises: csv.Error.
     """
     with text.open() as stream:
@@ -117,9 +116,9 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True, k
     if not head:
         return Sheet(text, separator, (), [], frozenset(), before, ())
     width = Counter(len(cells) for _, cells in head).most_common(1)[0][0]
-    if knows_samples and not any(map(str.isdecimal, wanted)):
+    if not any(map(str.isdecimal, wanted)):
         head = _with_even_header(head, width)
-        if knows_r and _lacks_first_name(head, width):
+        if _lacks_first_name(head, width):
             head[0] = (head[0][0], ["", *head[0][1]])
     above = _above(head, width)
     above += _captions([cells for _, cells in head[above:]], wanted)
@@ -131,7 +130,7 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True, k
     names = [from_cell(cell.strip()) for cell in header]
     names[0] = names[0].removeprefix("#").strip()  # as numpy saves them
     below = [cells for _, cells in body[1:]]
-    is_sample = knows_samples and _is_sample(names, below)
+    is_sample = _is_sample(names, below)
     if is_sample:  # Columns may be named by these cells. If only some are, the others' numbers match by chance.
         found = wanted & {name.casefold() for name in names}
         is_sample = not found or (found != wanted and _are_numbers_of(wanted, names))
@@ -147,14 +146,6 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True, k
         header, names = [], [str(number) for number in range(1, len(names) + 1)]
         notes.append(f"has no line of column names: its columns are called '1' to '{len(names)}'")
     return Sheet(text, separator, tuple(names), header, frozenset(skipped), before, tuple(notes), units)
-
-
-def plain_sheet(text: Text) -> Sheet:
-    """Take the first line for the names, and every other line with cells for a sample. Raises: csv.Error."""
-    head = next(text.chunks(), "").partition("\n")[0]
-    separator = max(",;\t", key=head.count)
-    line, header = next(_rows(text, separator, 0), (0, []))
-    return Sheet(text, separator, tuple(name.strip() for name in header), [], frozenset({line}), 0, ())
 
 
 def _rows(text: Text, separator: str, before: int) -> Iterator[Row]:

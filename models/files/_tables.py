@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.text import counted
-from gossamer.experiment import CLASSES_CHECKED, FOLDERS_CORRECTED, DataSection
+from gossamer.experiment import DataSection
 from gossamer.models.files._check import is_test_part
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
@@ -41,20 +41,20 @@ class _Gaps:
 
 
 def read_tables(
-    contents: Sequence[bytes], data: DataSection, findings: Findings, reading: int, labels: Labels, inputs: int | None
+    contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels, inputs: int | None
 ) -> Raw:
     """Read and join the tables of [data], for a model with so many `inputs` if known. Raises: UnreadableError."""
     label = ",".join(label_names(data))
     is_asked = PATH_LABEL.fullmatch(label) is not None
     try:
-        return _read(contents, data, findings, reading, labels, inputs)
+        return _read(contents, data, findings, labels, inputs)
     except UnreadableError:
         is_missing = (label if is_asked else "label") in findings.missing_columns
         if labels is not Labels.CLASSES or data.label_files or not is_missing:
             raise
         is_new = findings.is_new_project
         # tea/ann.csv looks like hall/tea.csv, so an experiment keeps its folders as classes unless it asks.
-        finds_places = is_new or (is_asked and reading >= FOLDERS_CORRECTED)
+        finds_places = is_new or is_asked
         names = named_classes(data.files, label if is_asked else None, is_new=is_new, finds_places=finds_places)
         again = findings.anew()
         if names is None and is_asked:
@@ -64,7 +64,7 @@ def read_tables(
             raise
     again.where = data.files[0]
     try:
-        raw = _read(contents, data, again, reading, labels, inputs, names)
+        raw = _read(contents, data, again, labels, inputs, names)
     except UnreadableError:
         if is_asked:
             findings.adopt(again)
@@ -72,7 +72,7 @@ def read_tables(
     if not is_asked and may_have_labels(raw):
         raise UnreadableError
     # A private run, which may drop no line, must not choose its classes by its values either.
-    is_open = reading >= CLASSES_CHECKED and again.may_drop_garbled and not set(names) <= set(data.classes or ())
+    is_open = again.may_drop_garbled and not set(names) <= set(data.classes or ())
     is_open = is_open and label in ("label", FILENAME) and not again
     summary = _summary(raw, len(names), trusts_names=is_asked or not is_new) if is_open else None
     checked, note = checked_classes(data.files, names, summary, findings.remedies.option("label"))
@@ -95,7 +95,6 @@ def _read(
     contents: Sequence[bytes],
     data: DataSection,
     findings: Findings,
-    reading: int,
     labels: Labels,
     inputs: int | None,
     names: Sequence[str] = (),
@@ -109,7 +108,7 @@ def _read(
 
     def read(place: int) -> Raw:
         is_test = place >= len(data.file or ())
-        request = Request(data, reading, Labels.ELSEWHERE if has_partner or names else labels, is_test)
+        request = Request(data, Labels.ELSEWHERE if has_partner or names else labels, is_test)
         raw: Raw = reader.read_table(contents[place], request, findings)
         if names:
             raw = replace(raw, y=[names[place]] * len(raw.x))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any
 
@@ -53,16 +52,6 @@ def test_the_labels_of_a_file_and_of_a_study_are_matched_too() -> None:
     assert gs.check(experiment(file="t.csv")).data.classes == OUTPUTS
     write_study({"study": {"experiment": experiment()}}, Path("study"))
     assert gs.check("study/base/experiment.toml").data.classes == OUTPUTS
-
-
-def test_a_run_of_an_earlier_release_resumes_with_sorted_names(monkeypatch: pytest.MonkeyPatch) -> None:
-    with monkeypatch.context() as patch:
-        patch.setattr("gossamer._api._given.Files.name_outputs", lambda *_: None)
-        run(experiment())
-    info = json.loads(Path("run/run.json").read_text())
-    Path("run/run.json").write_text(json.dumps(info | {"reading": 10}))
-    resumed = run(experiment(), resume=True, set={"experiment.rounds": 2})
-    assert resumed.rounds == 2 and resumed.experiment.data.classes is None
 
 
 def test_a_model_that_confuses_two_classes_is_refused_until_they_are_stated() -> None:

@@ -21,7 +21,7 @@ import pytest
 import gossamer
 from gossamer import __version__, native
 from gossamer.cli import main
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.place import Row
 from gossamer.record import read_run
 from gossamer.runs.progress import LineProgress, building, rate_text, waiting
@@ -61,7 +61,6 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         task=experiment.network.objective,
         placements={},
         privacy=None,
-        reading=READING,
         image=b"",
         image_of=lambda node: b"",
         test_x=np.zeros((2, 1)),

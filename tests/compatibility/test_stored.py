@@ -89,16 +89,6 @@ def test_an_interrupted_run_goes_on_to_the_same_bits(place: str, capsys: pytest.
     assert main(["compare", "run", f"cut-{place}"]) == 0
 
 
-def test_checkpoints_of_c_keep_the_statistics_of_a_batch_normalization() -> None:
-    needs("host")
-    unpack("cut-normalized")
-    assert main(["run", "normalized/tiny.toml", "--on", "host", "--out", "normalized/cut", "--resume"]) == 0
-    events = [json.loads(line) for line in Path("normalized/cut/events.jsonl").read_text().splitlines()]
-    assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
-    assert main(["run", "normalized/tiny.toml", "--engine", "numpy", "--out", "whole"]) == 0
-    assert np.array_equal(read_run(Path("normalized/cut")).tensor_crcs, read_run(Path("whole")).tensor_crcs)
-
-
 def test_checkpoints_of_nodes_that_held_the_first_weights_of_all_are_resumed() -> None:
     needs("host")
     unpack("cut-own-weights")
@@ -131,30 +121,6 @@ def test_messages_that_wait_in_a_saved_state_are_merged(cut: str) -> None:
     assert Path(cut, "weights.npy").read_bytes() == Path("states/whole/weights.npy").read_bytes()
 
 
-@pytest.mark.parametrize(
-    ("run", "options"),
-    [
-        ("sim", []),
-        pytest.param(
-            "method", ["experiment.pace=lockstep", "faults.event=[]", "policy.name=push_sum"], marks=pytest.mark.long
-        ),
-    ],
-)
-def test_a_run_with_faults_that_were_corrected_since_goes_on_to_its_own_bits(run: str, options: list[str]) -> None:
-    needs("native")
-    unpack("uncorrected")
-    shutil.copytree(f"uncorrected/{run}", "cut")
-    rows = Path("cut/metrics.jsonl").read_text().splitlines(keepends=True)
-    Path("cut/metrics.jsonl").write_text("".join(rows[:18]))
-    command = ["run", "uncorrected/slow.toml", *(word for option in options for word in ("--set", option))]
-    assert main([*command, "--out", "cut", "--resume"]) == main([*command, "--out", "new"]) == 0
-    then, resumed, new = (read_run(Path(folder)) for folder in (f"uncorrected/{run}", "cut", "new"))
-    assert np.array_equal(resumed.tensor_crcs, then.tensor_crcs) and np.array_equal(resumed.at_s, then.at_s)
-    assert not np.array_equal(new.tensor_crcs, then.tensor_crcs)
-    fault = "weight decay" if run == "method" else "negative weight"
-    assert [fault in "".join(one.warnings) for one in (then, resumed, new)] == [True, True, False]
-
-
 def test_equal_to_names_the_correction_that_parts_a_run_from_a_stored_one(capsys: pytest.CaptureFixture[str]) -> None:
     needs("native")
     unpack("uncorrected")
@@ -173,27 +139,28 @@ def test_a_run_that_missed_a_fleets_test_row_is_not_repeated_and_equal_to_says_w
     needs("native")
     unpack("fewer-test-rows")
     assert main(["run", "oldrun/experiment.toml", "--out", "new", "--equal-to", "oldrun"]) == 4
-    assert mentions("".join(capsys.readouterr()), "round 0", "began oldrun", "116 test rows instead of 120")
+    assert mentions("".join(capsys.readouterr()), "round 0", "began oldrun", "miss test rows")
     command = ["run", "oldrun/experiment.toml", "--set=experiment.rounds=1", "--set=data.test_max=50", "--out", "other"]
     assert main([*command, "--equal-to", "oldrun"]) == 4
-    assert "test rows instead" not in (said := "".join(capsys.readouterr())) and "its burst" in said
+    capsys.readouterr()
     assert main(["run", "other", "--equal-to", "new"]) == 4
     assert "correction" not in "".join(capsys.readouterr())
 
 
-def test_a_journal_with_merges_that_were_no_means_is_replayed() -> None:
+def test_a_journal_is_replayed_up_to_a_merge_that_was_no_mean(capsys: pytest.CaptureFixture[str]) -> None:
     needs("native")
     unpack("uncorrected")
     assert read_run(Path("uncorrected/host")).columns["messages_merged"][:, 5].max() == 4  # each of weight 1/3
-    assert main(["replay", "uncorrected/host"]) == 0
+    assert main(["replay", "uncorrected/host"]) == 1
+    assert mentions("".join(capsys.readouterr()), "first difference", "node 5", "negative weight")
 
 
 @pytest.mark.long
 def test_a_finished_study_is_found_finished(capfd: pytest.CaptureFixture[str]) -> None:
-    """All but its free trial, whose time is that of the table of costs: it runs again when boards take other times."""
+    """Later corrections affect its free trial and the one on a table, so those run again."""
     before = set(Path("trials").iterdir())
     assert main(["study", "study.toml", "--cache", "trials", "--out", "out"]) == 0
-    assert "6 runs, 5 of them cached" in capfd.readouterr().err
+    assert "6 runs, 4 of them cached" in capfd.readouterr().err
     now, then = (list(csv.DictReader(Path(table).read_text().splitlines())) for table in ("out/table.csv", "table.csv"))
     for row, old in zip(now, then, strict=True):
         assert "free" in old["case"] or old.items() <= row.items()
@@ -230,11 +197,11 @@ def test_a_cost_table_predicts(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 class LaterBetween(LinkBetween):
-    colour: str = "grey"
+    colour: str | None = None
 
 
 class LaterLink(LinkSection):
-    colour: str = "grey"
+    colour: str | None = None
     between: tuple[LaterBetween, ...] = ()
 
 

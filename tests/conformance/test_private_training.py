@@ -9,7 +9,6 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.errors import GossamerError
 from gossamer.spec import nn
 from gossamer.spec._private import private_gradient
@@ -95,14 +94,14 @@ def test_every_policy_has_equal_bits(policy: str, tmp_path: Path) -> None:
 
 @needs_accountant
 @pytest.mark.parametrize(
-    ("data", "reading", "samples"),
-    [(EQUAL, 8, None), (UNEQUAL, 8, 45), (UNEQUAL | {"common_validation": 7}, 8, 45), (UNEQUAL, 7, None)],
-    ids=["equal", "unequal", "common validation", "unequal in 0.12.0"],
+    ("data", "samples"),
+    [(EQUAL, None), (UNEQUAL, 45), (UNEQUAL | {"common_validation": 7}, 45)],
+    ids=["equal", "unequal", "common validation"],
 )
-def test_shards_of_any_size_have_equal_bits(data: Any, reading: int, samples: int | None, tmp_path: Path) -> None:
+def test_shards_of_any_size_have_equal_bits(data: Any, samples: int | None, tmp_path: Path) -> None:
     """The unequal shards hold 180 samples together."""
     tables = private(batch=4) | {"data": data}
-    job = models.prepare(prepare(tables, tmp_path).experiment, reading=reading)
+    job = prepare(tables, tmp_path)
     assert parse_image(job.image).config.get("privacy_samples") == samples
     assert first_difference(run(job, "numpy", tmp_path), run(job, "native", tmp_path)) is None
 

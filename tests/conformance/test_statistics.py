@@ -4,10 +4,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
-from gossamer.experiment._data import STATISTICS_APART
 from tests.conformance.test_branching_models import NORMALIZED
-from tests.conformance.test_equal import assert_equal_everywhere, combination, prepare
+from tests.conformance.test_equal import assert_equal_everywhere, combination
 from tests.messages import mentions
 
 DRAW = np.random.default_rng(1)
@@ -74,10 +72,3 @@ def test_numpy_and_the_core_agree_with_joined_frames(policy, tmp_path):
     tables["policy"] |= policy
     tables["experiment"] |= {"nodes": 5, "rounds": 3}
     assert_equal_everywhere(tables, tmp_path, ("numpy", "native"))
-
-
-@pytest.mark.parametrize(("bits", "block"), [(8, b"GFRA"), (32, b"GSTT")])
-def test_a_run_of_an_earlier_version_keeps_its_image(bits, block, tmp_path):
-    job = prepare(combination("gist", bits, "constant") | {"model": NORMALIZED}, tmp_path)
-    earlier = models.prepare(job.experiment, reading=STATISTICS_APART - 1)
-    assert job.image[16:] == earlier.image[16:] + block + b"\x08\0\0\0"

@@ -12,10 +12,9 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer._results.learning import learning_warnings
 from gossamer._study import load_study
-from gossamer.experiment import HEALS_NAMED, dump, load_experiment
+from gossamer.experiment import dump, load_experiment
 from gossamer.rules import Rules, RulesError, as_file, load
 from gossamer.runs import studying
 from tests.messages import mentions
@@ -70,12 +69,6 @@ def with_events(*events: tuple[int, str, list[int]]) -> gs.Experiment:
 def test_heal_leaves_the_nodes_that_it_does_not_name() -> None:
     experiment = with_events((1, "corrupt_link", [0, 1]), (2, "heal", [0]), (4, "heal", [1]))
     assert [(one.nodes, one.first, one.end) for one in experiment.plan().noises] == [((0, 1), 1, 2), ((1,), 2, 4)]
-
-
-def test_an_earlier_run_still_heals_the_whole_fault() -> None:
-    experiment = with_events((1, "partition", [0, 1]), (2, "heal", [0]))
-    then, now = (models.prepare(experiment, reading=one).plan for one in (HEALS_NAMED - 1, HEALS_NAMED))
-    assert [one.end for one in then.partitions] == [2] and [one.end for one in now.partitions] == [2, 6]
 
 
 def test_a_class_runs_with_its_present_constants() -> None:

@@ -20,8 +20,8 @@ from gossamer.fleet._folder.releases.store import Store
 from gossamer.fleet._image.profiles import fleet_partitions
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing._memory import LINE_S, memory_wait_s
+from gossamer.timing._speeds import Speeds
 from gossamer.twin_emu._cycles.board import Board
-from gossamer.twin_sim.events import Speeds
 from tests.fleet.sensors import write_fleet
 from tests.link_fakes import small_job
 from tests.messages import mentions

@@ -17,7 +17,6 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.link._emulated_time import EmulatedTime
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
-from gossamer.timing._speeds import Speeds
 from tests.link_fakes import KEY, small_job
 from tests.messages import mentions
 
@@ -54,15 +53,18 @@ class Script:
 
 
 def started(folder: Path, probes: Sequence[int] = (1010, 1010), **sections: Any) -> tuple[EmulatedTime, Script]:
-    """Return the clock of two nodes at 1 MHz, so that an instruction takes a microsecond."""
+    """Return the clock of two nodes whose instructions each take a microsecond."""
     options = {
         "experiment": {"pace": "free"},
-        "time": {"clock_mhz": 1},
         "emu": {"clock": "counted"},
     }
     job = small_job(folder, nodes=2, **options | sections)
     script = Script(*(work(node, count) for node, count in enumerate(probes)))
-    clock = EmulatedTime(job, script, Speeds(job), Timetable(job.experiment))
+
+    def task_s(node: int, type_: int, round_: int, answers: Any, steps: int = 0, instructions: int = 0) -> float:
+        return instructions / 1e6
+
+    clock = EmulatedTime(job, script, SimpleNamespace(task_s=task_s), Timetable(job.experiment))
     clock.key_of = lambda node, type_: KEY
     while script.said:
         assert not clock.receive(0.001)
@@ -92,12 +94,6 @@ def test_time_passes_while_a_node_still_works_but_its_data_waits(tmp_path: Path)
     assert script.sent == [(0, MessageType.SEGMENT)]
     assert clock.receive(1.0) == [done(1)] and clock.clock_s() == 0.009
     assert script.sent[1:] == [(1, MessageType.SEGMENT)]
-
-
-def test_a_board_with_half_the_clock_takes_twice_as_long(tmp_path: Path) -> None:
-    clock, script = started(tmp_path, boards={"groups": [{"nodes": "0", "clock_mhz": 2}]})
-    script.said = [done(0), work(0, 4000), done(1), work(1, 4000)]
-    assert [(clock.receive(1.0), clock.clock_s()) for _ in range(2)] == [([done(0)], 0.002), ([done(1)], 0.004)]
 
 
 def test_only_the_silent_node_is_blamed_and_a_report_with_another_key_does_not_count(tmp_path: Path) -> None:

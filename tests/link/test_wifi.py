@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -31,12 +30,10 @@ TRANSMIT_S = 36e-6 + (SEGMENT_BYTES + 94) * 8 / 65e6
 class Network:
     """Drive the medium of a free run over Wi-Fi. Times are counted in turns of a full segment."""
 
-    def __init__(
-        self, folder: Path, nodes: int = 4, presence: Presence | None = None, reading: int = 11, **sections: Any
-    ) -> None:
+    def __init__(self, folder: Path, nodes: int = 4, presence: Presence | None = None, **sections: Any) -> None:
         sections["radio"] = {"kind": "wifi", **sections.get("radio", {})}
         job = small_job(folder, nodes, experiment={"pace": "free"}, topology={"kind": "ring"}, **sections)
-        self.medium = medium_of(replace(job, reading=reading), presence)
+        self.medium = medium_of(job, presence)
         self.arrived: list[tuple[float, int, int]] = []  # The time, the sender and the receiver.
         self._sequence = 0
 
@@ -91,9 +88,8 @@ def test_a_crowd_loses_nothing_and_has_the_throughput_of_one(
     assert network.arrived[-1][0] == pytest.approx(180, rel=tolerance)
 
 
-@pytest.mark.parametrize(("kind", "reading"), [("esp_now", 11), ("wifi", 10)])
-def test_other_radios_and_earlier_runs_still_collide(tmp_path: Path, kind: str, reading: int) -> None:
-    network = Network(tmp_path, nodes=20, reading=reading, radio={"kind": kind})
+def test_other_radios_collide(tmp_path: Path) -> None:
+    network = Network(tmp_path, nodes=20, radio={"kind": "esp_now"})
     for node in range(20):
         network.send(node, (node + 1) % 20, count=2)
     assert network.run()["repeated"] > 0

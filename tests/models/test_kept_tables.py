@@ -142,7 +142,7 @@ def test_labels_that_do_not_belong_to_the_features_are_refused(tmp_path):
     assert mentions(refusal(tmp_path, files, file="x_*.csv", labels_file="y_1.csv"), "labels_file", "1 files")
 
 
-def test_a_first_row_with_a_timestamp_is_a_sample_except_for_a_run_that_began_earlier(tmp_path):
+def test_a_first_row_with_a_timestamp_is_a_sample(tmp_path):
     files = {"t.csv": table("2026-01-03T20:51:{row:02},{board},{noise},c{label}", header="").replace("c0", "rare", 1)}
     files["t.csv"] += "2026-01-03T20:52:00,0,1.5,rare\n"
     assert len(dealt(tmp_path, files, layers=(2, 4))[0].dataset.y) == 21
@@ -153,7 +153,7 @@ def test_a_first_row_with_a_timestamp_is_a_sample_except_for_a_run_that_began_ea
     unlabelled = experiment(
         tmp_path, {"u.csv": table("8:{row:02},{board},{noise}", header="")}, (2, 2), task="autoencoder"
     )
-    assert [len(models.deal(unlabelled, reading=reading).dataset.x) for reading in (4, 5)] == [19, 20]
+    assert len(models.deal(unlabelled).dataset.x) == 20
 
 
 def test_a_few_incomplete_rows_are_left_out_and_many_are_refused(tmp_path):

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from gossamer.experiment import READING, DataSection, _data_formats, complete_data
+from gossamer.experiment import DataSection, _data_formats, complete_data
 from gossamer.models.files import Raw, bare, read
 from tests.messages import mentions
 
@@ -24,13 +24,13 @@ def lines(form: str = "{a},{b},{name}") -> list[str]:
     ]
 
 
-def reading_of(folder: Path, files: dict[str, list[str]], reading: int = READING, public=None, **options):
+def reading_of(folder: Path, files: dict[str, list[str]], public=None, **options):
     for name, text in files.items():
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text("\r\n".join(text), "latin-1", newline="")
     data, problems = complete_data(DataSection(file=tuple(files), scaling="none", **options), folder)
     assert not problems
-    return read(data, reading, public=public)
+    return read(data, public=public)
 
 
 def assert_all_rows(dataset, problems) -> None:
@@ -56,11 +56,6 @@ def test_a_capture_is_read_without_the_boards_other_messages(tmp_path, form):
     dataset, problems = reading_of(tmp_path, {"log.txt": [*text[:20], "rst:0x1 (POWERON)", "Wi-Fi is up", *text[20:]]})
     assert_all_rows(dataset, problems)
     assert any(mentions(note, "2 lines", "line 21") for note in dataset.notes)
-
-
-def test_a_run_that_began_without_the_first_feature_goes_on_without_it(tmp_path):
-    files = {"log.csv": lines("10:00:{s}.123 -> {a},{b},{name}")}
-    assert reading_of(tmp_path, files, 6, label="3")[0].x.tolist() == [[b] for _, b in X]
 
 
 def test_the_header_of_r_names_all_columns_but_the_first(tmp_path):
@@ -110,7 +105,6 @@ def test_an_experiment_keeps_folders_as_classes_unless_a_new_run_asks_for_file_n
     files = dict.fromkeys(names, ["x,y", *lines("{a},{b}")])
     dataset, _ = reading_of(tmp_path, files)
     assert dataset.class_names == ("hall", "porch") and mentions(dataset.notes[0], "data.label", "filename")
-    assert reading_of(tmp_path, files, 7, label="filename")[0].class_names == ("hall", "porch")
     dataset, _ = reading_of(tmp_path, files, label="filename")
     assert dataset.class_names == ("air", "tea") and mentions(dataset.notes[0], "data.label", "foldername")
 

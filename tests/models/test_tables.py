@@ -196,22 +196,9 @@ def test_small_bytes_are_not_made_smaller(tmp_path):
     np.savez(tmp_path / "own.npz", x=x, y=np.arange(40) % 2)
     dataset, found = read(DataSection(file=(str(tmp_path / "own.npz"),)))
     assert not found and dataset.feature_scale == 1 and len(dataset.notes) == 1
-    dataset, _ = read(DataSection(file=(str(tmp_path / "own.npz"),)), reading=1)
-    assert dataset.feature_scale == 1 / 255
 
 
 # --- runs that began before -------------------------------------------------------------------------------------------
-
-
-def test_a_run_reads_its_file_as_it_did(tmp_path):
-    """The first release took row numbers and nameless columns for features."""
-    for text in (numbered(), numbered(name="")):
-        dataset, found = load(tmp_path, text)
-        assert not found and dataset.x.shape == (60, 1)
-        file = tmp_path / "own.csv"
-        data = DataSection(file=(str(file),), label="kind", scaling="none")
-        dataset, found = read(data, reading=1)
-        assert not found and dataset.x[:, 0].tolist() == list(range(60))
 
 
 def test_a_table_that_is_too_long_is_told_before_it_is_read(tmp_path):
@@ -240,7 +227,6 @@ def test_many_nodes_test_on_a_share(tmp_path):
     assert (len(dealt.test), dealt.untested) == (20_000_000 // 7000, 4000 - 20_000_000 // 7000)
     assert mentions(dealt.warnings()[0], "2,857 of 4,000", "data.test_max")
     assert len(models.deal(load_experiment(file, ["data.test_max=4000"])).test) == 4000
-    assert len(models.deal(load_experiment(file), reading=1).test) == 4000
 
 
 def test_measured_values_as_labels_are_one_problem(tmp_path):

@@ -55,14 +55,14 @@ def write_log(y):
     Path("log.toml").write_text(EXPERIMENT % 3)
 
 
-def rows_tested_by_a_run(reading=13, *overrides):
+def rows_tested_by_a_run(*overrides):
     experiment = load_experiment("log.toml", ["data.hold_out=last", "data.scaling=none", *overrides])
-    return sorted(models.deal(experiment, reading=reading).test.tolist())
+    return sorted(models.deal(experiment).test.tolist())
 
 
-def rows_tested_by_a_trial(reading=13):
+def rows_tested_by_a_trial():
     Path("f.toml").write_text(FLEET)
-    trace, *_ = read_recordings(load_fleet("f.toml"), None, print, reading=reading).values()
+    trace, *_ = read_recordings(load_fleet("f.toml"), None, print).values()
     asked = trace.readings[(trace.ms >= trace.tested_from_ms) & (trace.truth != NOBODY)]
     return np.unique(np.rint(np.ascontiguousarray(asked).view("<f4")[:, 0])).astype(int).tolist()
 
@@ -77,14 +77,13 @@ def test_a_new_project_a_trial_and_a_run_test_a_log_on_the_same_rows(name):
 
 def test_stored_and_private_runs_keep_the_end_of_the_file():
     write_log(LOGS["class by class"][0])
-    assert rows_tested_by_a_run(12) == rows_tested_by_a_trial(12) == list(range(240, 300))
     private = "train.dp_noise=1.0", "train.dp_clip=1.0", 'data.classes=["0", "1", "2"]'
-    assert rows_tested_by_a_run(13, *private) == list(range(240, 300))
+    assert rows_tested_by_a_run(*private) == list(range(240, 300))
 
 
 def test_the_validation_rows_of_a_log_have_every_class_too():
     write_log(LOGS["class by class"][0])
-    assert rows_tested_by_a_run(13, "data.score_on=validation") == [row - 20 for row in LOGS["class by class"][1]]
+    assert rows_tested_by_a_run("data.score_on=validation") == [row - 20 for row in LOGS["class by class"][1]]
 
 
 def test_a_log_with_its_newest_row_first_is_tested_on_that():

@@ -11,7 +11,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment import READING, DataSection, complete_data
+from gossamer.experiment import DataSection, complete_data
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.traces import TracesSection
 from gossamer.fleet._new.signals import Request, make_plan, read_signals
@@ -44,9 +44,9 @@ def signals_in(folder="in", **options):
     return read_signals([Path(folder)], Request(**options), print)
 
 
-def experiment_on(pattern, reading=READING, inputs=None, public=None, **options):
+def experiment_on(pattern, inputs=None, public=None, **options):
     data, _ = complete_data(DataSection(file=(pattern,), scaling="none", **options), Path())
-    return read(data, reading, inputs=inputs, public=public)[0]
+    return read(data, inputs=inputs, public=public)[0]
 
 
 def write_log(clock, sensor, rng):
@@ -199,10 +199,10 @@ def test_classes_that_differ_are_not_merged():
     assert len(read_tables([Path("in")], None).classes) == 6
 
 
-def test_stored_and_private_runs_and_stated_classes_go_by_the_names():
+def test_private_runs_and_stated_classes_go_by_the_names():
     write_rows("{kind}/{person}_{take}")
     assert experiment_on("in/*/*.csv", label="filename").class_names == ("dry", "wet")
-    for options in {"reading": 9}, {"classes": PERSONS}, {"public": lambda count, *_: np.arange(count)}:
+    for options in {"classes": PERSONS}, {"public": lambda count, *_: np.arange(count)}:
         assert experiment_on("in/*/*.csv", label="filename", **options).class_names == PERSONS
 
 

@@ -208,23 +208,6 @@ def test_a_trial_in_real_time_keeps_its_times(tmp_path: Path) -> None:
     assert loaded is not None and loaded.figures(0.01)["bytes_to_target"] < 2730
 
 
-def test_earlier_trials_over_wifi_are_repriced_or_repeated(tmp_path: Path) -> None:
-    file = pair(tmp_path, radio={"kind": "wifi"})
-    now = outcome_of(file)
-    earlier = replace(now, reading=10)
-    settings = {
-        "experiment.pace=free": True,
-        "energy.battery_mah=1": True,
-        "experiment.pace=lockstep": False,
-        "experiment.pace=free radio.kind=esp_now": False,
-    }
-    for words, is_outdated in settings.items():
-        experiment = load_experiment(file, words.split())
-        assert (earlier.is_outdated(experiment), now.is_outdated(experiment)) == (is_outdated, False)
-    assert replace(now, reading=3).is_outdated(load_experiment(file))
-    assert earlier.priced(load_experiment(file)).figures(None) == now.figures(None)
-
-
 def test_the_shares_of_the_time(tmp_path: Path) -> None:
     flash = FLASH_S / (3 * MESSAGE_S + FLASH_S)
     expected = {"computing": 0, "checkpoints": flash, "radio and waiting": 1 - flash}

@@ -208,20 +208,3 @@ def test_a_users_own_model_file_is_not_overwritten() -> None:
     with pytest.raises(GossamerError, match="is not empty"):
         run(out="mine")
     assert Path("mine/model.npz").read_text() == "mine"
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("has_header", [True, False])
-def test_a_study_repeats_only_the_trials_that_took_a_sample_for_the_header(has_header: bool, capsys) -> None:
-    rows = (f"2026-01-03T20:{row // 60:02}:{row % 60:02},{','.join(map(str, X[row]))}\n" for row in range(120))
-    Path("project/rooms.csv").write_text("time,a,b,c,d\n" * has_header + "".join(rows))
-    autoencoder = {"model": {"layers": [4, 2, 4]}, "train": SECTIONS["train"] | {"task": "autoencoder", "lr": 0.01}}
-    Path("project/e.toml").write_text(dump(SECTIONS | autoencoder))
-    Path("study.toml").write_text('[study]\nname = "s"\nexperiment = "project/e.toml"\nseeds = 1\nreferences = false\n')
-    assert main(["study", "study.toml", "--out", "s"]) == 0
-    (trial,) = Path("s/trials").rglob("*.npz")
-    with np.load(trial) as stored:
-        np.savez(trial, **(dict(stored) | {"reading": np.array(4)}))
-    capsys.readouterr()
-    assert main(["study", "study.toml", "--out", "s"]) == 0
-    assert ("are repeated" in "".join(capsys.readouterr())) != has_header

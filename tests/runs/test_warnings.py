@@ -181,12 +181,3 @@ def test_only_the_liars_that_a_node_hears_count(seed: int) -> None:
     experiment = gs.check(BASE | {"policy": {"name": "clipped_gossip"}}, set=options)
     first, second = liars(Settings.from_words(models.prepare(experiment).config)).nonzero()[0]
     assert bool(experiment.warnings()) == (second - first in (2, 4))  # with an honest node between them
-
-
-@pytest.mark.parametrize(("loss", "is_affected"), [(0.0, False), (0.3, True)])
-def test_an_older_run_of_krum_says_if_it_kept_too_many(loss: float, is_affected: bool, tmp_path: Path) -> None:
-    sections = {"experiment": BASE["experiment"] | {"nodes": 5}, "link": {"loss": loss}}
-    done = run(tmp_path, policy={"name": "krum", "keep": 4}, **sections)
-    assert done.warnings == []
-    (tmp_path / "run.json").write_text(json.dumps(dict(done.info) | {"reading": 2}))
-    assert ["policy.suspects" in text for text in gs.load(tmp_path).warnings] == [True] * is_affected

@@ -462,18 +462,6 @@ def test_a_throughput_needs_a_bit_rate_that_carries_it(tmp_path: Path, capfd: py
     assert "at most 773" in capfd.readouterr().err
 
 
-@pytest.mark.long
-def test_an_earlier_run_keeps_its_figures_and_is_warned_about(tmp_path: Path) -> None:
-    file, folder = pair(tmp_path, radio={"kind": "esp_now"}, time={"round_every_s": 60.0}), tmp_path / "run"
-    info = gs.run(file, out=folder, show=False).info
-    (folder / "run.json").write_text(json.dumps({**info, "reading": 3}))
-    recorded = folder / "experiment.toml"
-    recorded.write_text(recorded.read_text().replace('kind = "esp_now"', 'kind = "esp_now"\nthroughput_kbps = 2800.0'))
-    run = gs.run(recorded, out=folder, resume=True, show=False)
-    assert run.cost and run.cost.elapsed_s.tolist() == [60, 120, 180]
-    assert mentions(run.warnings, "pause", "radio.throughput_kbps", "--out")
-
-
 def test_a_period_that_rounds_overrun_is_named(tmp_path: Path) -> None:
     file = pair(tmp_path)
     assert mentions(cost_of(file, "time.round_every_s=0.3").warnings, "time.round_every_s", "0.3", "3 of 3", "377 ms")

@@ -1,4 +1,4 @@
-"""The clock's tables of cycles: the newest prices every layer, and results that depend on an older one stay."""
+"""The clock's tables of cycles: the newest prices every layer, and the older ones can still be chosen."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -13,9 +13,6 @@ from gossamer.spec.nn import Model
 from gossamer.timing import Table, _tuned_layers
 from gossamer.timing._tuned import CYCLE_TABLES, board_table
 from gossamer.timing._workload import Workload
-from gossamer.twin_sim import open_place
-from tests.messages import mentions
-from tests.sim.free_runs import column, rows_of
 
 FILE = Path(__file__).with_name("later_layers.toml")
 BATTERY = {"energy.battery_mah": 0.0012, "time.checkpoint_every": 0}
@@ -30,9 +27,9 @@ EVERY_KIND = """model.layers=[
 )
 
 
-def step_cycles(*options, reading=None):
+def step_cycles(*options):
     job = models.prepare(load_experiment(FILE, options))
-    return Workload.of(replace(job, reading=reading or job.reading)).step[0]
+    return Workload.of(job).step[0]
 
 
 @pytest.mark.parametrize("density", [0.1, 0.5, 1.0])
@@ -56,35 +53,27 @@ def test_zeros_among_the_features_make_a_perceptron_faster():
     assert sparse < 0.6 * dense
 
 
-def test_a_run_with_batteries_keeps_its_results_and_names_the_newer_table(tmp_path):
+def test_a_full_battery_does_not_change_the_price_of_training(tmp_path):
+    plain, full = (
+        gs.run(FILE, set=options, engine="numpy", out=tmp_path / name, show=False).cost
+        for name, options in {"plain": {}, "full": {"energy.battery_mah": 5000}}.items()
+    )
+    assert (full.seconds, full.joules) == (plain.seconds, plain.joules)
+
+
+def test_the_first_table_gives_the_results_of_its_firmware(tmp_path):
     """Version 0.10.2 gave these results."""
-    run = gs.run(FILE, set=BATTERY, engine="numpy", out=tmp_path / "first", show=False)
+    run = gs.run(FILE, set=BATTERY | {"time.cycle_table": 1}, engine="numpy", out=tmp_path / "first", show=False)
     assert run.columns["weights_crc"][-1].tolist() == [2995971180, 1904867613]
     assert run.cost.seconds == pytest.approx(0.09938048157062501)
-    assert mentions("\n".join(run.warnings), "time.cycle_table = 3")
-    newer = gs.run(FILE, set=BATTERY | {"time.cycle_table": 3}, engine="numpy", out=tmp_path / "newer", show=False)
-    assert newer.columns["present"].sum() > run.columns["present"].sum() == 6
-    assert not any("cycle_table" in warning for warning in newer.warnings)
+    newest = gs.run(FILE, set=BATTERY, engine="numpy", out=tmp_path / "newest", show=False)
+    assert newest.columns["present"].sum() > run.columns["present"].sum() == 6
 
 
-def test_free_running_nodes_of_an_earlier_run_keep_their_times_and_weights(tmp_path):
-    """Version 0.10.2 gave these results."""
-    job = models.prepare(
-        load_experiment(FILE, ["experiment.pace=free", "policy.name=dpsgd", "time.slowest=2"]), reading=8
-    )
-    rows = rows_of(open_place(job, "sim", "native", tmp_path), job.experiment.experiment.rounds)
-    assert column(rows, "at_s")[-1].tolist() == [0.895479, 1.136045]
-    assert column(rows, "weights_crc")[-1].tolist() == [4240103151, 1429586401]
-
-
-def test_a_run_of_an_earlier_version_goes_on_with_the_first_table():
-    assert step_cycles(reading=4) == step_cycles("time.cycle_table=1") > 1.3 * step_cycles()
-
-
-def test_a_run_of_the_second_tables_release_goes_on_with_it():
+def test_the_newest_table_is_the_default():
     released = 1527842.2  # Version 0.11.0 gave these cycles.
-    assert step_cycles(reading=5) == step_cycles("time.cycle_table=2") == pytest.approx(released)
-    assert step_cycles() == step_cycles("time.cycle_table=3") != pytest.approx(released)
+    assert step_cycles("time.cycle_table=2") == pytest.approx(released)
+    assert step_cycles() == step_cycles(f"time.cycle_table={max(CYCLE_TABLES)}") != pytest.approx(released)
 
 
 def test_a_study_does_not_take_a_trial_of_another_table_from_its_cache():

@@ -17,7 +17,6 @@ from gossamer.experiment._origins import describe_origins
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing import predict
 from gossamer.timing._timeline import Timeline
-from gossamer.timing._tuned import cycle_table_of, table_warnings
 from gossamer.timing._workload import Workload
 from tests.messages import mentions
 from tests.timing.measured import COMPUTING, PLANTED, heap, slower, write_measured
@@ -103,16 +102,6 @@ def test_counted_instructions_follow_the_measurements(tmp_path):
     assert measured.phases_s(1, 0, counts, steps)[1] == pytest.approx(expected_s, rel=0.05)
     long_s, longer_s = (measured.task_s(1, MessageType.ROUND, 0, (), None, n * 10**8) for n in (1, 2))
     assert longer_s - long_s == pytest.approx(3 * 1.25 * 10**8 / 240e6), "what was not foreseen is untuned code"
-
-
-def test_batteries_with_measurements_are_priced_for_the_present_firmware(tmp_path):
-    file = pair(tmp_path, time=CLOCK, energy={"battery_mah": 100})
-    write_measured(tmp_path, **PLANTED)
-    chosen = [(), [MEASURED], [MEASURED, "time.cycle_table=2"]]
-    assert [cycle_table_of(load_experiment(file, more)) for more in chosen] == [1, 3, 2]
-    batteries = LATER_LAYERS, "energy.battery_mah=100"
-    assert table_warnings(job_of(*batteries))
-    assert not table_warnings(job_of(*batteries, f"time.measured={tmp_path / 'measured.toml'}"))
 
 
 # --- the radio --------------------------------------------------------------------------------------------------------

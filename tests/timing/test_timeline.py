@@ -176,18 +176,12 @@ def test_a_starter_spends_its_time_on_learning_at_either_pace(name: str) -> None
         assert lockstep.seconds <= cost_of(file, rounds, "time.checkpoint_every=1").seconds / 5
 
 
-def test_a_run_with_two_clocks_goes_on_as_it_was_and_says_so(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_run_with_two_clocks_has_no_cost_and_says_why(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     unpack(ROOT / "tests/stored/two-clocks.tar.gz", tmp_path)
     folder = tmp_path / "two-clocks"
-    whole = (folder / "metrics.jsonl").read_text()
-    (folder / "metrics.jsonl").write_text("".join(whole.splitlines(keepends=True)[:6]))
-    run = gs.run(folder / "experiment.toml", out=folder, resume=True, show=False)
-    assert (folder / "metrics.jsonl").read_text() == whole and mentions(run.warnings, "another clock")
-    assert run.cost is not None and (run.cost.seconds, run.cost.joules) == pytest.approx(
-        (0.9352220362511112, 0.7382847803202777)
-    )  # as 0.13.0 printed
-    for words in (["run", str(folder), "--max-seconds", "100"], ["compare", str(folder), str(folder)]):
+    run = gs.load(folder)
+    assert (run.rounds, run.cost) == (4, None) and mentions(run.warnings, "another clock")
+    assert 0 < run.reached(0.9).seconds <= run.at_s.max()
+    for words in (["run", str(folder), "--min-accuracy", "0.9"], ["compare", str(folder), str(folder)]):
         capsys.readouterr()
         assert main(words) == 0 and mentions(capsys.readouterr().err, "another clock")

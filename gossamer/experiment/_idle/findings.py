@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from gossamer.experiment._own_rules import OwnRules
 from gossamer.experiment._setup import Setup
+from gossamer.experiment._unstated import unstated
 
 
 class Idle(NamedTuple):
@@ -31,7 +32,8 @@ def is_given(experiment: Setup, key: str) -> bool:
     name, _, option = key.partition(".")
     section = getattr(experiment, name)
     if field := type(section).model_fields.get(option):
-        return bool(getattr(section, option) != field.default)
+        value = getattr(section, option)
+        return bool(value != field.default and value != unstated(experiment).get(key))
     if not isinstance(section, OwnRules) or option not in section.own:
         return False
     defaults = getattr(experiment, name).program.values({}, rounds=experiment.training_rounds)
@@ -42,8 +44,8 @@ def is_spelled_out(experiment: Setup, key: str) -> bool:
     """Tell whether a file states this option, even as its default, and does not list all defaults as a record does."""
     name, _, option = key.partition(".")
     section = getattr(experiment, name)
-    unstated = type(section).model_fields.keys() - section.model_fields_set - set(section.unused())
-    return option in section.model_fields_set and any(getattr(section, other) is not None for other in unstated)
+    left_out = type(section).model_fields.keys() - section.model_fields_set - set(section.unused())
+    return option in section.model_fields_set and any(getattr(section, other) is not None for other in left_out)
 
 
 def if_given(experiment: Setup, section: str, options: str, why: str, fix: str | None = None) -> Iterator[Idle]:

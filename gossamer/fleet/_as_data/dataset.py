@@ -31,7 +31,7 @@ from gossamer.spec.front import BYTES_PER_UNIT
 from gossamer.spec.nn import I64
 
 
-def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
+def fleet_dataset(experiment: Experiment) -> Dataset:
     """Return the boards' samples, grouped by board. Raises ExperimentError, RunError, BuildError."""
     data, nodes = experiment.data, experiment.experiment.nodes
     path = Path(data.files[0])
@@ -50,7 +50,7 @@ def fleet_dataset(experiment: Experiment, reading: int) -> Dataset:
             [Problem("", "data.sha256", what, "restore them, or start a new run without this option")]
         )
     fleet = read_fleet(path)
-    samples = board_samples(sampled, sha256, with_weights, reading)
+    samples = board_samples(sampled, sha256, with_weights)
     if data.partition == "nodes" and 1 < nodes < (boards := len(samples.has_truth)):
         what = f"is {nodes}, but {path.name} has traces for {boards} boards"
         raise ExperimentError([Problem("", "experiment.nodes", what, f"give {boards}")])

@@ -21,10 +21,7 @@ def add_fleet_start(tables: Tables, path: Path, stated: Stated) -> None:
         # The weights may not exist yet, because this very experiment is to train them.
         has_weights = name is not None and (path.parent / name).exists()
         data["fleet_weights"] = has_weights and not stated.has_table("model") and "sha256" not in data
-    if data["fleet_weights"] is False:
-        del data["fleet_weights"]  # This keeps the identity that such an experiment had before the option came.
-        return
-    if data["fleet_weights"] is not True or not isinstance(model, dict):  # Validation reports these.
+    if data["fleet_weights"] is not True or not isinstance(model, dict):  # Validation reports wrong types.
         return
     if name is None:
         what = f"is true, but {path.name} has no model.weights"

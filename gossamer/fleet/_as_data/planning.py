@@ -9,7 +9,7 @@ from typing import Any, Final, cast
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
-from gossamer.experiment._data_source import Planned, Stated
+from gossamer.experiment._data_source import Stated
 from gossamer.experiment._load import Tables
 from gossamer.experiment._section import Section
 from gossamer.experiment._sections import ExperimentSection, LinkSection
@@ -20,28 +20,28 @@ from gossamer.fleet._as_data.tables import fleet_like, read_fleet
 _WHOLE_TABLES: Final = ("radio", "topology")  # Any option of these keeps the plan out of the table.
 
 
-def add_burst_plan(tables: Tables, sections: Mapping[str, Section], path: Path, stated: Stated) -> Planned:
+def add_burst_plan(tables: Tables, sections: Mapping[str, Section], path: Path, stated: Stated) -> tuple[str, ...]:
     """Add the plan's options to the tables of which `sections` were made, unless the user has chosen them."""
     link = sections["link"]
     assert isinstance(link, LinkSection)
     try:
         fleet = read_fleet(path)
         if fleet.bursts is None or fleet.has_means:
-            return Planned()
+            return ()
         options, obstacle = _options(sections, path, stated)
     except GossamerError:  # Reading the samples reports this with the right key.
-        return Planned()
+        return ()
     changed = (key for key, value in options.items() if tables.get(key[0], {}).get(key[1]) != value)
     keys = tuple(key for key in changed if _is_open(key, stated, link))
     for table, key in keys:
         tables.setdefault(table, {})[key] = options[table, key]
     if obstacle is None:
-        return Planned(keys)
+        return ()
     warning = (
         f"this run does not follow the bursts of {path.name}, because {obstacle}; "
         "its nodes neither take turns nor adapt their training, and its seconds are not those of the boards"
     )
-    return Planned(keys, (warning,))
+    return (warning,)
 
 
 def _options(

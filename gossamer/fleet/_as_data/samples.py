@@ -22,8 +22,6 @@ from gossamer._system import system
 from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer._util.files import whole_file
 from gossamer.errors import RunError
-from gossamer.experiment import CLASSES_TESTED, READING
-from gossamer.experiment._data import BURSTS_PLANNED
 from gossamer.fleet._as_data.tables import read_fleet, with_weights_named
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._folder.folder import JOURNAL
@@ -71,36 +69,34 @@ def app_of(fleet_file: Path) -> Path:
     return main if main.exists() else IDLE_APP
 
 
-def board_samples(fleet: Fleet, sha256: str, with_weights: bool, reading: int = READING) -> BoardSamples:
+def board_samples(fleet: Fleet, sha256: str, with_weights: bool) -> BoardSamples:
     """Return the samples from the cache, or else collect them. Raises RunError, BuildError.
 
     `with_weights` is `data.fleet_weights`, for which `sha256` must have been computed.
     """
     folder = make_cache_folder(RunError) / "samples"
     folder.mkdir(exist_ok=True)
-    # Boards share a table's test rows, so each must contribute other ones. The first row lies at the split.
-    staggers = reading >= BURSTS_PLANNED and fleet.own.front.kind == "rows"
-    key = f"{__version__} {sha256} {staggers} {reading >= CLASSES_TESTED}"
+    key = f"{__version__} {sha256}"
     path = folder / f"{hashlib.sha256(key.encode()).hexdigest()}.npz"
     with building(path):
         if reuse(path):
             with suppress(OSError, EOFError, ValueError, TypeError, BadZipFile), path.open("rb") as file:
                 return BoardSamples(**np.load(file))
-        samples = _collect(fleet, with_weights, staggers, reading)
+        samples = _collect(fleet, with_weights)
         with suppress(OSError), whole_file(path) as partial, partial.open("wb") as out:
             np.savez(out, **samples._asdict())
     forget_unused(folder)
     return samples
 
 
-def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> BoardSamples:
+def _collect(fleet: Fleet, with_weights: bool) -> BoardSamples:
     where = str(fleet.path.parent / fleet.own.scaling)
     said: list[str] = []
-    recordings = read_recordings(fleet, Path(where), said.append, reading=reading)
+    recordings = read_recordings(fleet, Path(where), said.append)
     scaling = None
     if with_weights:
         scaling = scaling_of(image_of(read_fleet(fleet.path), recordings, say=lambda note: None))
-        recordings = _new_to_weights(fleet, recordings, said.append, reading)
+        recordings = _new_to_weights(fleet, recordings, said.append)
     traces = teach_run(fleet, list(recordings.values()), said.append)
     image = build_fleet_image(fleet, recordings, scaling)
     check_lessons(fleet, traces, scaling_of(image))
@@ -111,6 +107,8 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> 
     _check_lessons(fleet, stored, lessons_ms, max(splits_ms), where, with_weights)
     rows = [(board, False, *row) for board, samples in enumerate(stored) for row in samples]
     tests_ms: list[int] = []
+    # Boards share a table's test rows, so each must contribute other ones. The first row lies at the split.
+    staggers = fleet.own.front.kind == "rows"
     test_values = [np.zeros((0, fleet.own.front.features), np.float32)]
     for board, (trace, split_ms) in enumerate(zip(traces, splits_ms, strict=True)):
         windows = Windows(fleet, trace)
@@ -140,11 +138,11 @@ def _collect(fleet: Fleet, with_weights: bool, staggers: bool, reading: int) -> 
     )
 
 
-def _new_to_weights(fleet: Fleet, recordings: Recordings, say: Callable[[str], None], reading: int) -> Recordings:
+def _new_to_weights(fleet: Fleet, recordings: Recordings, say: Callable[[str], None]) -> Recordings:
     """Leave out the rows that the fleet's weights were learned from, as a trial does, unless no lesson would remain."""
     if not fleet.own.features:
         return recordings
-    new = read_recordings(with_weights_named(fleet), None, say, reading=reading)
+    new = read_recordings(with_weights_named(fleet), None, say)
     if any((trace.said != NOBODY).any() for trace in new.values()):
         return new
     say(

@@ -11,8 +11,6 @@ import numpy as np
 
 from gossamer.errors import Problem, RunError
 from gossamer.experiment import Experiment
-from gossamer.experiment._data import WINDOWS_ORDERED
-from gossamer.fleet._as_data import earlier_runs
 from gossamer.fleet._as_data.from_weights import add_fleet_start
 from gossamer.fleet._as_data.planning import add_burst_plan
 from gossamer.fleet._as_data.tables import add_fleet_defaults, load_sampled_fleet, read_fleet, sampled_digest
@@ -32,22 +30,20 @@ class FleetSource:
     add_start = staticmethod(add_fleet_start)
     add_plan = staticmethod(add_burst_plan)
     digest = staticmethod(sampled_digest)
-    as_begun = staticmethod(earlier_runs.with_first_defaults)
-    misreading = staticmethod(earlier_runs.misreading)
 
     def files(self, path: Path) -> list[Path]:
         """Return the traces and the other files that the fleet file names."""
         return input_files(read_fleet(path))
 
-    def read(self, experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Problem]]:
+    def read(self, experiment: Experiment) -> tuple[Dataset | None, list[Problem]]:
         """Return the samples that the boards store, or what is wrong with their traces."""
         from gossamer.fleet._as_data.dataset import fleet_dataset
 
         try:
-            dataset = fleet_dataset(experiment, reading)
+            dataset = fleet_dataset(experiment)
         except RunError as error:
             return None, [Problem(error.where or "", "data.file", error.what, error.mend)]
-        if reading < WINDOWS_ORDERED or experiment.data.fleet_weights:  # A fleet's weights expect its boards' order.
+        if experiment.data.fleet_weights:  # A fleet's weights expect its boards' order.
             return dataset, []
         return _in_model_order(experiment, dataset), []
 

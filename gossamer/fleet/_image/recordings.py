@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 
 from gossamer._util.files import sorted_paths, split_name
 from gossamer.errors import RunError
-from gossamer.experiment import READING
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.front import front_features, without_darkness
 from gossamer.fleet._image.row_tables import row_scaling, row_traces
@@ -51,8 +50,7 @@ class Recordings(dict[Path, Trace]):
 class TraceReader:
     """Read files for one fleet: the first with named columns sets the order of the channels."""
 
-    def __init__(self, fleet: Fleet, reading: int = READING) -> None:
-        self._reading = reading
+    def __init__(self, fleet: Fleet) -> None:
         self._fleet, self._wanted = fleet, Wanted.of(fleet)
         self._reference: Reference | None = None
         self._gravity: tuple[Path, float] | None = None
@@ -106,7 +104,7 @@ class TraceReader:
         if not self._tables:
             return files
         if tests and len(self._tables) == len(files) and needs_dealing(self._tables.values(), self._tests):
-            traces, told = deal_rows(self._fleet, self._tables, self._tests, str(folder), self._reading)
+            traces, told = deal_rows(self._fleet, self._tables, self._tests, str(folder))
             say(told)
             return traces
         say("each row is a sample, and a label names only its own row")
@@ -200,13 +198,11 @@ def to_stderr(text: str) -> None:
     print(text, file=sys.stderr)
 
 
-def read_recordings(
-    fleet: Fleet, folder: Path | None, say: Say, *, with_scaling: bool = True, reading: int = READING
-) -> Recordings:
+def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling: bool = True) -> Recordings:
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
     if fleet.own.features:
-        return Recordings(row_traces(fleet, folder, say, reading), {})
-    reader, home = TraceReader(fleet, reading), fleet.path.parent / fleet.own.scaling
+        return Recordings(row_traces(fleet, folder, say), {})
+    reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
     if folder is None and lacks_recordings(fleet):
         words = "which say the typed commands" if fleet.own.commands.names else "with a made-up word for each class"
         say(f"there is no folder {home}, so the boards hear synthetic voices, {words}")

@@ -18,7 +18,6 @@ from numpy.typing import NDArray
 from gossamer._util.details import Detail
 from gossamer._util.text import counted
 from gossamer.errors import RunError
-from gossamer.experiment import CLASSES_TESTED
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._config.front import FrontSection
 from gossamer.fleet._traces.board import Trace, trace_of
@@ -86,7 +85,6 @@ def deal_rows(
     tables: Mapping[Path, SampleTable],
     tests: Rows | None,
     where: str,
-    reading: int,
     settle_ms: int = SETTLE_MS,
 ) -> tuple[dict[Path, Trace], str]:
     """Teach each board its own rows, and then test all on the same others. Also return a sentence that says so."""
@@ -99,8 +97,6 @@ def deal_rows(
         rows = np.concatenate(list(taught.values()), dtype=blank_rows(0, front.channels).dtype)
         boards = np.repeat(np.arange(len(taught)), list(map(len, taught.values())))
         labels, order = rows["said"], Order.TIME if all(table.is_log for table in tables.values()) else Order.UNKNOWN
-        if order is Order.TIME and reading < CLASSES_TESTED:
-            labels, order = np.zeros_like(labels), Order.UNKNOWN
         is_test, source = choose_tests(labels, boards, order)
         tests = rows[is_test]
         taught = {path: rows[~is_test & (boards == board)] for board, path in enumerate(taught)}

@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._results.recorded import MODEL, is_run, recorded_reading, way_to_weights
+from gossamer._results.recorded import is_run, way_to_weights
 from gossamer._util.details import Detail
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line
@@ -304,8 +304,8 @@ def _of_fleet(folder: FleetFolder) -> Given:
 
 def _of_run(folder: Path) -> Given:
     """Return the mean of the nodes' last weights or, if that has lost what they learned, those of the best node."""
+    from gossamer._results.inference_job import inference_job  # Only this source needs the package `models`.
     from gossamer.models._inference import Inference
-    from gossamer.models._kept import kept_job  # Only this source needs the package.
     from gossamer.models.prepare import load_weights
 
     run = read_run(folder)
@@ -317,7 +317,7 @@ def _of_run(folder: Path) -> Given:
         trained = load_weights(folder / "weights.npy", run.experiment.network.parameters)
     except ValueError as error:
         raise RunError("holds NaN or infinity", None, "train again with a lower train.lr") from error
-    job = kept_job(folder / MODEL, run.experiment, recorded_reading(folder))
+    job = inference_job(run)
     inference = Inference(job)
     x, y = inference.shards[0]
     nodes = np.arange(run.nodes)[:: -(-run.nodes // _NODES_COMPARED)]

@@ -7,13 +7,14 @@ from collections.abc import Sequence
 from typing import Final
 
 from gossamer._results.comparison import compare, mean
-from gossamer._results.recorded import corrections_between
+from gossamer._results.corrections import named
+from gossamer._results.recorded import corrections_of
 from gossamer._results.restarts import describe_restarts, unscheduled_restarts
 from gossamer._util.obstacle import OF_EXPERIMENTS
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.job import Job
-from gossamer.record import Run, different_keys, read_events, recorded_reading
+from gossamer.record import Run, different_keys, read_events
 from gossamer.runs._judging.boards import board_checks, obstacles_in_rounds
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds
@@ -61,7 +62,7 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, jo
 def _check_boards(run: Run, accepted: Sequence[str] | None, job: Job | None) -> list[Check]:
     from gossamer import models
 
-    job = job or models.prepare(run.experiment, reading=recorded_reading(run.folder))
+    job = job or models.prepare(run.experiment)
     return board_checks([*unmet_needs(job), *obstacles_in_rounds(run)], accepted)
 
 
@@ -167,7 +168,7 @@ def _check_equal(other: Run, run: Run) -> Check:
     elif other.rounds != run.rounds:
         message += f": {counted(run.rounds, 'round')} instead of {other.rounds}"
     for earlier, later in (other, run), (run, other):
-        if faults := corrections_between(earlier, later):
-            message += f"; in the version that began {earlier.folder}, {' and '.join(faults)}"
+        if gone := [one for one in corrections_of(earlier) if one not in corrections_of(later)]:
+            message += f"; in the version that began {earlier.folder}, {named(gone)}"
             message += "; that correction can explain the difference, so repeat that run with this version"
     return Check("--equal-to", False, f"not {message}")

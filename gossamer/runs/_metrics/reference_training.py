@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from gossamer.errors import GossamerError
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._references import Training, in_one_place, trained_with, without_sharing
 from gossamer.job import Job
 from gossamer.runs._metrics.references import SHARD_MAX, one_node_job
@@ -29,7 +29,7 @@ _VALIDATION: Final = 0.2
 _VALIDATED_MAX: Final = 2000
 
 
-def choose_training(experiment: Experiment, reading: int = READING) -> Training | str:
+def choose_training(experiment: Experiment) -> Training | str:
     """Return the settings with which pooled training validates best, or the message of an error.
 
     The validation samples are a part of the nodes' samples, so no test sample is looked at. It may run in a worker.
@@ -38,8 +38,8 @@ def choose_training(experiment: Experiment, reading: int = READING) -> Training 
 
     try:
         alone = without_sharing(trained_with(experiment, CANDIDATES[0]))
-        dealt = deal(alone, reading=reading)
-        job, pooled = job_of(alone, dealt, reading), _with_validation(dealt, alone.experiment.seed)
+        dealt = deal(alone)
+        job, pooled = job_of(alone, dealt), _with_validation(dealt, alone.experiment.seed)
         merits = {training: _merit(job, pooled, training) for training in CANDIDATES}
         best = max(merits, key=merits.__getitem__)
         for decay in _DECAYS:

@@ -12,7 +12,7 @@ import numpy as np
 
 from gossamer._results.constant import constant_score
 from gossamer.errors import GossamerError
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment._references import in_one_place, without_sharing
 from gossamer.job import Job
 from gossamer.runs._metrics.last_scores import common_scores, local_scores
@@ -29,7 +29,6 @@ def train_references(
     experiment: Experiment,
     is_local: bool = False,
     threads: int | None = 1,
-    reading: int = READING,
     engine: str | None = None,
 ) -> dict[str, float] | str:
     """Return the scores `constant`, `alone` and `pooled`, or the message of an error. It may run in a worker.
@@ -41,8 +40,8 @@ def train_references(
 
     try:
         alone = without_sharing(experiment)
-        dealt = deal(alone, reading=reading)
-        job = job_of(alone, dealt, reading)
+        dealt = deal(alone)
+        job = job_of(alone, dealt)
         weights = final_weights(job, threads, engine)
         score = local_scores if is_local else common_scores
         learners = [node for node, shard in enumerate(dealt.shards) if len(shard)]
@@ -90,7 +89,7 @@ def one_node_job(job: Job, experiment: Experiment, dealt: Dealt) -> Job:
             np.save(first, job.starts[:, :1])
             model = experiment.model.model_copy(update={"node_weights": str(first)})
             experiment = experiment.model_copy(update={"model": model})
-        return job_of(experiment, dealt, job.reading)
+        return job_of(experiment, dealt)
 
 
 def _pooled_score(job: Job, pooled: Job, is_local: bool, engine: str | None) -> float | None:

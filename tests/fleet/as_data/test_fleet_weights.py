@@ -99,7 +99,7 @@ def test_the_nodes_get_the_weights_and_their_scaling_unless_the_experiment_has_a
     for override in "data.fleet_weights=false", "model.layers=[2, 5, 3]":
         blank = job(override)
         assert not blank.given.size and rows_in(blank.shards[0]) != taught
-        assert "fleet_weights" not in blank.experiment.values()["data"]
+        assert "fleet_weights" not in blank.experiment.identity()["data"]
         assert mentions(blank.warnings, "may not predict", "data.fleet_weights")
 
     Path("best.toml").write_text(FLEET.removesuffix("[model]\n") + dump(fleet_tables(started.experiment)))
@@ -219,11 +219,15 @@ def test_without_bursts_the_summary_says_nothing_of_the_bytes_on_boards(capsys) 
 def test_a_run_resumes_with_the_start_that_it_began_with() -> None:
     unpack(STORED / "dropped-weights.tar.gz")
     assert 0 < read_run(Path("part")).rounds < read_run(Path("whole")).rounds
-    with pytest.raises(RunError, match="data.fleet_weights"):
-        gs.run("sim.toml", set={"data.fleet_weights": True}, out="part", resume=True, show=False)
+    with pytest.raises(RunError, match="cannot be resumed.*ignore the fleet's weights"):
+        gs.run("sim.toml", out="part", resume=True, show=False)
     earlier = read_run(Path("whole")).tensor_crcs
-    assert np.array_equal(gs.run("sim.toml", out="part", resume=True, show=False).tensor_crcs, earlier)
     assert np.array_equal(gs.run("whole/experiment.toml", out="again", show=False).tensor_crcs, earlier)
+    blank = {"data.fleet_weights": False}
+    assert gs.run("sim.toml", set=blank, out="blank", stop_at=0.01, show=False).rounds < len(earlier)
+    with pytest.raises(RunError, match="data.fleet_weights"):
+        gs.run("sim.toml", set={"data.fleet_weights": True}, out="blank", resume=True, show=False)
+    assert np.array_equal(gs.run("sim.toml", out="blank", resume=True, show=False).tensor_crcs, earlier)
 
     whole = gs.run("sim.toml", out="new", show=False)
     assert whole.experiment.data.fleet_weights

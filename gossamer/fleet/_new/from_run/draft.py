@@ -10,6 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
+from gossamer._results.inference_job import inference_job
 from gossamer._results.recorded import MODEL, Recorded
 from gossamer._util.details import as_details
 from gossamer.errors import ExperimentError, GossamerError, RunError
@@ -24,7 +25,6 @@ from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._new.chips import fewer_samples_note
 from gossamer.fleet._new.from_run.files import write_fleet_file
 from gossamer.fleet._new.from_run.learning import Learning
-from gossamer.fleet._new.from_run.reading import kept_of
 from gossamer.fleet._weights.starting import image_with_given, read_given
 from gossamer.models._kept import dump_kept
 
@@ -133,7 +133,7 @@ def _in_own_units(run: Recorded) -> Iterator[Path]:
 
     `model.weights` refuses such a run, since no sensor gives those values. This project's traces do.
     """
-    kept = kept_of(run)
+    kept = inference_job(run)
     if kept.interface().prescaled_set is None:
         yield run.folder
         return

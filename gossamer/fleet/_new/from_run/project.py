@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._results.classes import ClassScores
+from gossamer._results.inference_job import inference_job
 from gossamer._results.recorded import Recorded
 from gossamer._util.details import Detail, as_details
 from gossamer._util.text import counted
@@ -26,7 +27,7 @@ from gossamer.fleet._new.from_run.forms import Rows, Windows, choose_form
 from gossamer.fleet._new.from_run.learning import take_learning
 from gossamer.fleet._new.from_run.of_fleet import copy_fleet
 from gossamer.fleet._new.from_run.quantity import of_regression
-from gossamer.fleet._new.from_run.reading import OWN_FLEET, Places, kept_of, read_samples
+from gossamer.fleet._new.from_run.reading import OWN_FLEET, Places, read_samples
 from gossamer.fleet._new.quantity_files import reword_readme
 from gossamer.fleet._new.signals import Request, inputs_of
 from gossamer.fleet._new.tables import DATA, listed, thinned
@@ -103,7 +104,7 @@ def _of_fleet(fleet_file: Path, run: Recorded, request: Request, is_blank: bool)
             "does not apply to a run on a fleet's file", "--as" if request.kind else "--rate", "leave it out"
         )
     options, notes = copy_fleet(run, fleet_file.parent)
-    learning = take_learning(run, fleet_file.parent, int(kept_of(run).config["shard_max"]), is_blank=is_blank)
+    learning = take_learning(run, fleet_file.parent, int(inference_job(run).config["shard_max"]), is_blank=is_blank)
     draft = Draft(fleet_file, run, learning, options)
     given = draft.read_weights(None)
     chip_notes = as_details(draft.memory(given, is_blank).notes())

@@ -10,15 +10,14 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._results.recorded import MODEL, Recorded, is_run, recorded_reading, way_to_weights
+from gossamer._results.inference_job import inference_job, misreadings_of
+from gossamer._results.recorded import Recorded, is_run, way_to_weights
 from gossamer._util.interface import F64, Interface
 from gossamer._util.text import counted
-from gossamer.errors import ExperimentError, RunError
+from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import Experiment
 from gossamer.fleet._config.weights import MODEL_FILE_WAYS, is_model_file
-from gossamer.job import Job
 from gossamer.models import deal
-from gossamer.models._kept import kept_job
 from gossamer.record import read_run
 from gossamer.spec.constants import TALLY_TEACHERS_MAX, Task
 
@@ -94,17 +93,14 @@ def find_run(paths: Sequence[Path]) -> Recorded | None:
     return run
 
 
-def kept_of(run: Recorded) -> Job:
-    """Return the job that a run keeps for inference. Raises GossamerError."""
-    return kept_job(run.folder / MODEL, run.experiment, recorded_reading(run.folder))
-
-
 def read_samples(run: Recorded) -> RunSamples:
     """Deal a run's data again or, if they are gone, take the samples that its folder keeps. Raises GossamerError."""
-    kept, notes = kept_of(run), []
+    kept, notes = inference_job(run), []
     counts: tuple[int, ...] = ()
     try:
-        dealt = deal(run.experiment, reading=recorded_reading(run.folder))
+        if misreadings_of(run):
+            raise ExperimentError([Problem("", "", "this version may read them differently")])
+        dealt = deal(run.experiment)
         x, shards, tests = dealt.dataset.x, dealt.shards, dealt.test
         y = dealt.dataset.y if dealt.dataset.targets is None else dealt.dataset.targets
         counts = _count_trained(run.experiment, dealt.dataset.y[np.unique(np.concatenate(shards))])

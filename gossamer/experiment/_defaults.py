@@ -1,0 +1,62 @@
+"""Fill in the defaults of options that are None until they are set, so that a record states them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from gossamer.experiment._frames import has_independent_frames
+from gossamer.experiment._privacy import DEFAULT_CLIP, DEFAULT_DELTA
+from gossamer.experiment._section import Section
+from gossamer.experiment._setup import Setup
+
+_Section = TypeVar("_Section", bound=Section)
+
+
+def defaults(experiment: Setup) -> dict[str, Any]:
+    """Return the values that these options have in an experiment, by their full names."""
+    data, train, time, network = experiment.data, experiment.train, experiment.time, experiment.network
+    found: dict[str, Any] = {
+        "data.test_max": data.most_tests(experiment.experiment.nodes),
+        "train.task": network.task.name.lower(),
+        **{f"train.task_options.{name}": value for name, value in network.objective.options.items()},
+        "policy.frames": "independent" if has_independent_frames(experiment) else "joined",
+        "time.checkpoint_every": time.checkpoint_interval,
+        "time.cycle_table": time.cycle_table_number,
+    }
+    if "hold_out" not in data.unused():
+        found["data.hold_out"] = data.hold_out or "random"
+    if data.kind == "fleet":
+        found["data.fleet_weights"] = bool(data.fleet_weights)
+    if train.is_private:
+        found |= {"train.dp_delta": train.dp_delta or DEFAULT_DELTA, "train.dp_clip": train.dp_clip or DEFAULT_CLIP}
+    return found
+
+
+def filled(section: _Section, values: Mapping[str, Any]) -> _Section:
+    """Return an experiment or a section with these values, by full name, for the options that it does not state.
+
+    The options still do not count as stated in `model_fields_set`.
+    """
+    fields, update = type(section).model_fields, {}
+    inner: defaultdict[str, dict[str, Any]] = defaultdict(dict)
+    for key, value in values.items():
+        name, _, rest = key.partition(".")
+        if rest:
+            inner[name][rest] = value
+        elif name in fields and (getattr(section, name) is None or name not in section.model_fields_set):
+            update[name] = value
+    for name, within in inner.items():
+        own = getattr(section, name)
+        if isinstance(own, Section):
+            update[name] = filled(own, within)
+        elif isinstance(own, tuple):
+            update[name] = tuple(filled(one, within) if isinstance(one, Section) else one for one in own)
+        elif name == "task_options":
+            update[name] = (own or {}) | {
+                option: value for option, value in within.items() if option not in (own or ())
+            }
+    result = section.model_copy(update=update)
+    result.model_fields_set.intersection_update(section.model_fields_set)
+    return result

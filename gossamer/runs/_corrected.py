@@ -1,0 +1,60 @@
+"""Refuse to resume a run whose results a later release has corrected, and say how to go on from its weights."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+
+from gossamer._results.corrections import named
+from gossamer._results.recorded import WEIGHTS, corrections_of, is_current
+from gossamer._system import quoted
+from gossamer._util.files import whole_file
+from gossamer.errors import GossamerError, RunError
+from gossamer.experiment import load_experiment
+from gossamer.record import Run, read_run
+from gossamer.runs._recovering import weights_in_state
+
+
+def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place: str) -> None:
+    """Raise RunError if a correction affects the run in a folder. Its rounds would mix both computations.
+
+    The command in the error runs the experiment `file` with its `overrides`, and with the options `place`.
+    """
+    if is_current(folder) or not (corrections := corrections_of(run := read_run(folder))):
+        return
+    what = f"cannot be resumed, because in the version that began it, {named(corrections)}"
+    if _keep_weights(run):
+        how, overrides = "go on from its weights in a new run", _continuing(run, file, overrides)
+    else:
+        how = "it keeps no weights of its last round, so start a new run"
+    sets = "".join(f" --set {quoted(text)}" for text in overrides)
+    raise RunError(what, str(folder), f"{how}: gossamer run {quoted(file)} {place}{sets}")
+
+
+def _keep_weights(run: Run) -> bool:
+    """Give an interrupted run the file of weights that a finished one has. Return whether it has one now."""
+    with suppress(GossamerError, OSError):
+        if run.weights() is not None:
+            return True
+        if (weights := weights_in_state(run)) is not None:
+            with whole_file(run.folder / WEIGHTS) as partial, partial.open("wb") as file:
+                np.save(file, weights, allow_pickle=False)
+            return True
+    return False
+
+
+def _continuing(run: Run, file: Path, given: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the overrides of a run that starts from the weights, for the remaining rounds if its options allow."""
+    path = (run.folder / WEIGHTS).resolve()
+    if run.experiment.data.fleet_weights:  # An override of [model] would otherwise drop their scaling.
+        given = (*given, "data.fleet_weights=true")
+    with suppress(GossamerError):
+        left = load_experiment(file, given).experiment.rounds - run.rounds
+        for option in ("node_weights", "weights"):  # CHOCO needs all nodes to start alike.
+            for rounds in ([f"experiment.rounds={left}"], []):  # Scheduled events can need all rounds.
+                with suppress(GossamerError):
+                    load_experiment(file, overrides := (*given, f"model.{option}={path}", *rounds))
+                    return overrides
+    return (*given, f"model.node_weights={path}")
