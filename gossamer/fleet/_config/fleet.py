@@ -97,7 +97,6 @@ class Fleet:
     order: str | None = None  # The option `model.order`.
     has_default_momentum: bool = False  # The image leaves `policy.merge_momentum` out where it does not fit.
     adapts_training: bool = False  # Boards may train harder than `rules` says, with a third stair.
-    has_converted_layers: bool = False  # The listed layers were rewritten for the order of the front end `raw`.
     samples_file: str = ""  # The option `model.samples`.
     tuning_obstacles: tuple[str, ...] = ()  # Without these options of the file, `adapts_training` would be true.
     measured_file: str = ""  # The name that `fleet.trial.measured` gave; the option holds the contents.
@@ -214,8 +213,7 @@ class FleetLoader(OtherLoader):
         stored = None if self._run_files else STORED_MEASUREMENTS
         measured_file = self._read_measured(trial, ("fleet", "trial", "measured"), stored)
         _add_speech_defaults(tables)
-        converted = self._convert_layers(tables)
-        overrides = [*overrides, *converted, *self._complete_layers(tables)]
+        overrides = [*overrides, *self._convert_layers(tables), *self._complete_layers(tables)]
         self._stop_at(widen_layers(tables))
         self._refuse_training(tables)
         sections = {section: self._validate_own(tables, section) for section in self.own}
@@ -245,7 +243,6 @@ class FleetLoader(OtherLoader):
             adapts_training=can_adapt and not obstacles,
             tuning_obstacles=tuple(obstacles) if can_adapt else (),
             order=config.model.order,
-            has_converted_layers=bool(converted),
             samples_file=config.model.samples,
             measured_file=measured_file,
             states_loss="loss" in config.link.model_fields_set,

@@ -17,7 +17,7 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.board_files import board_files, board_variables
 from gossamer.fleet._esp_idf.cmake import OUT, PROGRAM_CMAKE, linked_folder, program_cmake
-from gossamer.fleet._firmware.cautions import cautions, settle_bits
+from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._firmware.receivers import check_receivers
 from gossamer.fleet._folder.changes import Cost, Harm, check_feature_order, compare
 from gossamer.fleet._folder.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
@@ -27,14 +27,12 @@ from gossamer.fleet._folder.releases.numbering import Draft
 from gossamer.fleet._folder.releases.signing import OWNER_KEY
 from gossamer.fleet._folder.releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store
 from gossamer.fleet._folder.sample_privacy import check_ignorable, ignore_samples, tracking_warning
-from gossamer.fleet._image.image import has_same_front, scaling_of, without_class_names
+from gossamer.fleet._image.image import has_same_front, scaling_of
 from gossamer.fleet._image.memory import check_backbone, check_fit
 from gossamer.fleet._image.profiles import fleet_module_files, module_advice
 from gossamer.fleet._image.row_tables import outdated_scaling
 from gossamer.fleet._image.rules import rules_text
 from gossamer.fleet._image.voters import describe_asking
-from gossamer.fleet._weights.kept_layers import settle_layers
-from gossamer.fleet._weights.protection import only_gains_protection
 from gossamer.fleet._weights.starting import describe_start, image_of
 from gossamer.hil._idf.partition_tables import TABLES
 from gossamer.hil._idf.partition_tables import places_of as places_of
@@ -85,10 +83,6 @@ def build_folder(
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
-    fleet, warnings = settle_bits(fleet, before)
-    yield from warnings
-    fleet, warnings = settle_layers(fleet, None if replace else before)
-    yield from warnings
     is_measured = fleet.own.front.definition.scaling() is None and not fleet.own.ranges
     if (weights := fleet.rules.model.weights) is not None:
         if rescale:
@@ -185,14 +179,6 @@ def _write(
     lines = [] if quiet and not dry_run else [estimates]
     lines += cautions(fleet, image, boards)
     lines += describe_asking(fleet, image, boards, fleet.path.parent)
-    if before is not None and not replace and before.image == without_class_names(image):
-        image = before.image  # boards with the firmware of an earlier version go on running it
-    elif before is not None and not replace and only_gains_protection(before, fleet, image):
-        image = before.image
-        lines.append(
-            "warning: this keeps the folder's image, with which a few lessons can ruin the given weights; add "
-            "--replace for one that protects them better, and boards keep their weights and samples"
-        )
     if before is not None:
         if not new_key:
             check_feature_order(before, fleet, image)

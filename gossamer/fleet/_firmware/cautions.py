@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import tomllib
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Iterator
 from typing import Final
 
 from gossamer._util.details import as_details
 from gossamer.experiment import idle_in_fleet
-from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._config.front import SPEECH_MODELS
 from gossamer.fleet._firmware.receivers import receiver_notes, receiver_warnings
-from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._folder.sample_privacy import sample_cautions
 from gossamer.fleet._image.actions import action_warnings
 from gossamer.fleet._image.bursts import burst_cautions
@@ -24,7 +21,6 @@ from gossamer.fleet._image.wear import wear_warnings
 from gossamer.fleet._weights.protection import protection_warnings
 from gossamer.spec.constants import HEADER_BYTES, REGION_BYTES, SEAL_BYTES, SIGNATURE_SIDE_MIN, TAG_BYTES
 
-_FIRST_BITS: Final = 32  # in the first releases, the default of a file that names its policy
 _REGION_FRAME_BYTES: Final = HEADER_BYTES + SEAL_BYTES + 1 + REGION_BYTES + TAG_BYTES
 
 
@@ -117,30 +113,3 @@ def _speech_hint(fleet: Fleet) -> Iterator[str]:
     if fleet.has_distance and not (has_limit or own.background is not None or "unknown_below" in own.model_fields_set):
         hint += "; with the present front end, set unknown_below (0.7 is a start), or every sound gets a class"
     yield hint
-
-
-def settle_bits(fleet: Fleet, before: FleetFolder | None) -> tuple[Fleet, list[str]]:
-    """Choose `policy.bits` where releases disagree on its default; return the fleet, and warnings.
-
-    Flashed boards keep what they have. Other fleets get today's default, with which everything fits that did before.
-    """
-    given = _policy_options(fleet.path, fleet.overrides)
-    if fleet.bursts or "name" not in given or "bits" in given:
-        return fleet, []
-    bits, earlier = fleet.rules.policy.bits, before and before.fleet.rules.policy.bits
-    if earlier == bits:
-        return fleet, []
-    fix = "write the value that you want under [policy]"
-    if before and earlier == _FIRST_BITS and "bits" not in _policy_options(before.fleet.path, ()):
-        warning = (
-            f"warning: policy.bits is not set, so it stays {earlier}, as in {before.path}, instead of {bits}; {fix}"
-        )
-        return load_fleet(fleet.path, [*fleet.overrides, f"policy.bits={earlier}"]), [warning]
-    return fleet, [f"warning: policy.bits is not set, so it is {bits}; the first releases took {_FIRST_BITS}; {fix}"]
-
-
-def _policy_options(file: Path, overrides: Sequence[str]) -> set[str]:
-    """Return the options of [policy] that a valid fleet file or its overrides state."""
-    names = (text.partition("=")[0].strip() for text in overrides)
-    stated = tomllib.loads(file.read_text("utf-8-sig")).get("policy", {})
-    return {*stated, *(name.removeprefix("policy.") for name in names if name.startswith("policy."))}

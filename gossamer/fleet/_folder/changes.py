@@ -13,6 +13,8 @@ import numpy as np
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml
 from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._config.weights import layer_options
+from gossamer.fleet._config.window_order import reads_by_reading
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.added_classes import earlier_models
 from gossamer.fleet._image.image import fleet_words, given_rows_of, has_same_front, scaling_of
@@ -91,7 +93,8 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     # Boards find their former classes by the size of a checkpoint, which also depends on the momentum.
     momentum = old.config["merge_momentum"]
     only_grows = gains_classes and momentum == new.config["merge_momentum"]
-    notes = list(_notes(before.fleet, fleet, old, new, only_grows))
+    causes = list(_hidden_causes(before.fleet, fleet, options, is_same_model))
+    notes = [*causes, *_notes(before.fleet, fleet, old, new, only_grows)]
     if gains_classes and not only_grows:
         notes.append(
             "the weights are lost only because the momentum changes together with the classes; to keep them, write "
@@ -125,7 +128,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         sentence = "firmware of earlier versions refuses the new image: flash the program too"
         return replace(changes, costs=[*changes.costs, Cost(Harm.OLD_FIRMWARE, sentence)])
     cost = Cost(Harm.OLD_FIRMWARE, f"firmware of earlier versions cannot carry anything over: {_FIRST_UPGRADE}")
-    return Changes(changes.options, [*changes.costs, cost], keeps_weights=False, keeps_samples=False, notes=[])
+    return Changes(changes.options, [*changes.costs, cost], keeps_weights=False, keeps_samples=False, notes=causes)
 
 
 def check_feature_order(before: FleetFolder, fleet: Fleet, image: bytes) -> None:
@@ -223,6 +226,20 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
     if fleet.bursts and fleet.rules.network.frozen and not before.rules.network.frozen:
         sentence = "with frozen layers, firmware before 0.21.0 forgets the given classes sooner: flash the program too"
         yield Cost(Harm.OLD_FIRMWARE, sentence)
+
+
+def _hidden_causes(before: Fleet, fleet: Fleet, options: list[str], is_same_model: bool) -> Iterator[str]:
+    """Explain the costs that can arise although the fleet file is unchanged."""
+    if _scrambles_channels(before) and not _scrambles_channels(fleet):
+        yield "the old layers read the channels of each window scrambled, so their weights do not suit the new ones"
+    if is_same_model and "policy.bits" in options and "policy.name" not in options:
+        old = before.rules.policy.bits
+        yield f"policy.bits goes from {old} to {fleet.rules.policy.bits}; to keep it, write bits = {old} under [policy]"
+
+
+def _scrambles_channels(fleet: Fleet) -> bool:
+    """Tell whether the boards' layers expect a raw window in another order than the front end gives it."""
+    return reads_by_reading(layer_options(fleet.rules.values()["model"]), dict(fleet.own.front))
 
 
 def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool) -> Iterator[str]:

@@ -12,7 +12,7 @@ from gossamer.experiment._room import wifi_block_bytes
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.board_notes import describe_boards
 from gossamer.fleet._firmware.application.checks import Application
-from gossamer.fleet._firmware.cautions import cautions, settle_bits
+from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._firmware.receivers import check_receivers
 from gossamer.fleet._folder.folder import check_boards
 from gossamer.fleet._image.image import scaling_of
@@ -81,7 +81,7 @@ def read_scene(
     if request.accepted is not None:
         require_fit(fleet.name, fit.obstacles(), request.accepted)
     obstacles += _announce(application.obstacles_beside(image), request, fleet, say)
-    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces), untaught):
+    for line in cautions(fleet, image, len(traces), untaught):
         say(line)
     if fleet.tuning_obstacles:
         say(Detail(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles))))

@@ -9,12 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._traces.trace import NOBODY, find_traces, read_trace
-from gossamer.spec.image import parse_image
 from tests.fleet.sensors import DOOR, read_folder, write_files
 
 COUNT = 40
@@ -104,18 +102,3 @@ def test_other_files_among_plain_tables_get_a_warning(name: str, content: str, i
 
 def test_plain_tables_may_have_the_names_of_a_phones_export(tmp_path: Path) -> None:
     assert len(read_folder(tmp_path, {"Accelerometer.csv": table(), "Gyroscope.csv": table()})[0]) == 2
-
-
-@pytest.mark.long
-def test_boards_keep_the_bits_that_naming_a_policy_meant(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    def built(out: str, *words: str) -> tuple[int | float, bool]:
-        assert main(["fleet", "build", str(file), "-o", str(tmp_path / out), *words]) == 0
-        image = (tmp_path / out / "experiment.bin").read_bytes()
-        return parse_image(image).config["bits"], "warning: policy.bits" in capfd.readouterr().out
-
-    file = write_files(tmp_path, {"0.csv": table()}, DOOR + '[policy]\nname = "gist"\n')
-    assert [built("new"), built("new")] == [(8, True), (8, False)]
-    assert built("old", "--set=policy.bits=32") == (32, False)
-    (tmp_path / "old/fleet.json").write_text('{"format": 1, "boards": 2, "set": []}')  # as the first releases wrote it
-    assert [built("old"), built("old")] == [(32, True)] * 2
-    assert built("old", "--set=policy.bits=8", "--replace") == (8, False)

@@ -15,7 +15,6 @@ from gossamer._system import system
 from gossamer.cli import main
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image import memory as _fit
-from gossamer.fleet._image.image import without_class_names
 from gossamer.native import BuildError
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
@@ -129,17 +128,6 @@ def test_a_new_key_leaves_no_identity_with_the_old_one() -> None:
     assert [name for name, data in contents().items() if old_key in data] == []
     assert FleetFolder.read(OUT).image == before.image
     assert FleetFolder.read(OUT / "earlier/1").key() == frames_key != FleetFolder.read(OUT).key()
-
-
-@pytest.mark.long
-def test_an_image_of_an_earlier_version_stays_until_it_is_replaced(capfd: Said) -> None:
-    named = (OUT / "experiment.bin").read_bytes()
-    (OUT / "experiment.bin").write_bytes(without_class_names(named))
-    assert build("--boards=5") == 0 and (OUT / "experiment.bin").read_bytes() == without_class_names(named)
-    assert build(*BETWEEN, "--replace") == 2
-    assert mentions(capfd.readouterr().err, "'shaken'", "another class")
-    assert build("--replace") == 0 and (OUT / "experiment.bin").read_bytes() == named
-    assert build(*BETWEEN, "--replace") == 0
 
 
 @pytest.mark.long

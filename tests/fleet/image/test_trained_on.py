@@ -22,7 +22,6 @@ from gossamer.fleet._image.samples_file import dump_samples, read_samples
 from gossamer.fleet._image.trained_on import TrainedOn, choose_samples, fair_shares, samples_that_fit, trained_blocks
 from gossamer.fleet._image.weights_file import Given
 from gossamer.fleet._replay.fetch import Learned, given_of, write_fetched
-from gossamer.fleet._weights.protection import only_gains_protection
 from gossamer.fleet._weights.starting import given_in, image_of, read_given
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
@@ -254,14 +253,11 @@ def test_boards_keep_everything_when_samples_come_or_go() -> None:
     assert "model.samples" in changes(without, grown).options
 
 
-def test_a_folder_gains_counts_only_when_asked_but_samples_at_once(given: Given) -> None:
-    counted, full = folder_of(NO_SAMPLES), folder_of()
+def test_a_folder_gains_counts_at_no_cost(given: Given) -> None:
+    counted = folder_of(NO_SAMPLES)
     Path("weights.npz").write_bytes(replace(given, trained_on=TrainedOn()).dumps())
-    before = folder_of(NO_SAMPLES)
-    assert only_gains_protection(before, counted.fleet, counted.image)
-    assert not only_gains_protection(before, full.fleet, full.image)
-    assert not only_gains_protection(counted, before.fleet, before.image)
-    assert mentions(compare(before, counted.fleet, counted.image).notes, "0.20.0", "refuses")
+    changes = compare(folder_of(NO_SAMPLES), counted.fleet, counted.image)
+    assert not changes.costs and changes.keeps_weights and mentions(changes.notes, "0.20.0", "refuses")
 
 
 def test_the_images_for_other_chips_have_both_blocks() -> None:

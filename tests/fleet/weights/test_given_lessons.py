@@ -204,7 +204,7 @@ def test_traces_bring_outlines_through_a_search_and_through_journals() -> None:
 
 
 @pytest.mark.long
-def test_a_folder_of_the_previous_release_keeps_its_image_and_its_boards_their_weights(
+def test_a_folder_without_outlines_gains_them_and_its_boards_keep_their_weights(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     train()
@@ -214,13 +214,9 @@ def test_a_folder_of_the_previous_release_keeps_its_image_and_its_boards_their_w
     old = Path("out/experiment.bin").read_bytes()
     assert parse_image(old).config["layer1_rate24"] == 2**22 and not means_in(old)
     capfd.readouterr()
-    assert main(build) == 0 and Path("out/experiment.bin").read_bytes() == old
-    assert mentions(capfd.readouterr().out, "keeps the folder's image", "--replace")
-    for change in "--set=schedule.milestones=[0.3, 0.6]", "--replace":
-        Path("out/experiment.bin").write_bytes(old)
-        assert main([*build, change]) == 0
-        new = Path("out/experiment.bin").read_bytes()
-        assert parse_image(new).config["layer1_rate24"] == 0 and len(means_in(new)) == 3
-        assert fleet_words(new)["model"] == fleet_words(old)["model"]  # Boards keep their weights by this word.
-        assert mentions(capfd.readouterr().out, "keep their weights", "keep their samples")
+    assert main(build) == 0
+    new = Path("out/experiment.bin").read_bytes()
+    assert parse_image(new).config["layer1_rate24"] == 0 and len(means_in(new)) == 3
+    assert fleet_words(new)["model"] == fleet_words(old)["model"]  # Boards keep their weights by this word.
+    assert mentions(capfd.readouterr().out, "keep their weights", "keep their samples")
     assert main(build) == 0 and "warning" not in capfd.readouterr().out
