@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 from gossamer.hil import Contents, Port
 from gossamer.hil._choosing import Choice
-from gossamer.hil._idf.nodes import concerns_of, plan_nodes, read_boards, write_nodes
+from gossamer.hil._idf.nodes import confirm_overwriting, plan_nodes, read_boards, write_nodes
 from gossamer.hil.flash import Told
 from gossamer.hil.networked import IDF_CLOCK_MHZ
 from gossamer.hil.usb import UsbBench
@@ -26,11 +26,7 @@ def bare_bench(
     with ExitStack() as on_error:
         on_error.callback(bench.close)
         boards = read_boards(job, bench, choice, dialog)
-        if (concerns := concerns_of(list(boards.values()))) and dialog.can_ask:
-            dialog.confirm(concerns)
-        else:  # Scripts for released versions borrow such boards without --yes.
-            for concern in concerns:
-                dialog.say(f"warning: {concern}")
+        confirm_overwriting(boards.values(), dialog)
         on_error.pop_all()
     return bench, {node: board.port.id for node, board in boards.items()}
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
@@ -65,8 +65,7 @@ def plan_nodes(
         dialog.say(f"node {node}  {board}")
         cable: Connection = "USB" if as_mac(board.port.serial) == board.mac else "UART"
         variants.append(variant_for(job, node, board, "Wi-Fi" if uses_wifi else cable, dialog.say, uses_tls=uses_tls))
-    if concerns := concerns_of(boards):
-        dialog.confirm(concerns)
+    confirm_overwriting(boards, dialog)
     if idf.needs_download:
         dialog.say("Docker first downloads Espressif's image, which has several gigabytes")
     built: list[NodeVariant] = []
@@ -118,9 +117,10 @@ def read_boards(job: Job, bench: UsbBench, choice: Choice, dialog: Dialog) -> di
     return {node: replace(board, port=port) for node, (port, board) in chosen.items()}
 
 
-def concerns_of(boards: Sequence[Board]) -> list[str]:
-    """Return what the owner must agree to before the boards become nodes."""
-    return [concern for board in boards if (concern := _concern(board))]
+def confirm_overwriting(boards: Iterable[Board], dialog: Dialog) -> None:
+    """Ask before boards lose other firmware or a fleet's lessons. Raises RunError without the owner's consent."""
+    if concerns := [concern for board in boards if (concern := _concern(board))]:
+        dialog.confirm(concerns)
 
 
 def _concern(board: Board) -> str | None:

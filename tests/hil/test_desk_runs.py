@@ -150,7 +150,7 @@ def test_named_ports_follow_boards_that_change_names_and_sockets(usb_desk, kind)
     assert first.path.name == "ttyACM2" and other.opens == 0
 
 
-def test_other_devices_are_left_alone_and_foreign_firmware_gets_a_warning(usb_desk):
+def test_other_devices_are_left_alone_and_foreign_firmware_needs_consent(usb_desk):
     desk = usb_desk(2, "cp2102n")
     supply = desk.add("ftdi", is_chip=False)
     supply.serial = "A50285BI"  # It sorts first.
@@ -167,9 +167,15 @@ def test_other_devices_are_left_alone_and_foreign_firmware_gets_a_warning(usb_de
     os.close(ours), os.close(theirs)
     assert code == 2 and mentions(said, "other firmware", "[y/N]") and desk.boards[1].flash[:0x10000] == sketch, said
 
-    code, said = desk.run(*RUN, *SAME, "-o", "out", "--json")
-    (warning,) = [text for text in json_of(said)["warnings"] if "firmware" in text]
-    assert code == 0 and desk.boards[1].mac in warning
+    for command in (*RUN, "-o", "unasked"), ("board", "flash", "small.toml"):
+        code, said = desk.run(*command, stdin=subprocess.DEVNULL)
+        assert code == 2 and mentions(said, desk.boards[1].mac, "other firmware", "--yes"), said
+        assert desk.boards[1].flash[:0x10000] == sketch
+
+    code, said = desk.run("board", "flash", "small.toml", "--yes")
+    assert code == 0 and desk.boards[1].flash[:0x10000] != sketch, said
+    code, said = desk.run(*RUN, *SAME, "-o", "out")
+    assert code == 0 and "other firmware" not in said, said
     assert supply.opens == 0
 
 

@@ -135,13 +135,13 @@ def test_a_fleets_board_needs_consent_and_outlasts_a_wrong_password(
 
 
 @long
-def test_the_bare_firmware_asks_about_a_fleets_board_where_it_can(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_bare_firmware_needs_consent_for_a_fleets_board(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     job = small_job(Path(), nodes=2)
-    said: list[str] = []
     monkeypatch.setattr(nodes, "read_board", cache(nodes.read_board))
     with desk.plugged(in_a_fleet(desk.chip(1)), desk.chip(2)):
-        bare_bench(job, (), Choice(), TerminalDialog(show=said.append), print)[0].close()
-        assert len(said) == 1 and mentions(said[0], "warning", "board 7 of a fleet")
+        with pytest.raises(RunError, match="(?s)board 7 of a fleet.*--yes"):
+            bare_bench(job, (), Choice(), TerminalDialog(), print)
+        bare_bench(job, (), Choice(), TerminalDialog(agrees=True), print)[0].close()
         monkeypatch.setattr(TerminalDialog, "can_ask", True)
         monkeypatch.setattr("sys.stdin", io.StringIO("n\n"))
         with pytest.raises(RunError, match="nothing was written"):
