@@ -1,6 +1,7 @@
 """A cluster runs the present experiment on the present code, or says at once why it cannot."""
 
 import os
+import re
 import shutil
 import socket
 import tarfile
@@ -123,7 +124,6 @@ def test_the_image_must_have_the_code_and_the_files_of_the_manifest(tmp_path, mo
     rule = shutil.copy(STARTER.parents[1] / "rules/few_peers.py", tmp_path)
     folder = tmp_path / "cluster"
     assert write(folder, f"--set=policy.name={rule}:FewPeers", kind="swarm") == 0
-    assert mentions(capsys.readouterr().err, "gossamer:latest", "--image gossamer:digits-")
     services = yaml.safe_load((folder / "stack.yaml").read_text())["services"]
     assert all(service["deploy"]["restart_policy"]["max_attempts"] for service in services.values())
     variables, (code,) = services["node"]["environment"], [w for w in services["coordinator"]["command"] if "code" in w]
@@ -149,6 +149,24 @@ def test_the_image_must_have_the_code_and_the_files_of_the_manifest(tmp_path, mo
     assert "different versions" in refusal()
     change(folder / "data/few_peers.py", "class ", "# Of another job.\nclass ")
     assert "another experiment" in refusal(code)
+
+
+def test_each_cluster_gets_its_own_image_by_default(tmp_path, capsys):
+    def image_of(name, *words):
+        folder = tmp_path / name
+        assert write(folder, *words) == 0
+        services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
+        (image,) = {service["image"] for part, service in services.items() if part != "broker"}
+        said = capsys.readouterr()
+        assert f"docker build -t {image} " in said.out and "--image" not in said.err
+        return image
+
+    first = image_of("first")
+    assert first == f"gossamer:{load_experiment(tmp_path / 'first/experiment.toml').emu.run}" != image_of("second")
+    assert image_of("named", '--set=emu.run="17"') == "gossamer:17"
+    # Docker refuses a tag that begins with a dash, as this run's name does.
+    assert re.fullmatch(r"gossamer:\w[\w.-]*", image_of("dashed", '--set=emu.run="-a"'))
+    assert image_of("given", "--image=example/job:7") == "example/job:7"
 
 
 def test_compose_restarts_nothing_for_ever_and_says_how_to_remove_everything(tmp_path, capsys):

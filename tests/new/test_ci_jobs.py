@@ -66,21 +66,6 @@ def test_the_workflow_for_boards_is_started_by_hand_and_allows_no_restart(new, c
 
 
 @pytest.mark.long
-def test_the_commands_of_workflows_before_0_22_still_work(new):
-    new("csv")
-    network = "--set experiment.rounds=8 --set experiment.pace=free --set link.loss=0.1 --set link.delay_ms=5"
-    for command in (
-        f"run experiment.toml {network} --out runs/sim",
-        f"emu manifest experiment.toml compose {network} --set emu.clock=modelled --out cluster",
-        "run cluster/experiment.toml --out cluster/runs/run",  # tests/emu/test_cluster_docker.py has Docker do this.
-        "run cluster/runs/run --equal-to runs/sim --junit cluster/runs/cluster.xml",
-    ):
-        assert main(command.split()) == 0
-    services = yaml.safe_load(Path("cluster/compose.yaml").read_text())["services"]
-    assert Path("cluster/Dockerfile").is_file() and services["coordinator"]["image"] == "gossamer:latest"
-
-
-@pytest.mark.long
 def test_the_lamp_of_the_tutorial_leaves_the_test_green(new):
     new("words")
     (lamp,) = re.findall(

@@ -60,6 +60,8 @@ __all__ = [
     "build_nodes",
     "cluster_name",
     "code_digest",
+    "default_image",
+    "run_name",
     "write",
 ]
 
@@ -72,6 +74,19 @@ _WRITERS: Final[dict[str, Callable[[Cluster], Files]]] = {
     "swarm": swarm,
     "kubernetes": kubernetes,
 }
+
+
+def run_name(experiment: Experiment) -> str:
+    """Return `emu.run`, or else the experiment's name with a new random suffix."""
+    if experiment.emu.run is not None:
+        return experiment.emu.run
+    plain = re.sub("[^a-z0-9]+", "-", experiment.experiment.name.lower())
+    return f"{plain[:_RUN_LETTERS].strip('-')}-{secrets.token_hex(3)}"
+
+
+def default_image(run: str) -> str:
+    """Return a tag for one run's container image, so that other jobs on the same machine do not replace it."""
+    return cluster_name(run).replace("-", ":", 1)
 
 
 def write(
@@ -92,10 +107,7 @@ def write(
     `job` saves preparing the experiment again. Without `batches`, each node's frames have their own MQTT topics.
     Raises RunError: the folder is not new.
     """
-    run = experiment.emu.run
-    if run is None:
-        plain = re.sub("[^a-z0-9]+", "-", experiment.experiment.name.lower())
-        run = f"{plain[:_RUN_LETTERS].strip('-')}-{secrets.token_hex(3)}"
+    run = run_name(experiment)
     # In Kubernetes all clusters of a namespace have their services in one place.
     broker = f"{cluster_name(run)}-broker" if kind == "kubernetes" else "broker"
     emu = {"backend": "remote", "run": run, "broker": f"mqtt://{broker}:{BROKER_PORT}"}

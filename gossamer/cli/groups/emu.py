@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, SHARED_IMAGE, Commands, ExperimentFile, Json, Manifest, Overrides
+from gossamer.cli._options import PARTED_EXIT, Commands, ExperimentFile, Json, Manifest, Overrides
 from gossamer.cli.groups._thresholds import (
     EqualTo,
     Junit,
@@ -141,8 +141,12 @@ def emu_manifest(
         "cluster"
     ),
     image: Annotated[
-        str, typer.Option(help="Container image in which Gossamer is installed. Give each job its own tag.")
-    ] = SHARED_IMAGE,
+        str | None,
+        typer.Option(
+            help="Container image in which Gossamer is installed [default: gossamer:RUN, with the name of the run].",
+            show_default=False,
+        ),
+    ] = None,
     set_: Overrides = None,
     min_accuracy: MinAccuracy = None,
     max_bytes: MaxBytes = None,
@@ -163,13 +167,18 @@ def emu_manifest(
     """
     from gossamer.cli._emu import write_manifest
     from gossamer.cli._run import check_thresholds, run_thresholds, stop_score
+    from gossamer.runs.jobs import load
+    from gossamer.twin_emu._clusters.manifest import default_image, run_name
 
     thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, None, max_lost, max_restarts)
     check_thresholds(thresholds, experiment, set_ or [])
     flags = thresholds.flags()
     if stop_score(thresholds, stop_at_target) is not None:
         flags.append("--stop-at-target")
-    write_manifest(experiment, set_ or [], kind.value, out, image, flags, group_size, batches=not no_batch)
+    run = run_name(load(experiment, set_ or []))
+    overrides = [*(set_ or []), f'emu.run="{run}"']
+    image = image or default_image(run)
+    write_manifest(experiment, overrides, kind.value, out, image, flags, group_size, batches=not no_batch)
 
 
 @app.command("renode")
