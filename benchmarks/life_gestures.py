@@ -50,7 +50,8 @@ from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._scoring.events import count_reports, list_mistakes, quiet_hours
 from gossamer.fleet._scoring.guesses import Guesses, Truths
 from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._trial.trial import SURE, Trying, TryRequest, open_try
+from gossamer.fleet._trial.request import SURE
+from gossamer.fleet._trial.trial import Trying, TryRequest, open_try
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._weights.starting import read_given
 from gossamer.models.files import F64, Recording, by_class

@@ -12,7 +12,6 @@ from typing import Final
 from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen._output import write_generated
 from gossamer.job import Job
-from gossamer.native import FIRMWARE as FIRMWARE  # noqa: PLC0414  # It was released in this module.
 from gossamer.native import rules_text
 from gossamer.native._plan import memory_plan
 from gossamer.spec._roles import roles_of

@@ -25,7 +25,6 @@ from gossamer.errors import RunError
 from gossamer.hil._backups import Borrowed, borrowed, sectors_of
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
-from gossamer.hil.flash import FLASH_BAUD as FLASH_BAUD
 from gossamer.hil.flash import Told, side_by_side
 from gossamer.hil.stream import SerialStream, gather
 from gossamer.link.lines import Stream
@@ -91,14 +90,6 @@ class Programs:
     tests: Mapping[int, Path]
     measures: Mapping[int, Path]
     regions: Sequence[tuple[int, int]]
-
-
-def check_board(bench: Bench, port: Port, told: Told, folder: Path | None = None) -> Findings:
-    """Measure a board, and restore its flash. `folder` is ignored. Raises RunError: it cannot be flashed."""
-    with tempfile.TemporaryDirectory(prefix="gossamer-check-") as made:
-        programs = write_programs(Path(made))
-        with borrowed([port], programs.regions, told) as (lent,):
-            return examine(_subject(bench, lent), programs, _facts(lent))
 
 
 def _check_boards(bench: Bench, ports: Sequence[Port], told: Told) -> list[Findings]:

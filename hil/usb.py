@@ -14,7 +14,7 @@ from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.hil._devices import renamed
 from gossamer.hil.bench import VENDORS, Contents, Port, as_mac, likeliest_first
-from gossamer.hil.flash import FLASH_BAUD, RETURN_S, Told, ask_chip, flash_boards, side_by_side
+from gossamer.hil.flash import RETURN_S, Told, ask_chip, flash_boards, side_by_side
 from gossamer.hil.locks import Locks
 from gossamer.hil.stream import SerialStream
 from gossamer.toolchain import EsptoolError
@@ -44,14 +44,12 @@ class UsbBench:
         wanted: Collection[str] = (),
         *,
         flashes: bool = True,
-        baud: int = FLASH_BAUD,
-        stub: bool = True,
         clock_mhz: int = 160,
         told: Told | None = None,
         locks: Locks | None = None,
     ) -> None:
         self._paths, self._wanted = paths, wanted
-        self.flashes, self._baud, self._stub = flashes, baud, stub
+        self.flashes = flashes
         self._told = told
         self.ticks_mhz = float(clock_mhz)
         self._locks = locks or Locks()
@@ -113,7 +111,7 @@ class UsbBench:
         """
         for port in contents:
             self._locks.take(port)
-        flash_boards(contents, self._baud, self._stub, self._told, int(self.ticks_mhz))
+        flash_boards(contents, told=self._told, clock_mhz=int(self.ticks_mhz))
 
     def take(self, port: Port) -> None:
         """Lock a board for us until `close`. Raises RunError, which says who has it."""

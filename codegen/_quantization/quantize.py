@@ -11,8 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from gossamer.codegen._quantization._norm import normalization
-from gossamer.codegen._quantization._quantizer import Array as Array  # noqa: PLC0414  # It was released in this module.
-from gossamer.codegen._quantization._quantizer import affine, quantize_weights, to_int8
+from gossamer.codegen._quantization._quantizer import affine, to_int8
 from gossamer.codegen.ir import (
     Activation,
     ConvOptions,
@@ -35,7 +34,7 @@ from gossamer.spec import constants
 from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import F32, Layer, Network, activations
 
-__all__ = ["affine", "of_bytes", "quantize_by_ranges", "quantize_network", "quantize_weights"]
+__all__ = ["of_bytes", "quantize_by_ranges", "quantize_network"]
 
 _FLOATS_AT_ONCE: Final = 1 << 23
 

@@ -10,7 +10,6 @@ from typing import Any, Final
 
 from gossamer._util.installing import pip_install
 from gossamer.codegen._formats.model_file import plain_bytes
-from gossamer.codegen.forests.files import PICKLES as PICKLES  # noqa: PLC0414  # It was released in this module.
 from gossamer.codegen.forests.files import is_pickle, library_of, without_mark
 from gossamer.codegen.forests.from_lightgbm import read_lightgbm
 from gossamer.codegen.forests.from_sklearn import read_estimator

@@ -29,6 +29,3 @@ def fractions(seed: int, stream: EnvironmentStream, node: ArrayLike, index: Arra
 def between(low: float, high: float, fraction: ArrayLike) -> NDArray[np.float64]:
     """Map fractions to numbers from low to high."""
     return np.asarray(low + (high - low) * np.asarray(fraction, np.float64))
-
-
-Surroundings = EnvironmentStream  # its name in 0.1

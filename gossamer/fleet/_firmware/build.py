@@ -116,17 +116,15 @@ def check_kept_scaling(fleet: Fleet) -> Iterator[str]:
             yield from outdated_scaling(fleet, scaling_of(before.image), out)
 
 
-def write_partitions(
-    fleet: Fleet, image: bytes, boards: int, out: Path, flash_mb: int, *, replace: bool = False, new_key: bool = False
-) -> Iterator[str]:
+def write_partitions(fleet: Fleet, image: bytes, boards: int, out: Path, flash_mb: int) -> Iterator[str]:
     """Write the partition table, the image, the fleet's key and one identity per board; yield what to do with them.
 
-    A folder's key is used again unless `new_key` is set, so that boards added later belong to the others. An image that
-    would cost flashed boards something needs `replace`. The previous image and key move to `earlier/N`.
+    A folder's key is used again, so that boards added later belong to the others. An image that would cost flashed
+    boards something is refused. The previous image moves to `earlier/N`.
     Raises RunError, OSError; the folder's files are then as they were.
     """
     folder = FleetFolder(out, fleet, image, boards)
-    yield from _write(folder, _read_if_fleet(out), flash_mb, replace=replace, new_key=new_key)
+    yield from _write(folder, _read_if_fleet(out), flash_mb, replace=False, new_key=False)
 
 
 def planned_release(built: FleetFolder, number: int) -> Release:

@@ -38,7 +38,6 @@ from gossamer.fleet._image.voters import asking_blocks, read_voters
 from gossamer.fleet._traces.trace import Trace
 from gossamer.spec._given import GivenRows
 from gossamer.spec._roles import Roles
-from gossamer.spec.constants import FLEET_VERSION as FLEET_VERSION  # Releases had it here.
 from gossamer.spec.constants import FLEET_WORDS, IMAGE_HEADER_BYTES, Block, FeatureType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import build_image, pack_block, parse_image

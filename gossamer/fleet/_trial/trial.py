@@ -28,12 +28,10 @@ from gossamer.fleet._scoring.error_table import add_references
 from gossamer.fleet._scoring.guess_file import write_guesses
 from gossamer.fleet._scoring.results_wait import Results, postponed
 from gossamer.fleet._scoring.scoring import explain_troubles, judge_boards
-from gossamer.fleet._traces.rows import NOBODY as NOBODY  # Releases had it here.
 from gossamer.fleet._trial.asking import Questions
 from gossamer.fleet._trial.before_lessons import weigh_lessons
 from gossamer.fleet._trial.following import Follower
 from gossamer.fleet._trial.measured import packet_losses, trial_origins
-from gossamer.fleet._trial.request import SURE as SURE
 from gossamer.fleet._trial.request import Tried, TryRequest
 from gossamer.fleet._trial.review_file import write_review
 from gossamer.fleet._trial.setup import Setup, prepare

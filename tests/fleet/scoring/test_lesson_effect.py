@@ -30,7 +30,8 @@ from gossamer.fleet._scoring.lesson_summary import summarize_lessons
 from gossamer.fleet._scoring.scoring import Answers, judge_board
 from gossamer.fleet._traces.board import trace_of
 from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards
+from gossamer.fleet._trial.request import SURE
+from gossamer.fleet._trial.trial import TryRequest, try_boards
 from gossamer.fleet._twin.boards import Event
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.report._review import answers_section, read_review

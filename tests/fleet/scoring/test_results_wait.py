@@ -13,7 +13,8 @@ from gossamer.fleet._scoring.results_wait import Results, after_lessons, postpon
 from gossamer.fleet._scoring.score_table import score_notes
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._trial.trial import SURE, Tried, TryRequest, try_boards
+from gossamer.fleet._trial.request import SURE
+from gossamer.fleet._trial.trial import Tried, TryRequest, try_boards
 from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioReport
 from gossamer.spec.constants import BurstEvent
 from tests.fleet.runtime.test_rows import LIMITED, rows_at, write_fleet

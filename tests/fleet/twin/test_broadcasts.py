@@ -18,7 +18,8 @@ from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._traces.playing import idle_trace
-from gossamer.fleet._trial.trial import SURE, TryRequest, try_boards
+from gossamer.fleet._trial.request import SURE
+from gossamer.fleet._trial.trial import TryRequest, try_boards
 from gossamer.fleet._twin.boards import Air, Board, Message
 from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioModel, Work
 from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType, Note
