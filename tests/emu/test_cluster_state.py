@@ -161,8 +161,9 @@ def test_each_cluster_gets_its_own_image_by_default(tmp_path, capsys):
         assert f"docker build -t {image} " in said.out and "--image" not in said.err
         return image
 
-    first = image_of("first")
-    assert first == f"gossamer:{load_experiment(tmp_path / 'first/experiment.toml').emu.run}" != image_of("second")
+    first = image_of("first", "--set=train.lr=0.375")
+    written = load_experiment(tmp_path / "first/experiment.toml")
+    assert written.train.lr == 0.375 and first == f"gossamer:{written.emu.run}" != image_of("second")
     assert image_of("named", '--set=emu.run="17"') == "gossamer:17"
     # Docker refuses a tag that begins with a dash, as this run's name does.
     assert re.fullmatch(r"gossamer:\w[\w.-]*", image_of("dashed", '--set=emu.run="-a"'))
