@@ -7,15 +7,13 @@ from typing import Any
 
 from gossamer.experiment._explain import Key
 from gossamer.experiment._inherited import Inheritance
-from gossamer.experiment._radio import SET_BY_KIND, RadioSection
-from gossamer.experiment._sections import LinkSection
+from gossamer.experiment._radio import SET_BY_KIND
 
 
 def settle_radio(tables: Mapping[str, Any], overridden: Collection[Key]) -> Inheritance:
     """Remove the file's `radio.kind` from the tables if an override cannot go with it, and return what was done.
 
-    The tables have their overrides, but are not validated yet. An override with a default value keeps the kind, since
-    released runs depend on that, and gets a warning.
+    The tables have their overrides, but are not validated yet.
     """
     radio = tables.get("radio")
     link = tables.get("link", {})
@@ -24,24 +22,17 @@ def settle_radio(tables: Mapping[str, Any], overridden: Collection[Key]) -> Inhe
     if radio.get("kind") not in ("wifi", "esp_now") or ("radio", "kind") in overridden or "throughput_kbps" in radio:
         return Inheritance()
     if "range_m" in radio:
-        network = "a radio of your own"
-        differs = {("radio", key): radio.get(key) != RadioSection.model_fields[key].default for key in SET_BY_KIND}
+        network, keys = "a radio of your own", [("radio", key) for key in SET_BY_KIND]
     else:
-        network = "separate links"
-        differs = {("link", "bandwidth_kbps"): link.get("bandwidth_kbps") != list(LinkSection().bandwidth_kbps)}
+        network, keys = "separate links", [("link", "bandwidth_kbps")]
         if _has_bandwidth(link.get("between")):
-            differs["link", "between"] = True
-    given = [key for key in differs if key in overridden]
-    if not given:
+            keys.append(("link", "between"))
+    if not (given := [key for key in keys if key in overridden]):
         return Inheritance()
-    kind = f'the file\'s radio.kind = "{radio["kind"]}"'
-    if deciding := [key for key in given if differs[key]]:
-        del radio["kind"]
-        what = f"{'.'.join(deciding[0])}: selects {network} instead of {kind}"
-        fix = 'confirm that with radio.kind = "none", or set radio.throughput_kbps instead'
-        return Inheritance((f"{what}; {fix}",), replaces_radio=True)
-    what = f"{'.'.join(given[0])}: is the default, which has no effect beside {kind}"
-    return Inheritance((f'{what}; for {network}, set radio.kind = "none"',))
+    name, kind = ".".join(given[0]), radio.pop("kind")
+    what = f'{name}: selects {network} instead of the file\'s radio.kind = "{kind}"'
+    fix = 'confirm that with radio.kind = "none", or set radio.throughput_kbps instead'
+    return Inheritance((f"{what}; {fix}",), replaces_radio=True)
 
 
 def _has_bandwidth(between: object) -> bool:

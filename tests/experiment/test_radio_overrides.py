@@ -29,7 +29,9 @@ def changed(folder: Path, old: str, new: str) -> Path:
         ([SLOW], "separate links"),
         (["link.between=[{nodes=[0,2],loss=0.5},{nodes=[0,1],bandwidth_kbps=5}]", "topology.kind=full"], "separate"),
         (["radio.rate_kbps=250", RANGE], "your own"),
-        (["radio.retries=3", "radio.rate_kbps=1000", RANGE, "experiment.pace=free"], "your own"),
+        (["radio.rate_kbps=1000", "radio.retries=3", RANGE, "experiment.pace=free"], "your own"),
+        (["link.bandwidth_kbps=[1000,1000]"], "separate links"),
+        (["radio.retries=0", RANGE], "your own"),
     ],
 )
 def test_an_override_selects_its_network(overrides: list[str], network: str, tmp_path: Path) -> None:
@@ -39,20 +41,17 @@ def test_an_override_selects_its_network(overrides: list[str], network: str, tmp
 
 
 @pytest.mark.parametrize(
-    ("overrides", "warns"),
+    "overrides",
     [
-        (["link.delay_ms=5.0"], False),
-        (["link.between=[{nodes=[0,1],delay_ms=5.0}]", "topology.kind=full"], False),
-        ([RANGE], False),
-        ([RANGE, "radio.rate_kbps=6000", "radio.throughput_kbps=900.0"], False),
-        (["link.bandwidth_kbps=[1000,1000]"], True),
-        ([RANGE, "radio.retries=0"], True),
+        ["link.delay_ms=5.0"],
+        ["link.between=[{nodes=[0,1],delay_ms=5.0}]", "topology.kind=full"],
+        [RANGE],
+        [RANGE, "radio.rate_kbps=6000", "radio.throughput_kbps=900.0"],
     ],
 )
-def test_what_ran_over_wifi_still_does(overrides: list[str], warns: bool) -> None:
+def test_other_overrides_keep_wifi(overrides: list[str]) -> None:
     experiment = load_experiment(STARTER, overrides)
-    assert experiment.radio.kind == "wifi"
-    assert mentions(experiment.warnings(), "no effect", 'radio.kind = "none"') == warns
+    assert experiment.radio.kind == "wifi" and not mentions(experiment.warnings(), "selects")
 
 
 @pytest.mark.parametrize("other", ["radio.kind=wifi", "radio.throughput_kbps=900.0", RANGE, "link.between=3"])
