@@ -61,7 +61,7 @@ RUN pip install --no-cache-dir -r /opt/gossamer/{REQUIREMENTS} -c /opt/gossamer/
 # Only new files are made readable, because chmod would copy the others into this layer.
 ADD {CODE} /opt/gossamer/
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev \\
- && python -c 'from gossamer.twin_emu.manifest import build_nodes; build_nodes()' \\
+ && python -c 'from {__name__} import build_nodes; build_nodes()' \\
  && apt-get purge -y --auto-remove gcc libc6-dev && rm -rf /var/lib/apt/lists/* /tmp/* \\
  && find /var/cache/tools ! -type l ! -perm -o=r -exec chmod a+rX {{}} + && mkdir -m 1777 /runs
 
@@ -71,7 +71,7 @@ _COPY_DATA: Final = f"COPY {DATA} {PLACE}/{DATA}\n"
 _BUILD_RULES: Final = f"""
 # The nodes' program with the experiment's rules: a container cannot build it.
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev && cd {PLACE} \\
- && python -c 'import sys; from gossamer.twin_emu.manifest import build_nodes; build_nodes(*sys.argv[1:])' {{}} \\
+ && python -c 'import sys; from {__name__} import build_nodes; build_nodes(*sys.argv[1:])' {{}} \\
  && apt-get purge -y --auto-remove gcc libc6-dev && rm -rf /var/lib/apt/lists/* /tmp/* \\
  && find /var/cache/tools {PLACE} ! -type l ! -perm -o=r -exec chmod a+rX {{{{}}}} +
 
