@@ -53,11 +53,6 @@ def sources_of(kernels: Iterable[str]) -> tuple[Path, ...]:
     return tuple(path for path in files if path.suffix == ".c")
 
 
-def kernel_sources() -> tuple[Path, ...]:
-    """List the C files of all kernels."""
-    return tuple(path for path in files_of(frozenset(_headers())) if path.suffix == ".c")
-
-
 def _headers() -> list[Path]:
     return [header for room in _ROOMS for header in sorted(room.glob("*.h"))]
 

@@ -14,7 +14,7 @@ class WithoutLinks(BuildHookInterface):
     """Put the top-level folders where `gossamer/` has plain files of their names in place of links."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        """Include copies, because a wheel can take each file only once, and the older names need some too."""
+        """Include a copy of each folder, without the files that the wheel excludes."""
         root, self._copies = Path(self.root), tempfile.TemporaryDirectory()
         for link in (root / "gossamer").iterdir() if version != "editable" else ():
             if link.is_file() and (root / link.name).is_dir():

@@ -6,11 +6,16 @@ import pytest
 
 from gossamer._util.cache import make_cache_folder
 from gossamer._util.files import whole_file
-from gossamer.native import BuildError, find_compiler
+from gossamer.native import FIRMWARE, BuildError, find_compiler
 
 BUILDS = [pytest.param(False, id="plain"), pytest.param(True, id="sanitized", marks=pytest.mark.long)]
 # It gives the test and its fixtures the argument `sanitize`. Sanitizers take long to compile, and zig has none.
 both_builds = pytest.mark.parametrize("sanitize", BUILDS)
+
+
+def kernel_sources() -> list[Path]:
+    """List the C files of all kernels of generated models."""
+    return [path for folder in ("q8", "f32", "signal") for path in sorted((FIRMWARE / folder).glob("*.c"))]
 
 
 def unoptimizing_compiler() -> Path:

@@ -1,16 +1,16 @@
-"""Make an int8 .tflite file of a float32 or uint8 one, and tell what that costs."""
+"""Make an int8 graph of a float32 or uint8 one, and tell what that costs."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.read import parse_model, read_model
+from gossamer.codegen._formats.read import parse_model
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantize
@@ -29,29 +29,11 @@ from gossamer.codegen.program import Program, Settings, compile_graph
 Array = NDArray[Any]
 
 
-@dataclass(frozen=True)
-class Quantized:
-    """Hold an int8 model and what it costs, in words."""
-
-    content: bytes  # of the .tflite file
-    lines: tuple[str, ...]
-    warnings: tuple[str, ...] = ()
-
-
-def quantize_file(model: Path, data: Path) -> Quantized:
-    """Quantize a .tflite file of float32 or uint8; `data` has the inputs that set the ranges.
-
-    An .npz with x [n, ...], as the model takes them (x0, x1, ... for several inputs), and perhaps labels y [n]:
-    classes, or real numbers. Raises ModelError.
-    """
-    quantized, verdict = quantize_on(read_model(model), data, str(model), Wanted())
-    return Quantized(write(quantized), verdict.lines[:1], verdict.warnings)
-
-
 def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:
     """Return the int8 form of a float32 or uint8 graph, and what it costs. Raises ModelError.
 
-    `data` is as for `quantize_file`.
+    `data` has the inputs that set the ranges. It is an .npz with x [n, ...], as the model takes them (x0, x1, ... for
+    several inputs), and perhaps labels y [n]: classes, or real numbers.
     """
     if is_unsigned(graph):
         return _signed(graph, data, file, wanted)
@@ -92,7 +74,7 @@ def _as_written(quantized: Graph, file: str) -> Program:
 
 
 def quantized_samples(data: Path, graph: Graph) -> list[list[Array]]:
-    """Return the samples of `quantize_file` as the quantized graph takes them. Raises ModelError."""
+    """Return the samples of `quantize_on` as the quantized graph takes them. Raises ModelError."""
     inputs = read_calibration(data, graph).inputs
     return [list(map(quantize, given, graph.inputs)) for given in zip(*inputs, strict=True)]
 

@@ -1,4 +1,4 @@
-"""Quantize a float32 graph: run it on samples to find the range of each activation, then rewrite it as int8."""
+"""Prepare a float32 graph for quantization, and run it on samples to find the range of each activation."""
 
 from __future__ import annotations
 
@@ -11,22 +11,12 @@ from numpy.typing import NDArray
 
 from gossamer.codegen._arena.storage import Region
 from gossamer.codegen._inspection import host
-from gossamer.codegen._quantization._quantizer import fitted, to_int8
 from gossamer.codegen.ir import DType, Graph, ModelError, Tensor
 from gossamer.codegen.program import Program, Settings, compile_graph
 
 Array = NDArray[Any]
 Ranges = dict[Tensor, tuple[float, float]]  # least and greatest value
 _CALIBRATING: Final = 500  # samples at most
-
-
-def quantize_graph(graph: Graph, inputs: Sequence[Sequence[Array]], file: str) -> Graph:
-    """Return the int8 graph of a float32 one, whose ends are int8 too; weights that are int8 already count as floats.
-
-    `inputs` are sets of inputs as the model will meet them. Raises ModelError.
-    """
-    folded, ranges = measure_ranges(graph, inputs, file)
-    return to_int8(folded, {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()})
 
 
 def measure_ranges(graph: Graph, inputs: Sequence[Sequence[Array]], file: str) -> tuple[Graph, Ranges]:

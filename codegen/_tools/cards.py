@@ -1,6 +1,6 @@
 """Write what is measured of the zoo's models into their cards, and the table of all into `models/README.md`.
 
-Run: python -m codegen.cards [--check] [MODEL...]
+Run: python -m gossamer.codegen._tools.cards [--check] [MODEL...]
 It needs tflite-micro, which measures accuracy and the arena beside which ours stands, and the data sets' packages;
 `--check` does without the latter and then leaves the accuracy out.
 """
@@ -28,7 +28,7 @@ from gossamer.codegen.program import Program, Settings
 from gossamer.errors import GossamerError
 from gossamer.models import zoo
 
-_BEGIN: Final = "<!-- measured: python -m codegen.cards -->"
+_BEGIN: Final = "<!-- measured: python -m gossamer.codegen._tools.cards -->"
 _END: Final = "<!-- /measured -->"
 _FLOAT_ACCURACY: Final = "accuracy, float"
 _ACCURACY: Final = "accuracy, int8"
@@ -168,7 +168,7 @@ def main() -> None:
     except GossamerError as error:
         sys.exit(f"error: {error}")
     if stale:
-        sys.exit(f"out of date: {', '.join(stale)}; run python -m codegen.cards")
+        sys.exit(f"out of date: {', '.join(stale)}; run python -m gossamer.codegen._tools.cards")
 
 
 def _check(entries: Sequence[zoo.Entry]) -> list[str]:

@@ -18,18 +18,18 @@ from gossamer.codegen.lower._calls import (
     supported_plain,
     supported_reals,
 )
-from gossamer.codegen.lower.islands import lower_graph, only_in_islands
+from gossamer.codegen.lower.islands import lower_graph
 
 __all__ = [
     "Alias",
     "Call",
+    "Function",
     "Lowered",
     "Struct",
     "Table",
     "lower",
     "lower_graph",
     "lowers",
-    "only_in_islands",
     "supported",
     "supported_plain",
     "supported_reals",

@@ -34,19 +34,6 @@ def pack_rows(rows: NDArray[Any], bits: int) -> NDArray[np.int8]:
     return np.concatenate(packed, axis=1)
 
 
-def unpack_rows(packed: NDArray[np.int8], terms: int, bits: int) -> NDArray[np.int8]:
-    """Return the int8 [rows, terms] that `pack_rows` packed."""
-    count = len(packed)
-    places = 8 // bits
-    groups = terms // (GROUP_BYTES * places)
-    main, rest = np.split(packed, [groups * GROUP_BYTES], axis=1)
-    values = [
-        _parts(main.reshape(count, groups, GROUP_BYTES), bits).reshape(count, -1),
-        _parts(rest, bits).reshape(count, -1),
-    ]
-    return np.concatenate(values, axis=1)[:, :terms]
-
-
 def readable(matrices: Sequence[NDArray[np.int8]]) -> NDArray[np.int8]:
     """Join packed matrices, and append what a kernel may read beyond them: every row's last group is read whole."""
     table = np.concatenate([matrix.reshape(-1) for matrix in matrices])
@@ -70,12 +57,6 @@ def _merge(values: NDArray[Any], bits: int) -> NDArray[np.int8]:
     assert np.array_equal(_values(codes, bits), values), "values do not fit their bits"
     merged: NDArray[np.uint8] = np.bitwise_or.reduce(codes << shifts, axis=-2)
     return merged.view(np.int8)
-
-
-def _parts(packed: NDArray[np.int8], bits: int) -> NDArray[np.int8]:
-    """Split bytes [..., n] into the values [..., places, n]."""
-    shifts = (np.arange(8 // bits, dtype=np.uint8) * bits)[:, None]
-    return _values((packed.view(np.uint8)[..., None, :] >> shifts) & np.uint8(2**bits - 1), bits)
 
 
 def _values(codes: NDArray[np.uint8], bits: int) -> NDArray[np.int8]:

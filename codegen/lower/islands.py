@@ -18,7 +18,7 @@ from gossamer.codegen._passes._evaluate import REAL_FUNCTIONS, evaluate
 from gossamer.codegen._passes._refusals import refuse_all
 from gossamer.codegen._passes._rings import is_shift
 from gossamer.codegen.ir import SCAN, DType, Graph, Operator, OperatorError, Tensor
-from gossamer.codegen.lower._calls import Lowered, lower, supported
+from gossamer.codegen.lower._calls import Lowered, lower
 from gossamer.codegen.lower._normalization import find_normalization
 from gossamer.codegen.lower._quantized import int8, same_shape
 from gossamer.codegen.lower._scans import lower_scan
@@ -66,11 +66,6 @@ def lower_graph(graph: Graph) -> list[Lowered]:
             refused.append(error)
     refuse_all(refused)
     return lowered
-
-
-def only_in_islands() -> tuple[str, ...]:
-    """List the functions of float32 that int8 has only between DEQUANTIZE and QUANTIZE, as a table."""
-    return tuple(sorted({*REAL_FUNCTIONS} - {*supported()}))
 
 
 def _island(last: Operator, makers: Mapping[int, Operator]) -> Sequence[Operator]:

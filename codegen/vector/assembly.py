@@ -10,8 +10,7 @@ from typing import Final
 from gossamer.codegen.lower._calls import Function
 from gossamer.codegen.vector._schedule import scheduled
 
-# Routines keep what they need between loops in a frame: FRAME_WORDS words from the stack pointer on.
-FRAME_WORDS: Final = 12
+# Routines keep what they need between loops in a frame: 12 words from the stack pointer on.
 HEADER: Final = """\
 #ifdef __XTENSA_CALL0_ABI__
 #define BEGIN \\

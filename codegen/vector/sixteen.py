@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.lower._requantize import Channels
-from gossamer.codegen.vector import _products, lanes, packed
+from gossamer.codegen.vector import _products
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import LANES, Column
 from gossamer.codegen.vector.pixels import Steps
@@ -35,10 +35,3 @@ def part(
     """Return the routine and the two tables of `group`."""
     found = group(steps, column, channels, rows)
     return found.routine, found.table, found.common
-
-
-def packed_table(table: NDArray[np.int8], column: Column) -> packed.Packed:
-    """Pack those bytes of a table from `part` that hold weights in every form of a group."""
-    ahead = lanes.STARTS_BYTES + _HELD_BYTES
-    weights = max(0, LANES * int((column.terms >= 0).sum()) - _HELD_BYTES)
-    return packed.pack(table, ahead, len(table) - ahead - weights)

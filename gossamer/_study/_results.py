@@ -178,11 +178,6 @@ class Outcome:
         """Return `score`, by its name in classification."""
         return self.score
 
-    @property
-    def mean_accuracy(self) -> NDArray[np.float64]:
-        """Return `mean_score`, by its name in classification."""
-        return self.mean_score
-
     def reaches(self, scores: NDArray[np.float64], target: float) -> NDArray[np.bool_]:
         """Tell which scores are the target or better."""
         return np.asarray(self.metric.merit(scores) >= self.metric.merit(target))

@@ -18,7 +18,7 @@ _RUN_OUT_MS: Final = 10_000  # A task that hangs within 5 s of the end is notice
 
 
 class Boards(Protocol):
-    """A started fleet, such as `gossamer.runs.trying.Trying`."""
+    """A started fleet, such as `gossamer.fleet._trial.trial.Trying`."""
 
     @property
     def fleet(self) -> Fleet:

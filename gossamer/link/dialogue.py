@@ -281,14 +281,6 @@ class Dialogue:
         finally:
             self.round, self.data, self.asked_twice, self._data_bytes, self.heard = current
 
-    def begin_again(self, node: int) -> None:
-        """Count anew what a node says in this round."""
-        self.forget_round_of({node})
-
-    def take_data(self, node: int) -> None:
-        """Forget the data frames that came from a node."""
-        self.forget_data_of({node})
-
     def forget_round_of(self, nodes: Set[int]) -> None:
         """Discard what some nodes have sent in this round, and count from 0."""
         self.forget_data_of(nodes)
@@ -298,10 +290,6 @@ class Dialogue:
     def forget_data_of(self, nodes: Set[int]) -> None:
         """Discard the data frames that came from some nodes."""
         self.data = [frame for frame in self.data if Header.of(frame).src not in nodes]
-
-    def take_back(self, node: int, parse: Callable[[bytes], Answer]) -> Answer | None:
-        """Speak again with a node that starts anew; return its HELLO, or None if it stays silent."""
-        return parse(self.hellos[node].pack()) if self.readmit([node]) else None
 
     def readmit(self, nodes: Sequence[int]) -> list[int]:
         """Wait for the HELLO of nodes that have restarted; return those that are not lost again."""

@@ -12,14 +12,9 @@ from gossamer.spec._fronts import F32, front_class
 from gossamer.spec._fronts.motion import Tables
 from gossamer.spec.constants import Front
 
-__all__ = ["F32", "Tables", "feature_count", "features", "to_bytes"]
+__all__ = ["F32", "Tables", "features", "to_bytes"]
 
 BYTES_PER_UNIT: Final = 32  # A model's input changes by 1 when the byte of a feature changes by this much.
-
-
-def feature_count(kind: Front, channels: int, window: int) -> int:
-    """Return how many features a window has."""
-    return front_class(kind)(channels, window).features
 
 
 def features(kind: Front, readings: NDArray[np.int16]) -> tuple[F32, F32]:

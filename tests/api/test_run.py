@@ -57,9 +57,7 @@ def small(experiment: Any = EXAMPLE, **options: Any) -> gs.Run:
 
 def test_importing_it_loads_nothing() -> None:
     code = "import sys, gossamer; print([m for m in sys.modules if m.startswith(('numpy', 'pydantic', 'gossamer.'))])"
-    assert (
-        subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "['gossamer._moved']\n"
-    )
+    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "[]\n"
 
 
 def test_all_names_are_there() -> None:
@@ -68,36 +66,11 @@ def test_all_names_are_there() -> None:
         gs.runn  # noqa: B018
 
 
-OLDER = """
-import gossamer as gs
-{first}
-import gossamer.compare, gossamer.study
-import gossamer.compare as compared
-from gossamer.compare import Comparison, Parting, compare, mean
-from gossamer.study import Cache, Study, load_study
-import pickle
-assert gossamer.compare.compare is compare is compared.compare and gossamer.compare.Comparison is Comparison
-assert gossamer.study.load_study is load_study and pickle.loads(pickle.dumps(Study)) is Study
-assert pickle.loads(b"cgossamer.compare\\nParting\\n.") is Parting  # as an older version named it
-assert gs.compare.__name__ == "compare" and "run folders" in gs.compare.__doc__
-assert gs.study.__name__ == "study" and callable(gs.study) and callable(gs.compare)
-"""
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("first", ["", "gs.compare; gs.study", "from gossamer.study import Trial"])
-def test_what_were_modules_are_functions_and_still_have_what_the_modules_had(first: str) -> None:
-    done = subprocess.run([sys.executable, "-c", OLDER.format(first=first)], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-
-
 TYPED = """
 import gossamer as gs
-from gossamer.compare import Comparison
-from gossamer.study import Study
 
 run: gs.Run = gs.run("exp.toml", on="sim", set={"train.lr": 0.1})
-found: list[Comparison] = gs.compare(run, "other")
+found: list[gs.Comparison] = gs.compare(run, "other")
 run.weights(3).sum()
 gs.run("exp.toml", on="moon")
 """
@@ -108,7 +81,7 @@ def test_type_checkers_know_it(tmp_path: Path) -> None:
     (tmp_path / "typed.py").write_text(TYPED)
     command = [sys.executable, "-m", "mypy", "--strict", str(tmp_path / "typed.py")]
     said = subprocess.run(command, capture_output=True, text=True, cwd=EXAMPLE.parents[1]).stdout
-    assert 'typed.py:9: error: Argument "on" to "run" has incompatible type "Literal[\'moon\']"' in said
+    assert 'typed.py:7: error: Argument "on" to "run" has incompatible type "Literal[\'moon\']"' in said
     assert "Found 1 error in 1 file" in said
 
 

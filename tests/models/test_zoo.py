@@ -108,7 +108,9 @@ def test_cards_are_current(name: str) -> None:
     entry = zoo.get(name)
     card = entry.card.read_text("utf-8")
     assert card.startswith(f"# {entry.title}\n")
-    assert cards.is_current(cards.measure(entry, accuracy=False), cards.section(card)), "run python -m codegen.cards"
+    assert cards.is_current(cards.measure(entry, accuracy=False), cards.section(card)), (
+        f"run python -m {cards.__name__}"
+    )
 
 
 def test_the_list_repeats_the_cards() -> None:

@@ -114,7 +114,7 @@ def test_a_copy_of_a_file_gives_the_bits_of_the_built_in_schedule(
 @pytest.mark.long
 def test_the_c_in_the_repository_is_up_to_date(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", ["built_in_rules", "--check"])
-    assert built_in_rules.main() == 0, "run: python -m codegen.built_in_rules"
+    assert built_in_rules.main() == 0, "run: python -m gossamer.codegen._tools.built_in_rules"
 
 
 @pytest.mark.long
@@ -124,7 +124,7 @@ def test_check_tells_a_stale_file(
     monkeypatch.setattr(built_in_rules, "GIST", tmp_path / "gs_gist.c")
     monkeypatch.setattr(sys, "argv", ["built_in_rules", "--check"])
     assert built_in_rules.main() == 1
-    assert mentions(capsys.readouterr().err, "out of date", "codegen.built_in_rules")
+    assert mentions(capsys.readouterr().err, "out of date", "built_in_rules")
     monkeypatch.setattr(sys, "argv", ["built_in_rules"])
     assert built_in_rules.main() == 0
     assert (tmp_path / "gs_gist.c").is_file()

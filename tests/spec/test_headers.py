@@ -80,7 +80,9 @@ def found(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 def test_it_is_up_to_date() -> None:
     assert spec_headers.HEADER == BASE / "gs_spec.h"
-    assert spec_headers.HEADER.read_text("utf-8") == spec_headers.header(), "run: python -m codegen.spec_headers"
+    assert spec_headers.HEADER.read_text("utf-8") == spec_headers.header(), (
+        "run: python -m gossamer.codegen._tools.spec_headers"
+    )
 
 
 @pytest.mark.long

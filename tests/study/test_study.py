@@ -400,7 +400,7 @@ def outcome(correct: list[list[int]], tested: list[list[int]], sent: list[list[i
 
 def test_figures_of_two_nodes() -> None:
     found = outcome([[1, 3], [0, 0], [6, 8]], [[10, 10], [0, 0], [10, 10]], [[100, 300]] * 3)
-    assert found.mean_accuracy.tolist() == pytest.approx([0.2, 0.2, 0.7])  # between evaluations, as it was
+    assert found.mean_score.tolist() == pytest.approx([0.2, 0.2, 0.7])  # between evaluations, as it was
     figures = found.figures(0.6)
     assert figures["accuracy"] == pytest.approx(0.7) and figures["accuracy_worst"] == pytest.approx(0.6)
     assert figures["accuracy_std"] == pytest.approx(0.1)

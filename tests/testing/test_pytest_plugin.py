@@ -22,7 +22,7 @@ def test_the_plug_in_imports_nothing_else():
     entry = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["entry-points"]["pytest11"]["gossamer"]
     program = f"import sys, pytest; before = set(sys.modules); import {entry}; print(*set(sys.modules) - before)"
     imported = set(subprocess.check_output([sys.executable, "-c", program], text=True).split())
-    assert imported == {"gossamer", "gossamer._moved", entry}
+    assert imported == {"gossamer", entry}
 
 
 @pytest.mark.long

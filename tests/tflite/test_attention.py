@@ -11,7 +11,6 @@ import pytest
 from gossamer.codegen import ir
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection.check import check
-from gossamer.codegen._quantization.quantize_model import quantize_graph
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Options, Tensor
 from gossamer.codegen.program import Settings, compile_graph
 from tests.node.test_parts_checked import run_checked
@@ -20,6 +19,7 @@ from tests.tflite.conftest import Compared
 from tests.tflite.moves import reversals
 from tests.tflite.reals import Drawn, draw_matmul, draw_pair, real
 from tests.tflite.single import every_int8, int8, of_operators, one_operator, plain, random_inputs
+from tests.tflite.test_quantize_model import quantize_graph
 
 
 def in_int8(graph: Graph, draw: Drawn, out_scale: float) -> Graph:

@@ -29,9 +29,9 @@ from gossamer.codegen.ir import (
     ReshapeOptions,
     Tensor,
 )
-from gossamer.codegen.kernels import kernel_sources
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import CHECKED, FIRMWARE, core_sources, executable
+from tests.builds import kernel_sources
 from tests.messages import mentions
 from tests.tflite.single import int8, int32, of_operators
 

@@ -19,13 +19,21 @@ from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import host, oracle
 from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen._inspection.check import random_inputs
-from gossamer.codegen._quantization.quantize_file import quantize_file
-from gossamer.codegen._quantization.quantize_model import quantize_graph
+from gossamer.codegen._quantization._calibration import Wanted
+from gossamer.codegen._quantization._quantizer import fitted, to_int8
+from gossamer.codegen._quantization.quantize_file import quantize_on
+from gossamer.codegen._quantization.quantize_model import measure_ranges
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Options
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import GossamerError
 from tests.tflite.reals import Drawn, draw_lstm, real, small_net
 from tests.tflite.single import int8, of_operators
+
+
+def quantize_graph(graph: Graph, inputs: list, file: str) -> Graph:
+    """Quantize a graph to int8, with the whole range that each activation has on the inputs."""
+    folded, ranges = measure_ranges(graph, inputs, file)
+    return to_int8(folded, {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()})
 
 
 def samples(graph: Graph, count: int = 60) -> list[list[np.ndarray]]:
@@ -109,7 +117,7 @@ def test_ranges_that_a_full_svdf_memory_leaves_get_a_warning(tmp_path: Path, old
     dense = Operator("FULLY_CONNECTED", [inner, draw.constant("w", (3, 4))], [y], ir.DenseOptions())
     (tmp_path / "net.tflite").write_bytes(write(Graph("net", [filters, dense], [x], [y])))
     np.savez(tmp_path / "x.npz", x=np.random.default_rng(0).normal(size=(100, 6)))
-    warnings = quantize_file(tmp_path / "net.tflite", tmp_path / "x.npz").warnings
+    warnings = quantize_on(read_model(tmp_path / "net.tflite"), tmp_path / "x.npz", "net", Wanted())[1].warnings
     assert ["SVDF" in warning for warning in warnings] == ([] if is_sound else [True])
 
 
@@ -195,6 +203,6 @@ def test_several_inputs_and_real_labels(tmp_path: Path) -> None:
     (tmp_path / "sum.tflite").write_bytes(write(graph))
     x0, x1 = np.random.default_rng(0).uniform(-1, 1, (2, 50, 3)).astype(np.float32)
     np.savez(tmp_path / "data.npz", x0=x0, x1=x1, y=x0 + x1)
-    (line,) = quantize_file(tmp_path / "sum.tflite", tmp_path / "data.npz").lines
+    line = quantize_on(read_model(tmp_path / "sum.tflite"), tmp_path / "data.npz", "sum", Wanted())[1].lines[0]
     before, after = map(float, re.findall(r"mean error (\S+) -> (\S+) ", line)[0])
     assert before == 0 < after < 4 / 255

@@ -16,7 +16,7 @@ from gossamer.codegen._inspection import oracle
 from gossamer.codegen._inspection.check import with_byte_weights
 from gossamer.codegen._passes.subbyte import requantize
 from gossamer.codegen.ir import DenseOptions, Graph, Operator
-from gossamer.codegen.lower._packing import pack_rows, readable, row_bytes, unpack_rows
+from gossamer.codegen.lower._packing import pack_rows, readable, row_bytes
 from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.agree import ours
 from tests.tflite.conftest import Compared
@@ -55,7 +55,6 @@ def test_rows_are_laid_out_as_the_header_says(bits: int) -> None:
         assert packed.shape == (3, row_bytes(terms, bits)) == (3, -(-terms * bits // 8))  # no byte more than the bits
         for row, data in zip(rows, packed, strict=True):
             assert [read_one(data.tobytes(), terms, bits, index) for index in range(terms)] == row.tolist()
-        np.testing.assert_array_equal(unpack_rows(packed, terms, bits), rows)
 
 
 @pytest.mark.long
@@ -65,7 +64,8 @@ def test_round_trip(data: st.DataObject, bits: int, terms: int, count: int) -> N
     weight = st.sampled_from([-1, 1]) if bits == 1 else st.integers(-limit, limit - 1)
     flat = data.draw(st.lists(weight, min_size=terms * count, max_size=terms * count))
     rows = np.array(flat, np.int8).reshape(count, terms)
-    np.testing.assert_array_equal(unpack_rows(pack_rows(rows, bits), terms, bits), rows)
+    read = [[read_one(row.tobytes(), terms, bits, index) for index in range(terms)] for row in pack_rows(rows, bits)]
+    assert read == rows.tolist()
 
 
 def test_whole_groups_may_be_read_of_every_row() -> None:

@@ -14,7 +14,7 @@ from gossamer.rules._library import import_class
 from gossamer.rules.methods._names import METHODS, source_of
 from gossamer.rules.methods._privacy import DELTA, epsilon
 
-__all__ = ["METHODS", "epsilon", "source_of"]
+__all__ = ["DELTA", "METHODS", "epsilon", "source_of"]
 
 
 def __getattr__(name: str) -> Any:

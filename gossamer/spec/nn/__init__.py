@@ -31,6 +31,7 @@ __all__ = [
     "Shape",
     "Soft",
     "activations",
+    "blocks",
     "evaluate",
     "faults",
     "faults_of_layer",

@@ -104,7 +104,7 @@ def test_a_burst_that_is_not_yet_written_is_stored_when_the_watcher_is_interrupt
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     unpack(Path(__file__).parents[2] / "stored/fleet-hidden.tar.gz", tmp_path)
-    monkeypatch.setattr("gossamer.fleet.watch.WRITE_EVERY_S", math.inf)
+    monkeypatch.setattr("gossamer.fleet._broker.watch.WRITE_EVERY_S", math.inf)
     notes = [Entry(0, Note.BURST, struct.pack("<III", BurstEvent.JOINED, number, 0)) for number in (4, 5)]
     monkeypatch.setattr(Owner, "hear", Mock(side_effect=[Heard(0, told=(entry,)) for entry in notes]))
     out = tmp_path / "out"

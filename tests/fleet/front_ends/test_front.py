@@ -12,8 +12,9 @@ from numpy.typing import NDArray
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.native import FIRMWARE, core_sources, shared_library
+from gossamer.spec._fronts import front_class
 from gossamer.spec.constants import CORE_ERRORS, FLEET_WORDS, Front
-from gossamer.spec.front import Tables, feature_count, features, to_bytes
+from gossamer.spec.front import Tables, features, to_bytes
 from tests.fleet.fronts import assert_forms_agree, read_in_c
 from tests.fleet.sensors import write_fleet
 from tests.node.probe import reseal
@@ -59,7 +60,7 @@ def test_both_forms_give_the_same_bytes(kind: str, window: int, channels: int) -
     held = [np.ascontiguousarray(table, np.float32) for table in (mean, gain, joined)]
     fleet = ffi.new("gs_fleet_config_t *")
     fleet.front, fleet.window, fleet.channels = front, window, channels
-    fleet.features = feature_count(front, channels, window)
+    fleet.features = front_class(front)(channels, window).features
     fleet.mean, fleet.gain, fleet.tables = (ffi.from_buffer("float[]", table) for table in held)
     room = ffi.new("float[]", lib.gs_front_room(fleet))
     for number, one in enumerate(readings):

@@ -22,6 +22,7 @@ from gossamer.errors import RunError
 from gossamer.hil.networked import NetworkedPlace
 from gossamer.job import Job
 from gossamer.link.mqtt import Client, MqttCarrier
+from gossamer.native._plan import memory_plan
 from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
 from tests.conformance.test_equal import first_difference, run
 from tests.hil.idf import test_flashing
@@ -213,7 +214,7 @@ def test_a_node_that_runs_out_of_memory_says_so(
 ) -> None:
     """The nodes have the memory to send HELLO, but not a full frame."""
     job = small_job(tmp_path, nodes=2, data={"samples_per_node": 20}, policy={"bits": 32})
-    parts = gossamer.native.memory_plan(job.image, 0)
+    parts = memory_plan(job.image, 0)
     buffers_bytes, wifi_bytes, sending_bytes = 4 * 1032 + 32 * 1036, 50_000, 5760
     taken_bytes = sum(parts.values()) - parts["node"] + buffers_bytes + wifi_bytes + sending_bytes
     monkeypatch.setenv("STUB_RAM", str(taken_bytes + 800))
