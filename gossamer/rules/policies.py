@@ -6,7 +6,7 @@ image, and parts of its checkpoint. Two helpers have a meaning for the numpy eng
 
 `local` shares nothing, so it has no rules. `choco` shares by those of `TopK`.
 
-Gist has a module of its own, `gossamer.rules.gist`. Its names can also be imported from here, where they were released.
+Gist has a module of its own, `gossamer.rules.gist`. Stored rule files also import its names from here.
 """
 
 # mypy: disable-error-code="override,no-untyped-def,no-untyped-call,no-any-return,assignment,arg-type,return-value"

@@ -1,7 +1,7 @@
-"""`Rate`, the one class in which releases up to 0.10.2 had all schedules. They are now in `gossamer.rules.schedules`.
+"""`Rate`, a class that the rule files in stored runs and fleets may inherit from.
 
-Nodes no longer run this class, but a rule file may inherit from it. The hash of such a file covers the inherited
-methods, and identifies it in stored runs and on flashed boards. The code below therefore must not change.
+It belongs to the format of those files: their hashes cover the inherited methods, so the code below must not change.
+New schedules inherit from the classes in `gossamer.rules.schedules`.
 """
 
 # mypy: disable-error-code="no-untyped-def,no-any-return"

@@ -52,6 +52,7 @@ RELEASED = (
     "fb8cdc32",
     "1de418d1",
     "88474c75",
+    "f2b947bd",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.

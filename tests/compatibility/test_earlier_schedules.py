@@ -1,4 +1,4 @@
-"""A stored run keeps its meaning if its schedule has a `see_gradient`, which no node called up to 0.24.0."""
+"""A stored run keeps its meaning if its schedule has a `see_gradient` that no node called, or inherits from `Rate`."""
 
 from __future__ import annotations
 
@@ -15,6 +15,10 @@ SCHEDULE = """from gossamer.rules import Rules
 class Halving(Rules):
     def begin_round(self): self.rate *= 0.5
     def see_gradient(self): self.gradient[0] = 1.0
+"""
+HEIR_OF_RATE = """from gossamer.rules.rates import Rate
+class Halving(Rate):
+    policy = 4
 """
 EXPERIMENT = """experiment = { name = "halving", seed = 1, nodes = 2, rounds = 2 }
 data = { set = "digits" }
@@ -35,3 +39,15 @@ def test_its_run_repeats_without_the_method_and_a_new_run_calls_it(tmp_path, mon
     assert main(["run", "old/experiment.toml", "--engine", "numpy", "--out", "again", "--equal-to", "old"]) == 0
     new = gs.run("halving.toml", out="new", engine="numpy", show=False)
     assert not np.array_equal(new.weights(0), gs.load("old").weights(0))
+
+
+@pytest.mark.long
+def test_a_run_whose_schedule_inherits_from_rate_opens_and_repeats(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("halving.py").write_text(HEIR_OF_RATE)
+    Path("halving.toml").write_text(EXPERIMENT)
+    run_released("f2b947bd", "import gossamer as gs; gs.run('halving.toml', out='old', engine='numpy', show=False)")
+    Path("halving.py").unlink()
+    assert gs.load("old").columns["lr"][:, 0] == pytest.approx([0.1, 0.05], abs=1e-4)  # a cosine over two rounds
+    assert main(["report", "old"]) == 0
+    assert main(["run", "old/experiment.toml", "--engine", "numpy", "--out", "again", "--equal-to", "old"]) == 0

@@ -54,6 +54,7 @@ _DECLARE: Final = {
 }
 _FUNCTIONS: Final = {name: getattr(functions, name) for name in FUNCTIONS if name != "abs"}
 _MATH: Final = ("ceil", "cos", "e", "exp", "floor", "inf", "log", "log2", "log10", "pi", "sin", "sqrt")
+# Stored rule files import these modules and names, so none may be removed or renamed.
 MODULES: Final[dict[str, dict[str, Any]]] = {
     "gossamer.rules": {"Rules": Rules, **_DECLARE, **_FUNCTIONS},
     "gossamer.rules.author": {"Rules": Rules},
