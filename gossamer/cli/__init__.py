@@ -23,31 +23,6 @@ from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 from gossamer.cli.groups._grouped_help import RunCommand
 
-# isort: split
-# These functions of commands, and the types of their arguments, were released under this module's name.
-from gossamer.cli._options import (  # noqa: F401
-    PARTED_EXIT,
-    BuildTarget,
-    Desk,
-    Engine,
-    ExperimentFile,
-    Folders,
-    Overrides,
-    Ports,
-    Tracked,
-    Virtual,
-    Where,
-    Workers,
-)
-from gossamer.cli.groups import data  # noqa: F401
-from gossamer.cli.groups.boards import boards_, flash, monitor, selftest  # noqa: F401
-from gossamer.cli.groups.experiment import methods, schema  # noqa: F401
-from gossamer.cli.groups.exporting import bench, codegen, quantize_run  # noqa: F401
-from gossamer.cli.groups.fleet import backbone  # noqa: F401
-from gossamer.cli.groups.models import esphome, fit  # noqa: F401
-from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track  # noqa: F401
-from gossamer.cli.groups.running import build, calibrate, new, run, worst  # noqa: F401
-
 _REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names what all its complaints are only from 0.28 on
 
 # What `gossamer --help` lists, in this order: a function is a command, and a Typer is a group of commands.
@@ -58,14 +33,6 @@ _COMMANDS: Final[dict[str, tuple[Callable[..., Any], ...]]] = {
     "Experiments": (running.run, results.study, experiment.app),
     "Recorded runs": (results.report, results.live, results.compare, results.logs),
     "Hardware and emulators": (boards.app, emu.app),
-}
-# These were released at the top level, so they stay there, hidden. The values say where they are listed now.
-_MOVED: Final = {
-    "backbone": ("fleet", "backbone"),
-    "esphome": ("models", "esphome"),
-    **{name: ("experiment", name) for name in ("data", "methods", "worst", "replay", "track", "schema", "examples")},
-    "boards": ("board", "list"),
-    **{name: ("board", name) for name in ("monitor", "build", "flash", "selftest", "bench", "calibrate")},
 }
 
 
@@ -81,25 +48,17 @@ def headings() -> dict[str, list[str]]:
 
 
 class _UnderHeadings(Commands):
-    """List the commands under the headings of `_COMMANDS`, and keep the older spellings."""
-
-    def __init__(self, **settings: Any) -> None:
-        super().__init__(**settings)
-        commands: Any = self.commands
-        for older, (group, name) in _MOVED.items():
-            if group not in commands:
-                continue
-            commands[older] = copy.copy(commands[group].commands[name])
-            commands[older].name, commands[older].hidden = older, True
+    """List the commands under the headings of `_COMMANDS`, and suggest the group that a typed command is in."""
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        name = args[0]
         try:
             return super().resolve_command(ctx, args)
         except _REFUSED as error:
-            start, question, names = error.message.partition("Did you mean")
-            for older, listed in (*_MOVED.items(), ("quantize-run", ("codegen",))):
-                names = names.replace(repr(older), repr(" ".join(listed)))
-            error.message = start + question + names
+            groups = [group for group, command in self.commands.items() if name in getattr(command, "commands", ())]
+            if groups:
+                suggestions = " or ".join(f"'gossamer {group} {name}'" for group in groups)
+                error.message = f"No such command {name!r}. Did you mean {suggestions}?"
             raise
 
     def list_commands(self, ctx: Any) -> list[str]:
@@ -146,7 +105,6 @@ for _command in chain(*_COMMANDS.values()):
         app.add_typer(_command)
     else:
         app.command(_name(_command), cls=RunCommand if _name(_command) == "run" else None)(_command)
-app.command("quantize-run", hidden=True)(exporting.quantize_run)  # now `codegen RUN`
 
 
 def _app_for(arguments: list[str]) -> typer.Typer:

@@ -72,11 +72,10 @@ def test_the_result_has_the_sizes() -> None:
 
 @pytest.mark.long
 def test_a_run_is_quantized(run: gs.Run) -> None:
-    assert main(["quantize-run", str(run.folder), "--node", "3", "-o", "older"]) == 0
     assert main(["codegen", str(run.folder), "--node", "3", "-o", "command"]) == 0
     gs.export(run, node=3, out="object")
     gs.export(run.folder, out="first")
-    assert contents("object") == contents("command") == contents("older") != contents("first")
+    assert contents("object") == contents("command") != contents("first")
 
 
 @pytest.mark.parametrize(
@@ -175,8 +174,8 @@ def test_trees_are_read_after_a_byte_order_mark(file: str, mark: bytes, encoding
         (["codegen", MODEL, "--plan", "index.html"], "index.html"),
         (["codegen", TREES], "model.c"),
         (["codegen", TREES, "--plan", "index.html"], "index.html"),
-        (["quantize-run"], "model.h"),
-        (["quantize-run"], "model.tflite"),
+        (["codegen"], "model.h"),
+        (["codegen"], "model.tflite"),
         pytest.param(["codegen", EXPERIMENT], "experiment.toml", marks=pytest.mark.long),
         pytest.param(["codegen", EXPERIMENT], "experiment.cflags", marks=pytest.mark.long),
     ],

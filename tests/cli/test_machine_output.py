@@ -82,7 +82,7 @@ def test_a_study_and_a_build_print_one_object(capfd: pytest.CaptureFixture[str])
         found = {row["case"]: float(row["accuracy"]) for row in csv.DictReader(file)}
     best = situation["cases"][0]
     assert len(found) == 6 and best["accuracy"] == pytest.approx(max(found.values())) == found[best["case"]]
-    assert main(["build", str(TINY), "--target", "esp_idf", "--out", "parts", "--json"]) == 0
+    assert main(["board", "build", str(TINY), "--target", "esp_idf", "--out", "parts", "--json"]) == 0
     files = json.loads(capfd.readouterr().out)["files"]
     assert files[0] == "parts/experiment.bin" and all(map(os.path.exists, files))
 

@@ -87,8 +87,25 @@ def test_a_decimal_comma_is_seen(capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_monitor_without_a_board_ends(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(usb.UsbBench, "ports", lambda bench: [])
-    assert main(["monitor"]) == 2
+    assert main(["board", "monitor"]) == 2
     assert mentions(capsys.readouterr().err, "no board", "port")
+
+
+@pytest.mark.parametrize(
+    ("typed", "suggested"),
+    [
+        ("selftest", ["'gossamer board selftest'"]),
+        ("flash", ["'gossamer board flash'", "'gossamer fleet flash'"]),
+        ("boards", ["'board'"]),
+        ("quantize-run", []),
+    ],
+)
+def test_a_command_without_its_group_is_refused_with_a_suggestion(
+    typed: str, suggested: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main([typed, "--help"]) == 2
+    (line,) = capsys.readouterr().err.splitlines()
+    assert mentions(line, f"error: No such command '{typed}'", *suggested, "--help")
 
 
 @pytest.mark.long
@@ -99,18 +116,18 @@ def test_help_is_not_cut_off(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.long(after=3)
-@pytest.mark.parametrize("command", ["run", "build", "calibrate", "report", "study", "codegen", "quantize-run"])
+@pytest.mark.parametrize("command", ["run", "board build", "board calibrate", "report", "study", "codegen"])
 def test_out_is_short_or_long(command: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([command, "--help"]) == 0
+    assert main([*command.split(), "--help"]) == 0
     assert "--out, -o" in capsys.readouterr().out.replace("-o, --out", "--out, -o")
 
 
 @pytest.mark.long
 def test_examples_come_with_the_package(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["examples"]) == 0
+    assert main(["experiment", "examples"]) == 0
     assert Path("examples/digits_gist.toml").read_text() == EXAMPLE.read_text()
     assert load_study(Path("studies/policies.toml")).trials, "a study finds its experiment"
     Path("examples/digits_gist.toml").write_text("mine")
-    assert main(["examples"]) == 0
+    assert main(["experiment", "examples"]) == 0
     assert Path("examples/digits_gist.toml").read_text() == "mine"
     assert "examples: 0 files, " in capsys.readouterr().out

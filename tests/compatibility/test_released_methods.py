@@ -153,7 +153,7 @@ def test_a_stored_run_resumes_and_repeats(name, where, stored):
 @pytest.mark.long
 def test_a_stored_free_run_replays(stored):
     assert read_run(Path("free")).columns["messages_merged"].any()
-    assert main(["replay", "free"]) == 0
+    assert main(["experiment", "replay", "free"]) == 0
 
 
 @pytest.mark.long

@@ -72,7 +72,7 @@ def test_a_free_run_of_processes_is_replayed(tmp_path: Path) -> None:
     policy = "policy.name=dpsgd", "experiment.rounds=8"
     folder = run_free(tmp_path / "run", *BAD_LINKS, *policy, groups)
     assert read_run(folder).columns["messages_merged"][:, :4].sum() > 0
-    assert main(["replay", str(folder)]) == 0
+    assert main(["experiment", "replay", str(folder)]) == 0
 
 
 # --- expected values, worked out here ---------------------------------------------------------------------------------

@@ -85,7 +85,7 @@ def test_a_free_run_with_frames_that_overtake_each_other_loses_none_and_is_repla
     frames = "policy.frames=independent", "link.mtu_bytes=200", "experiment.rounds=8"
     folder = run_free(tmp_path / "run", *BAD_LINKS, "link.delay_ms=2.0", "link.jitter_ms=2.0", *frames)
     assert read_run(folder).columns["dropped_reassembly"].sum() == 0
-    assert main(["replay", str(folder)]) == 0
+    assert main(["experiment", "replay", str(folder)]) == 0
 
 
 def learn(folder, loss, **policy):

@@ -103,7 +103,7 @@ def test_free_processes_are_replayed_and_a_free_simulation_is_resumed(tmp_path: 
     (tmp_path / "free.toml").write_text(dump(options))
     run_ = gs.run(tmp_path / "free.toml", on="host", out=tmp_path / "host", show=False)
     assert run_.columns["messages_merged"].sum() > 0 and run_.extra["liar"][-1].sum() == 2
-    assert main(["replay", str(tmp_path / "host")]) == 0
+    assert main(["experiment", "replay", str(tmp_path / "host")]) == 0
 
     job = prepare(options, tmp_path)
     whole = run(job, "native", tmp_path)

@@ -42,7 +42,7 @@ MISSING = object()
 @pytest.fixture(scope="module")
 def validators(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Draft7Validator]:
     folder = tmp_path_factory.mktemp("schemas") / "new"
-    assert main(["schema", "--out", str(folder)]) == 0
+    assert main(["experiment", "schema", "--out", str(folder)]) == 0
     return {kind: Draft7Validator(json.loads((folder / f"{kind}.schema.json").read_text("utf-8"))) for kind in SAMPLES}
 
 
@@ -182,9 +182,7 @@ def test_every_command_and_parameter_has_help() -> None:
     page, commands = (PAGES / "commands.md").read_text("utf-8"), [("gossamer", typer.main.get_command(app))]
     for path, command in commands:
         assert command.help and all(parameter.help for parameter in command.params), path
-        commands += [
-            (f"{path} {name}", inner) for name, inner in getattr(command, "commands", {}).items() if not inner.hidden
-        ]
+        commands += [(f"{path} {name}", inner) for name, inner in getattr(command, "commands", {}).items()]
         assert hasattr(command, "commands") or f"### `{path}`" in page
 
 
@@ -197,7 +195,7 @@ def test_help_lists_each_command_once_under_a_heading(capsys: pytest.CaptureFixt
         == "new toolchain fleet codegen fit models run study experiment report live compare logs board emu"
     )
     assert "..." not in text
-    assert set(names) == {name for name, one in typer.main.get_command(app).commands.items() if not one.hidden}
+    assert set(names) == set(typer.main.get_command(app).commands)
 
 
 def test_the_api_pages_have_every_supported_name() -> None:

@@ -108,7 +108,7 @@ def test_a_lost_board_ends_the_measurement(monkeypatch: pytest.MonkeyPatch, caps
     monkeypatch.setattr(VirtualBench, "__init__", create_and_keep)
     monkeypatch.setattr(HilPlace, "round", unplug_and_run)
     options = ["--set", "hil.on_loss=continue", "--set", "hil.return_s=0.1", "--rounds", "1"]
-    assert main(["calibrate", str(BASE), *options, "--on", "hil", "--virtual", "2"]) != 0
+    assert main(["board", "calibrate", str(BASE), *options, "--on", "hil", "--virtual", "2"]) != 0
     assert "node 1: it was lost in round 1" in capsys.readouterr().err
 
 
@@ -131,7 +131,12 @@ def test_ticks_are_time_where_nothing_is_counted(job: Job, tmp_path: Path) -> No
 
 def test_boards_are_measured_by_their_clock(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--set", "model.layers=[64, 9, 10]", "--set", "train.local_steps=2", "--rounds", "1"]
-    assert main(["calibrate", str(BASE), *options, "--on", "hil", "--virtual", "3", "--set", "experiment.nodes=3"]) == 0
+    assert (
+        main(
+            ["board", "calibrate", str(BASE), *options, "--on", "hil", "--virtual", "3", "--set", "experiment.nodes=3"]
+        )
+        == 0
+    )
     lines = capsys.readouterr().out.splitlines()
     rows = {line[:10].strip(): line[10:].split() for line in lines[1:9]}
     for name in ("train", "validate", "evaluate", "in all"):
@@ -144,7 +149,7 @@ def test_boards_are_measured_by_their_clock(capsys: pytest.CaptureFixture[str]) 
 
 def test_prediction_and_measurement_stand_side_by_side(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--set", "model.layers=[64, 9, 10]", "--set", "train.local_steps=2", "--rounds", "1"]
-    assert main(["calibrate", str(BASE), *options]) == 0
+    assert main(["board", "calibrate", str(BASE), *options]) == 0
     rows = {line[:10].strip(): line[10:].split() for line in capsys.readouterr().out.splitlines()[1:9]}
     for name in ("train", "validate", "evaluate"):
         predicted, _, measured, ratio = rows[name]

@@ -39,14 +39,14 @@ def test_the_digits_node_leaves_half_of_the_memory(
 ) -> None:
     pytest.importorskip("esptool", reason="esptool is not installed")
     example = Path(__file__).parents[2] / "examples" / "digits_gist.toml"
-    assert main(["build", str(example), "--target", "esp32s3", "-o", str(tmp_path)]) == 0
+    assert main(["board", "build", str(example), "--target", "esp32s3", "-o", str(tmp_path)]) == 0
     lines = capsys.readouterr().out.splitlines()
     rows = {line[:28].strip(): int(line[28:38].replace(",", "")) for line in lines[:6]}
     assert [line.split()[0] for line in lines[-5:]] == ["0x000000", "0x0f0000", "0x100000", "0x300000", "0x400000"]
     parts = ("constants, data, bss, stack", "experiment image, its copy", "arena, line")
     assert sum(rows[name] for name in parts) == rows["data memory in all"]
     assert rows["text"] + rows["data memory in all"] < 512 * 1024 // 2
-    assert main(["build", str(example), "--target", "esp32s3", "--set", "model.layers=[64, 300, 10]"]) == 2
+    assert main(["board", "build", str(example), "--target", "esp32s3", "--set", "model.layers=[64, 300, 10]"]) == 2
     assert mentions(capsys.readouterr().err, "bytes more", "for data")
 
 
@@ -54,7 +54,10 @@ def test_images_are_valid_and_repeat(chain: Toolchain, tmp_path: Path, capsys: p
     cmds = pytest.importorskip("esptool.cmds", reason="esptool is not installed")
     job = small_job(tmp_path)
     for name in ("a", "b"):
-        assert main(["build", str(tmp_path / "small.toml"), "--target", "esp32s3", "-o", str(tmp_path / name)]) == 0
+        assert (
+            main(["board", "build", str(tmp_path / "small.toml"), "--target", "esp32s3", "-o", str(tmp_path / name)])
+            == 0
+        )
     for file in ("gossamer-s3.bin", "gossamer-s3-flash.bin"):
         assert (tmp_path / "a" / file).read_bytes() == (tmp_path / "b" / file).read_bytes()
     capsys.readouterr()

@@ -163,13 +163,13 @@ def test_the_self_test_runs_there(
     said = tmp_path / "said"
     monkeypatch.setenv("STAND_IN_SAYS", str(said))
     said.write_text(on_qemu())
-    assert main(["selftest", "--machine", "esp32s3"]) == 0
+    assert main(["board", "selftest", "--machine", "esp32s3"]) == 0
     assert mentions(capsys.readouterr().out, "26 groups", "match SPEC.md")
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")
-    assert main(["selftest", "--machine", "esp32s3"]) == 2
+    assert main(["board", "selftest", "--machine", "esp32s3"]) == 2
     assert re.search("ended with status 2: .*'esp32s3'.*; update to esp-emu 1.3", capsys.readouterr().err)
     monkeypatch.setenv("PATH", os.defpath)
-    assert main(["selftest", "--machine", "esp32s3"]) == 2
+    assert main(["board", "selftest", "--machine", "esp32s3"]) == 2
     assert "no esp-emu 1.3" in capsys.readouterr().err
 
 
@@ -185,7 +185,7 @@ def test_the_check_of_boards_runs_there(
     for mhz, khz in ((240, 80002), (160, 160001)):
         programs.append((images.measures[mhz], [measure], {"GS_WORDS": f"ESP32-S3, {khz} kHz measured"}))
     monkeypatch.setenv("STAND_IN_PROGRAMS", json.dumps(programs, default=str))
-    assert main(["boards", "--check", "--machine", "esp32s3"]) == 1
+    assert main(["board", "list", "--check", "--machine", "esp32s3"]) == 1
     out = capsys.readouterr().out
     found = dict(re.findall(r"(.*\S)  +(.*)", out))
     assert out.count("FAULT") == 1 and found["clock, 240 MHz"] == "FAULT: it runs at 80,002 kHz", out
@@ -194,13 +194,13 @@ def test_the_check_of_boards_runs_there(
     assert mentions(found["checkpoints"], "2 resets", "survived")
     assert not list(emulator.parent.glob("g*-*"))
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")
-    assert main(["boards", "--check", "--machine", "esp32s3"]) == 2
+    assert main(["board", "list", "--check", "--machine", "esp32s3"]) == 2
     assert re.search("ended with status 2; it said: .*'esp32s3'.*; update to esp-emu 1.3", capsys.readouterr().err)
 
 
 @pytest.mark.parametrize("words", ["--machine esp32s3", "--check --machine c3", "--check --machine esp32s3 --port a"])
 def test_a_machine_is_for_the_check_alone(words: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["boards", *words.split()]) == 2
+    assert main(["board", "list", *words.split()]) == 2
     assert "write --check --machine esp32s3" in capsys.readouterr().err
 
 

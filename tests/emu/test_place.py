@@ -123,7 +123,7 @@ def test_a_convolutional_model_is_equal_too_in_a_folder_of_any_name(tmp_path: Pa
 
 def test_the_build_command_tells_the_sizes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     small_job(tmp_path)
-    assert main(["build", str(tmp_path / "small.toml"), "--measure", "--out", str(tmp_path / "built")]) == 0
+    assert main(["board", "build", str(tmp_path / "small.toml"), "--measure", "--out", str(tmp_path / "built")]) == 0
     *lines, elf = capsys.readouterr().out.splitlines()
     table = {
         line[:20].strip(): [int(number.replace(",", "")) for number in re.findall(r"[\d,]+", line[20:])]

@@ -182,7 +182,7 @@ def changed(folder: Path, name: str, format_=1, input_=(), without="", **chip):
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory, installed):
     folder = tmp_path_factory.mktemp("configs")
-    assert main(["esphome", str(zoo.get("mnist_lenet5").tflite), "-o", str(folder / "eye.zip")]) == 0
+    assert main(["models", "esphome", str(zoo.get("mnist_lenet5").tflite), "-o", str(folder / "eye.zip")]) == 0
     (folder / "cut.zip").write_bytes((folder / "eye.zip").read_bytes()[:5000])
     changed(folder, "newer.zip", format_=4)
     changed(folder, "unscaled.zip", without="scaling")

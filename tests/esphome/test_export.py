@@ -18,9 +18,9 @@ from tests.tflite.single import one_operator, plain
 
 def test_the_file_describes_the_model(tmp_path):
     out, model = tmp_path / "new" / "digits.zip", zoo.get("digits_mlp").tflite
-    assert main(["esphome", str(model), "-o", str(out)]) == 0
+    assert main(["models", "esphome", str(model), "-o", str(out)]) == 0
     first = out.read_bytes()
-    assert main(["esphome", str(model), "-o", str(out)]) == 0
+    assert main(["models", "esphome", str(model), "-o", str(out)]) == 0
     assert out.read_bytes() == first
     with zipfile.ZipFile(out) as archive:
         about = json.loads(archive.read("model.json"))
@@ -55,6 +55,8 @@ def test_refusals(model, out, expected, tmp_path, monkeypatch, capsys):
     with zipfile.ZipFile("mine.zip", "w") as archive:
         archive.writestr("notes.txt", "mine")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
-    assert main(["esphome", str(zoo.get("digits_mlp").tflite) if model == "digits" else model, "-o", out]) == 2
+    assert (
+        main(["models", "esphome", str(zoo.get("digits_mlp").tflite) if model == "digits" else model, "-o", out]) == 2
+    )
     assert expected in capsys.readouterr().err
     assert {path: path.read_bytes() for path in tmp_path.iterdir()} == before

@@ -273,7 +273,7 @@ def test_a_study_ranks_the_least_error_first() -> None:
 @pytest.mark.long
 def test_the_worst_faults_raise_the_error(capsys: pytest.CaptureFixture[str]) -> None:
     write_diabetes()
-    assert main(["worst", "e.toml", "--budget", "40", "--jobs", "1", "--out", "w.toml", "--json"]) == 0
+    assert main(["experiment", "worst", "e.toml", "--budget", "40", "--jobs", "1", "--out", "w.toml", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     plain, hurt = (gs.run(file, show=False).final_score.mean() for file in ("e.toml", "w.toml"))
     assert found["harm"] == pytest.approx(hurt - plain) and hurt > plain
@@ -287,7 +287,7 @@ def test_an_exported_model_keeps_its_score(task: str, y: Any, width: int, capsys
     hidden = [{"kind": "dense", "width": 8}, {"kind": "tanh"}, {"kind": "dense", "width": 8}, {"kind": "sigmoid"}]
     model = {"input": [1, 1, 3], "layers": [*hidden, {"kind": "dense", "width": width}]}
     run = gs.run(sections(task, model, {"x": X, "y": y}, optimizer="adam"), out="a", show=False)
-    assert main(["quantize-run", "a", "--out", "q"]) == 0
+    assert main(["codegen", "a", "--out", "q"]) == 0
     said = capsys.readouterr().out
     found = re.search(rf"{run.metric.label} on 12 test samples: float ([\d.]+)%?, int8 ([\d.]+)", said)
     exact, rounded = (float(text) / run.metric.factor for text in found.groups())

@@ -214,7 +214,7 @@ def test_boards_at_a_broker_are_not_on_the_bench(tmp_path: Path, capsys: pytest.
     sets = [f"--set=hil.{text}" for text in ("backend=remote", "run=a", "broker=mqtt://127.0.0.1:1")]
     assert main(["run", str(tmp_path / "small.toml"), "--on", "hil", "--virtual", "4", *sets]) == 2
     assert mentions(capsys.readouterr().err, "--virtual 4", "broker")
-    assert main(["flash", str(tmp_path / "small.toml"), *sets]) == 2
+    assert main(["board", "flash", str(tmp_path / "small.toml"), *sets]) == 2
     assert mentions(capsys.readouterr().err, "hil.backend", "serial", "ESP-IDF")
 
 
@@ -297,21 +297,21 @@ def test_boards_lists_what_is_there(
     Talker(tmp_path / "a", *[hello(4)] * 20)  # opening a port forgets what came before
     silent = Talker(tmp_path / "b")
     ports = [word for name in "ab" for word in ("--port", str(tmp_path / name))]
-    assert main(["boards", *ports, "--seconds", "0.6"]) == 0
+    assert main(["board", "list", *ports, "--seconds", "0.6"]) == 0
     lines = said().splitlines()
     assert lines[0].endswith(f"node 4, spec {SPEC_VERSION}, wire {WIRE_VERSION}") and lines[1].endswith("silent")
     Talker(tmp_path / "d", *[hello(4)] * 20)
-    assert main(["boards", "--port", str(tmp_path / "d"), "--seconds", "0.6", "--json"]) == 0
+    assert main(["board", "list", "--port", str(tmp_path / "d"), "--seconds", "0.6", "--json"]) == 0
     (board,) = json.loads(said())["boards"]
     assert (board["port"], board["node"], board["spec"]) == (str(tmp_path / "d"), 4, SPEC_VERSION)
     os.close(silent.slave)
-    assert main(["boards", "--port", str(tmp_path / "none")]) == 0
+    assert main(["board", "list", "--port", str(tmp_path / "none")]) == 0
     assert said().split() == [str(tmp_path / "none"), "is", "not", "there"]
-    assert main(["monitor", "--port", str(tmp_path / "none"), "--port", "/dev/null", "--seconds", "0.1"]) == 0
+    assert main(["board", "monitor", "--port", str(tmp_path / "none"), "--port", "/dev/null", "--seconds", "0.1"]) == 0
     errors = capsys.readouterr().err
     assert f"{tmp_path}/none: not there yet" in errors and "/dev/null: is not a serial port" in errors
     Talker(tmp_path / "c", *[b"\0\xffhello there\n\0"] * 20)
-    assert main(["monitor", "--port", str(tmp_path / "c"), "--seconds", "0.5"]) == 0
+    assert main(["board", "monitor", "--port", str(tmp_path / "c"), "--seconds", "0.5"]) == 0
     assert f"{tmp_path}/c: hello there" in said()
 
 
@@ -323,7 +323,7 @@ def test_a_port_is_listened_to_once_another_program_leaves_it(
     monkeypatch.setattr("gossamer.cli._hil._LOOK_S", 0.05)
     Talker(tmp_path / "a", *[b"\0\xffhello there\n\0"] * 200)
     with (tmp_path / "a").open("rb") as port, subprocess.Popen(["sleep", "1"], stdin=port):
-        assert main(["monitor", "--port", str(tmp_path / "a"), "--seconds", "4"]) == 0
+        assert main(["board", "monitor", "--port", str(tmp_path / "a"), "--seconds", "4"]) == 0
     said, errors = capsys.readouterr()
     assert errors.count("another program has it open: sleep") == 1 and errors.count("listening") == 1
     assert f"{tmp_path}/a: hello there" in said

@@ -45,7 +45,7 @@ def model(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_the_emulator_counts_fewer_cycles_than_a_board_would(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["bench", "m.tflite"]) == 0
+    assert main(["board", "bench", "m.tflite"]) == 0
     assert "only a board (--port)" in capsys.readouterr().out
     found = json.loads(Path("bench.json").read_text())
     assert found["bench"] == "emulator" and found["equal"]
@@ -75,7 +75,7 @@ def test_a_board_is_measured_and_gets_its_flash_back(model: Path, tmp_path: Path
     with Rom(tmp_path / "port") as rom:
         rom.flash[:4096] = before = bytes(range(256)) * 16
         rom.program = b"ESP-ROM:esp32s3\r\n" + said
-        assert main(["bench", "m.tflite", "--port", str(rom.path)]) == code
+        assert main(["board", "bench", "m.tflite", "--port", str(rom.path)]) == code
         assert rom.flash[:4096] == before
     assert Path("bench.json").exists() == (code < 2)
     if code == 0:
@@ -84,10 +84,10 @@ def test_a_board_is_measured_and_gets_its_flash_back(model: Path, tmp_path: Path
 
 
 def test_refusals(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["bench", "m.tflite", "-o", "m.tflite"]) == 2
+    assert main(["board", "bench", "m.tflite", "-o", "m.tflite"]) == 2
     assert "is not a report of gossamer board bench" in capsys.readouterr().err
     chain = Chain((1, 100, 100, 16))
     chain.pool()
     Path("large.tflite").write_bytes(write(chain.graph()))
-    assert main(["bench", "large.tflite", "--port", "no-such-port"]) == 2
+    assert main(["board", "bench", "large.tflite", "--port", "no-such-port"]) == 2
     assert mentions(capsys.readouterr().err, "399,104 bytes", "RAM")

@@ -101,7 +101,7 @@ def test_commands_refuse_boards_that_are_too_small_until_the_named_mend_is_made(
 ) -> None:
     small_job(tmp_path, policy={"name": "topk", "ratio": 0.1}, boards={"ram": "8k"})
     file, out = str(tmp_path / "small.toml"), tmp_path / "out"
-    for command in (["run", file, "--out", str(out)], ["build", file, "--target", "esp_idf", "-o", str(out)]):
+    for command in (["run", file, "--out", str(out)], ["board", "build", file, "--target", "esp_idf", "-o", str(out)]):
         assert main(command) == 2 and not out.exists()
         assert "boards[0]: a node needs at least" in capsys.readouterr().err
     assert main(["experiment", "size", file]) == 2
@@ -122,7 +122,7 @@ def test_each_module_gets_its_column_and_its_files(
     rows = {line[:22].strip(): line[22:].split() for line in capsys.readouterr().out.splitlines()}
     assert rows["nodes"] == ["0", "1-3"] and rows["weights"] == ["120,040", "PSRAM"] * 2
     assert rows["gradient"] == ["120,040", "RAM"] * 2 and rows["shard"][1] == "flash"
-    assert main(["build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path)]) == 0
+    assert main(["board", "build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path)]) == 0
     assert "sdkconfig.defaults;sdkconfig.n8r2" in capsys.readouterr().out
     for name, mode, end in ("n16r8", "OCT", 16 * MIB), ("n8r2", "QUAD", 8 * MIB):
         options = (tmp_path / f"sdkconfig.{name}").read_text().splitlines()

@@ -38,7 +38,7 @@ def test_a_board_is_measured_and_left_as_it_was(
         desk.attach(monkeypatch)
         (board,) = desk.boards
         board.flash[:] = before = os.urandom(len(board.flash))
-        assert main(["boards", "--check", "--port", str(board.path)]) == 0
+        assert main(["board", "list", "--check", "--port", str(board.path)]) == 0
         assert board.flash[:] == before
         assert not list((desk.folder / "state/gossamer/backups").iterdir())
     out = capsys.readouterr().out

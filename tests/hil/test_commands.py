@@ -39,7 +39,12 @@ def test_boards_are_flashed_side_by_side_and_one_that_fails_is_told_apart(
 ) -> None:
     job = small_job(tmp_path, nodes=3)
     paths = [tmp_path / name for name in "abc"]
-    words = ["flash", str(tmp_path / "small.toml"), *(word for path in paths for word in ("--port", str(path)))]
+    words = [
+        "board",
+        "flash",
+        str(tmp_path / "small.toml"),
+        *(word for path in paths for word in ("--port", str(path))),
+    ]
     with Rom(paths[0]) as first, Rom(paths[1], mac=bytes(range(6))) as second, Rom(paths[2], chip_id=5) as third:
         assert main(words) == 2
         errors = capsys.readouterr().err
@@ -74,7 +79,7 @@ def test_loaders_are_asked_unless_somebody_has_the_board(tmp_path: Path, capsys:
         locks = Locks()
         locks.take(Port(str(second.path)))
         ports = ["--port", str(first.path), "--port", str(second.path)]
-        assert main(["boards", "--ask", "--seconds", "0.1", *ports]) == 0
+        assert main(["board", "list", "--ask", "--seconds", "0.1", *ports]) == 0
         locks.release()
         assert not second.commands
     lines = capsys.readouterr().out.splitlines()
@@ -84,7 +89,7 @@ def test_loaders_are_asked_unless_somebody_has_the_board(tmp_path: Path, capsys:
 def test_a_boards_arithmetic_is_asked_for(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with Rom(tmp_path / "port") as rom:
         rom.program = b"ESP-ROM:esp32s3\r\n" + on_qemu().encode("latin-1")
-        assert main(["selftest", "--port", str(rom.path)]) == 0
+        assert main(["board", "selftest", "--port", str(rom.path)]) == 0
     assert "26 groups of arithmetic match SPEC.md" in capsys.readouterr().out
 
 
@@ -94,6 +99,6 @@ def test_a_board_that_says_nothing_of_its_arithmetic(
     monkeypatch.setattr("gossamer.cli._selftest._LISTEN_S", 0.5)
     with Rom(tmp_path / "port") as rom:
         rom.program = b"ESP-ROM:esp32s3\r\n"
-        assert main(["selftest", "--port", str(rom.path)]) == 2
+        assert main(["board", "selftest", "--port", str(rom.path)]) == 2
     error = capsys.readouterr().err.splitlines()[-1]
     assert mentions(error, f"error: {rom.path}", "self-test", "0.5 s", "ESP-ROM:esp32s3")

@@ -41,11 +41,11 @@ def test_only_what_the_loader_can_tell_is_refused() -> None:
 @pytest.mark.long
 def test_the_command_compares_a_board_with_a_module(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with board(tmp_path / "port", 2, 8) as rom:
-        assert main(["boards", "--port", str(rom.path), "--module", "N4R2"]) == 0
+        assert main(["board", "list", "--port", str(rom.path), "--module", "N4R2"]) == 0
         assert capsys.readouterr().out.split()[-1] == "N8R2"
-        assert main(["boards", "--port", str(rom.path), "--module", "n8r8"]) == 2
+        assert main(["board", "list", "--port", str(rom.path), "--module", "n8r8"]) == 2
         assert mentions(capsys.readouterr().err, "2 MB of PSRAM", "N8R8")
-        assert main(["boards", "--port", str(rom.path), "--module", "n8r3"]) == 2
+        assert main(["board", "list", "--port", str(rom.path), "--module", "n8r3"]) == 2
         assert "unknown module; allowed n4, " in capsys.readouterr().err
 
 

@@ -28,7 +28,7 @@ Said = pytest.CaptureFixture[str]
 
 @pytest.mark.long
 def test_every_method_is_listed_documented_and_readable_without_running(capsys: Said) -> None:
-    assert main(["methods"]) == 0
+    assert main(["experiment", "methods"]) == 0
     assert [line.split()[0] for line in capsys.readouterr().out.splitlines()] == list(METHODS)
     assert not METHODS.keys() & _CHOICES["policy"].keys()
     files = {path.name for path in (ROOT / "gossamer/rules/methods").glob("[a-z]*.py")}
@@ -44,12 +44,12 @@ def test_every_method_is_listed_documented_and_readable_without_running(capsys: 
 
 @pytest.mark.long
 def test_a_copy_is_the_same_method_and_is_not_overwritten(tmp_path: Path, capsys: Said) -> None:
-    assert main(["methods", "fedprox"]) == 0
+    assert main(["experiment", "methods", "fedprox"]) == 0
     assert re.search(r'arXiv:1812.06127.*name = "fedprox"\nmu = 0.1', capsys.readouterr().out, re.DOTALL)
-    assert main(["methods", "fedprox", "-o", str(tmp_path)]) == 0
+    assert main(["experiment", "methods", "fedprox", "-o", str(tmp_path)]) == 0
     assert experiment(tmp_path, "fedprox.py:FedProx").identity() == experiment(tmp_path, "fedprox").identity()
     for arguments in (["fedprox", "-o", str(tmp_path / "fedprox.py")], ["FedProx"], ["-o", str(tmp_path)]):
-        assert main(["methods", *arguments]) == 2
+        assert main(["experiment", "methods", *arguments]) == 2
     assert re.search(r"exists already.*\n.*did you mean 'fedprox'.*\n.*name the method", capsys.readouterr().err)
 
 

@@ -248,7 +248,7 @@ def test_the_digest_covers_labels_and_images(changed: str, folder: Path) -> None
 
 @pytest.mark.long
 def test_data_show_counts_objects_and_draws_them(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["data", "show", str(write(folder, yolo())), "-o", str(folder / "page.html")]) == 0
+    assert main(["experiment", "data", "show", str(write(folder, yolo())), "-o", str(folder / "page.html")]) == 0
     shown, page = capsys.readouterr().out, (folder / "page.html").read_text()
     assert re.search("dog +2 objects in 2 images", shown) and "1 without objects, on a grid of 2 x 4" in shown
     assert "Objects per class" in page and "3 samples of 2 classes" in shown

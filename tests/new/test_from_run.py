@@ -349,7 +349,7 @@ def test_a_frozen_convolution_goes_from_a_run_through_boards_into_a_fetched_mode
     given, fetched = (Given.read(Path(folder, "weights.npz")).weights for folder in ("p", "fetched"))
     assert np.array_equal(fetched[:80], given[:80]) and not np.array_equal(fetched[80:], given[80:])
     np.testing.assert_allclose(np.sort(fetched[:80]), np.sort(start[:80]))  # Boards read windows in another order.
-    assert main(["quantize-run", str(tried.folder), "-o", "int8"]) == 0
+    assert main(["codegen", str(tried.folder), "-o", "int8"]) == 0
     head = {"name": "other", "seed": 1, "nodes": 3, "pace": "free"}
     other = {"experiment": head, "data": {"file": "p/fleet.toml"}, "model": [48, 3], "train": train}
     assert gs.check(other).network.parameters == 49 * 3  # An experiment on the fleet's file may try other layers.

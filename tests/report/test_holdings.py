@@ -55,7 +55,7 @@ def test_thousands_of_nodes_make_a_small_page() -> None:
 
 def test_show_writes_the_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     out = tmp_path / "page.html"
-    assert main(["data", "show", str(EXAMPLE), "--set", "data.partition=labels", "-o", str(out)]) == 0
+    assert main(["experiment", "data", "show", str(EXAMPLE), "--set", "data.partition=labels", "-o", str(out)]) == 0
     told = capsys.readouterr().out
     assert mentions(told, "1,438 samples", "10 classes", "16 nodes", "359")
     assert "of 2 to 2 classes" in told and f"picture: {out}" in told
@@ -63,7 +63,7 @@ def test_show_writes_the_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]
 
 
 def test_short_nodes_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    options = ["data", "show", str(EXAMPLE), "-o", str(tmp_path / "x.html"), "--set", "data.alpha=0.01"]
+    options = ["experiment", "data", "show", str(EXAMPLE), "-o", str(tmp_path / "x.html"), "--set", "data.alpha=0.01"]
     assert main(options) == 0
     named = re.search(r"warning: data.partition: left nodes ([\d, -]+) with fewer than 2", capsys.readouterr().err)
     assert named is not None

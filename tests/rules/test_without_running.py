@@ -147,8 +147,8 @@ def run(tmp_path: Path) -> Path:
 @pytest.mark.long
 def test_no_reader_of_a_run_runs_its_file(run: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(run)
-    (run / "weights.npy").unlink()  # so that quantize-run has to simulate the rules
-    assert main(["quantize-run", ".", "--node", "0", "-o", "../model"]) == 0
+    (run / "weights.npy").unlink()  # so that codegen has to simulate the rules
+    assert main(["codegen", ".", "--node", "0", "-o", "../model"]) == 0
     assert main(["run", "experiment.toml", "--out", ".", "--engine", "numpy", "--resume"]) == 0
     assert main(["experiment", "check", "experiment.toml"]) == 0
     assert main(["report", "."]) == 0

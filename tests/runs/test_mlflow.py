@@ -53,7 +53,7 @@ def test_a_run_with_its_model_and_ancestry(tmp_path: Path, store: str, capsys: p
     simulate(later, tmp_path / "second")
     capsys.readouterr()
     for _ in range(2):  # the second time adds nothing
-        assert main(["track", str(tmp_path / "first"), str(tmp_path / "second"), "--to", store]) == 0
+        assert main(["experiment", "track", str(tmp_path / "first"), str(tmp_path / "second"), "--to", store]) == 0
     told = [line.rpartition(": ")[2] for line in capsys.readouterr().out.splitlines()]
     assert told[:2] == told[2:] and len(found(store)) == 2
     client = MlflowClient(tracking_uri=store)

@@ -89,7 +89,9 @@ def test_the_search_finds_what_does_harm_and_leaves_out_what_does_not(tmp_path, 
 def test_a_target_that_is_never_reached_is_told(tmp_path, monkeypatch, capsys):
     curves = {False: np.array([0.5, 0.9, 0.9, 0.9]), True: np.array([0.5, 0.6, 0.7, 0.8])}
     simulate_by(monkeypatch, lambda experiment: curves[bool(experiment.faults.event)])
-    assert main(["worst", EXAMPLE, "--hurt", "time", "--budget", "40", "-o", str(tmp_path / "it.toml")]) == 0
+    assert (
+        main(["experiment", "worst", EXAMPLE, "--hurt", "time", "--budget", "40", "-o", str(tmp_path / "it.toml")]) == 0
+    )
     said = "2 rounds without faults to reach 95 % of the final accuracy; with these it is never reached"
     assert said in capsys.readouterr().out
 
@@ -110,7 +112,10 @@ def test_seconds_fall_short_where_nodes_are_never_good_at_the_same_time(tmp_path
 @pytest.mark.long
 def test_the_file_replays_to_what_was_found(tmp_path, capsys):
     file = tmp_path / "worst.toml"
-    assert main(["worst", EXAMPLE, *SMALL, "--budget", "40", "--faults", "2", "-o", str(file), "--json"]) == 0
+    assert (
+        main(["experiment", "worst", EXAMPLE, *SMALL, "--budget", "40", "--faults", "2", "-o", str(file), "--json"])
+        == 0
+    )
     told, said = capsys.readouterr()
     found = json.loads(told)
     assert found["runs"] <= 40 and found["events"]
@@ -136,12 +141,12 @@ def test_seconds_are_those_until_the_last_reports_are_good_enough():
 @pytest.mark.long
 def test_free_nodes_lose_most_seconds_when_they_are_slowed(tmp_path, capsys):
     file, sets = tmp_path / "it.toml", [*SMALL, "--hurt", "seconds", "--budget", "40", "--faults", "1"]
-    assert main(["worst", "examples/digits_free.toml", *sets, "-o", str(file), "--json"]) == 0
+    assert main(["experiment", "worst", "examples/digits_free.toml", *sets, "-o", str(file), "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert [event["do"] for event in found["events"]] == ["slow", "heal"]
     assert found["harm"] > max(2 * found["random_harm"], found["untroubled"] / 2)
     assert main(["run", str(file), "--on", "host", "--out", str(tmp_path / "run")]) == 0
-    assert main(["replay", str(tmp_path / "run")]) == 0
+    assert main(["experiment", "replay", str(tmp_path / "run")]) == 0
 
 
 @pytest.mark.parametrize(
@@ -155,7 +160,7 @@ def test_free_nodes_lose_most_seconds_when_they_are_slowed(tmp_path, capsys):
     ],
 )
 def test_what_cannot_be_searched_is_one_line(options, what, tmp_path, capsys):
-    assert main(["worst", EXAMPLE, *options, "-o", str(tmp_path / "it.toml")]) == 2
+    assert main(["experiment", "worst", EXAMPLE, *options, "-o", str(tmp_path / "it.toml")]) == 2
     assert what in capsys.readouterr().err.strip().splitlines()[-1]
 
 
@@ -163,7 +168,7 @@ def test_what_cannot_be_searched_is_one_line(options, what, tmp_path, capsys):
 def test_it_finds_that_segmented_gossip_collapses_where_many_frames_are_spoiled(tmp_path, capsys):
     sets = ["--set", "policy.name=segmented_gossip", "--set", "policy.pulls=1", "--set", "data.partition=labels"]
     limits = ["--budget", "40", "--faults", "1", "--reach", "1", "--only", "corrupt_link"]
-    assert main(["worst", EXAMPLE, *sets, *limits, "-o", str(tmp_path / "it.toml"), "--json"]) == 0
+    assert main(["experiment", "worst", EXAMPLE, *sets, *limits, "-o", str(tmp_path / "it.toml"), "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert [event["do"] for event in found["events"]] == ["corrupt_link", "heal"]
     assert found["untroubled"] > 0.8 and found["harm"] > 0.3
@@ -171,6 +176,6 @@ def test_it_finds_that_segmented_gossip_collapses_where_many_frames_are_spoiled(
 
 def test_nothing_is_written_over(tmp_path, capsys):
     (tmp_path / "it.toml").write_text("mine")
-    assert main(["worst", EXAMPLE, "-o", str(tmp_path / "it.toml")]) == 2
+    assert main(["experiment", "worst", EXAMPLE, "-o", str(tmp_path / "it.toml")]) == 2
     assert "exists; name another with --out" in capsys.readouterr().err
     assert (tmp_path / "it.toml").read_text() == "mine"

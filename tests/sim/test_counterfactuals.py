@@ -80,7 +80,10 @@ def run(tmp_path):
 @pytest.mark.parametrize("rounds", [4, 2], ids=["finished", "interrupted"])
 def test_it_is_printed_beside_what_was(rounds, run, capsys):
     change_lines(run / "metrics.jsonl", lambda lines: lines[: 3 * rounds])
-    assert main(["replay", str(run), "--set=policy.name=local", "--set=train.optimizer=adam", "--seeds=3"]) == 0
+    assert (
+        main(["experiment", "replay", str(run), "--set=policy.name=local", "--set=train.optimizer=adam", "--seeds=3"])
+        == 0
+    )
     *_, head, _, was, same, alone, difference = capsys.readouterr().out.splitlines()
     assert mentions(head, "113 test samples", "3 seeds", "95 %")
     recorded = read_run(run)
@@ -98,7 +101,7 @@ def test_it_is_printed_beside_what_was(rounds, run, capsys):
     ],
 )
 def test_wrong_settings_are_told_before_anything_is_computed(text, says, run, capsys):
-    assert main(["replay", str(run), "--set", text]) == 2
+    assert main(["experiment", "replay", str(run), "--set", text]) == 2
     out, err = capsys.readouterr()
     assert not out and err.startswith(f"error: --set {text}: {says}")
 
@@ -113,7 +116,7 @@ def test_wrong_settings_are_told_before_anything_is_computed(text, says, run, ca
 )
 def test_a_journal_that_is_not_whole_gives_no_statistics(spoil, code, says, run, capsys):
     change_lines(run / JOURNAL, spoil)
-    assert main(["replay", str(run), "--seeds=2"]) == code
+    assert main(["experiment", "replay", str(run), "--seeds=2"]) == code
     out, err = capsys.readouterr()
     assert says in out + err and "at the end" not in out
 
@@ -121,13 +124,13 @@ def test_a_journal_that_is_not_whole_gives_no_statistics(spoil, code, says, run,
 @pytest.mark.long
 def test_a_journal_of_format_1_is_replayed_but_has_no_times(tmp_path, capsys):
     run = unpack("journal-1", tmp_path)
-    assert main(["replay", str(run)]) == 0
-    assert main(["replay", str(run), "--seeds=2"]) == 2
+    assert main(["experiment", "replay", str(run)]) == 0
+    assert main(["experiment", "replay", str(run), "--seeds=2"]) == 2
     assert mentions(capsys.readouterr().err, "no times", "--set", "--seeds")
 
 
 def test_a_policy_that_waits_is_sent_to_a_new_run(run, capsys):
-    assert main(["replay", str(run), "--set=policy.name=fedavg"]) == 2
+    assert main(["experiment", "replay", str(run), "--set=policy.name=fedavg"]) == 2
     said = capsys.readouterr().err
     assert "or make a new run in lockstep" in said and "experiment.pace" not in said
 

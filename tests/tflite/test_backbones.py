@@ -111,7 +111,7 @@ def test_words_stream_like_the_original(options: list[str], embedding: Path, cap
     time = np.arange(80_000) / 8000
     write_wav(Path("own.wav"), 9000 * np.sin(2000 * time + 300 * np.sin(5 * time)) * np.sin(7 * time) ** 8)
     for _ in range(2):  # the second build replaces the first
-        assert main(["backbone", "words", "package", "-o", "speech.tflite", *options]) == 0
+        assert main(["fleet", "backbone", "words", "package", "-o", "speech.tflite", *options]) == 0
     report = capsys.readouterr().out
     assert "as expected" in report and "unclear" in report and ("generated" in report) == (not options)
     assert streaming_error(embedding, Path("speech.tflite")) < 0.15
@@ -142,7 +142,7 @@ def test_bad_input_writes_nothing(arguments: str, said: str, embedding: Path, ca
     zipfile.ZipFile("empty.whl", "w").close()
     write_wav(Path("quiet.wav"), np.zeros(80_000))
     before = {path: path.read_bytes() for path in Path().rglob("*") if path.is_file()}
-    assert main(["backbone", "-o", "out/b.tflite", *arguments.split()]) == 2
+    assert main(["fleet", "backbone", "-o", "out/b.tflite", *arguments.split()]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert said in line and not Path("out").exists()
     assert before == {path: path.read_bytes() for path in Path().rglob("*") if path.is_file()}
@@ -178,7 +178,7 @@ def test_mobilenet_v3_equals_timm() -> None:
 def test_mobilenet_v3_is_built_with_a_warning(tmp_path: Path, capsys: Capture) -> None:
     content = pytest.importorskip("safetensors.numpy").save(mobilenet_v3_weights())
     (tmp_path / "model.safetensors").write_bytes(content)
-    assert main(["backbone", "pictures", str(tmp_path), "-o", str(tmp_path / "eye.tflite")]) == 0
+    assert main(["fleet", "backbone", "pictures", str(tmp_path), "-o", str(tmp_path / "eye.tflite")]) == 0
     said = capsys.readouterr()
     assert "NOT VERIFIED" in said.out and "no SHA-256 and no accuracy on record" in said.err
     exact, rounded = features(timm.mobilenet_v3(content, "v3")), features(read_model(tmp_path / "eye.tflite"))
@@ -199,7 +199,7 @@ def test_resnet_equals_timm() -> None:
 @pytest.mark.long
 def test_the_published_speech_embedding(tmp_path: Path) -> None:
     original, out = outside("backbones/embedding_model.tflite"), tmp_path / "speech.tflite"
-    assert main(["backbone", "words", str(original), "-o", str(out)]) == 0
+    assert main(["fleet", "backbone", "words", str(original), "-o", str(out)]) == 0
     assert streaming_error(original, out) < 0.25 and arena_bytes(out) < 50_000
 
 
@@ -207,7 +207,7 @@ def test_the_published_speech_embedding(tmp_path: Path) -> None:
 def test_the_published_mobilenet_v1(tmp_path: Path) -> None:
     litert = pytest.importorskip("ai_edge_litert.interpreter")
     original, out = outside("backbones/mobilenet_v1_0.25_128_quant.tflite"), tmp_path / "eye.tflite"
-    assert main(["backbone", "pictures", str(original), "-o", str(out)]) == 0
+    assert main(["fleet", "backbone", "pictures", str(original), "-o", str(out)]) == 0
     graph = read_model(original)
     inner, last = graph.operators[18].output, graph.operators[26].output
     head = write(replace(graph, operators=graph.operators[:27], outputs=[inner, last]))

@@ -86,7 +86,7 @@ def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFi
     assert main(["run", str(ROOT / "examples/digits_gist.toml"), *words, "--on", on, "--out", str(run)]) == 0
     if on == "host":
         (run / "weights.npy").unlink()  # Before 0.11, such a run had none.
-    assert main(["quantize-run", str(run), "-o", str(out), "--name", "digits", "--node", "2", "--check"]) == 0
+    assert main(["codegen", str(run), "-o", str(out), "--name", "digits", "--node", "2", "--check"]) == 0
     said = capsys.readouterr().out
     assert "equal to tflite-micro: 100 inputs" in said and "int8 " in said
     assert ("computing 3 rounds again" in said) == (on == "host")
@@ -97,7 +97,7 @@ def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFi
 
     table = run / "metrics.jsonl"
     table.write_text(table.read_text().replace('"diverged":0', '"diverged":1'))
-    assert main(["quantize-run", str(run), "-o", str(out), "--node", "2"]) == 0
+    assert main(["codegen", str(run), "-o", str(out), "--node", "2"]) == 0
     assert mentions(capsys.readouterr().err, "node 2 diverged", "3 of 3 rounds")
-    assert main(["quantize-run", str(run), "--node", "6"]) == 2
+    assert main(["codegen", str(run), "--node", "6"]) == 2
     assert mentions(capsys.readouterr().err, "no node 6", "0 to 5")

@@ -241,7 +241,10 @@ def test_more_work_takes_longer() -> None:
 
 def test_predicted_times_are_printed(capsys: pytest.CaptureFixture[str]) -> None:
     assert (
-        main(["calibrate", str(EXAMPLES[0]), "--predict", "--clock-mhz", "100", "--cycles-per-instruction", "2"]) == 0
+        main(
+            ["board", "calibrate", str(EXAMPLES[0]), "--predict", "--clock-mhz", "100", "--cycles-per-instruction", "2"]
+        )
+        == 0
     )
     lines = capsys.readouterr().out.splitlines()
     rows = {line[:10].strip(): line[10:].split() for line in lines[1:9]}
@@ -266,5 +269,5 @@ def test_predicted_times_are_printed(capsys: pytest.CaptureFixture[str]) -> None
     ],
 )
 def test_what_cannot_be_predicted_is_said(arguments: list[str], text: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["calibrate", *arguments]) == 2
+    assert main(["board", "calibrate", *arguments]) == 2
     assert text in capsys.readouterr().err

@@ -304,22 +304,3 @@ def bench(
 
     if not _bench.bench(model, port, out):
         raise typer.Exit(PARTED_EXIT)
-
-
-def quantize_run(
-    run: Annotated[Path, typer.Argument(metavar="RUN", help="The run folder.", show_default=False)],
-    out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="Output folder.")] = Path("generated"),
-    name: Annotated[str, typer.Option(help="Prefix of the generated files and functions.")] = "model",
-    node: Node = None,
-    check_: Annotated[
-        bool, typer.Option("--check", help="Compare the generated C with TensorFlow Lite Micro on random inputs.")
-    ] = False,
-    target: ModelTarget = Target.PORTABLE,
-) -> None:
-    """Export a node's trained model, as `gossamer codegen RUN` does."""
-    from gossamer._exporting.options import Kind, checked, export_source
-    from gossamer.cli._codegen import CONSOLE
-
-    given = checked(Kind.RUN, {"name": name, "node": node, "check": check_, "target": target.value}, "--{}".format)
-    if not export_source(Kind.RUN, run, out, given, CONSOLE).equal:
-        raise typer.Exit(PARTED_EXIT)

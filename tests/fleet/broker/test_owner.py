@@ -87,12 +87,12 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
     assert "  1 round  " in page  # of no number: a fleet has no last round
     assert f"are not fetched ({built.boards - 1})" in page and page.count("<td class=n>yes</td>") == 1
     assert "<td>offline" not in page and "rounds offline" not in page
-    assert main(["quantize-run", str(out), "-o", str(tmp_path / "model"), "--name", "shake"]) == 0
+    assert main(["codegen", str(out), "-o", str(tmp_path / "model"), "--name", "shake"]) == 0
     samples = {data[:2]: list(data[4:]) for data in notes_of(tmp_path / "1", Note.SAMPLE)}
     real = (np.array(list(samples.values())) / 32 - 4).astype(np.float32)
     wanted = quantize_network(Network(run.experiment.network), run.weights(1), real, "shake", of_bytes(1 / 32, -4))
     assert (tmp_path / "model/shake.tflite").read_bytes() == write(wanted)
-    assert main(["quantize-run", str(out), "-o", str(tmp_path / "model"), "--node", "0"]) == 2
+    assert main(["codegen", str(out), "-o", str(tmp_path / "model"), "--node", "0"]) == 2
     assert "node 0 was not fetched; choose --node 1" in capfd.readouterr().err
 
 

@@ -196,7 +196,7 @@ def test_git_takes_images_but_no_key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("GOSSAMER_KEY_FILE", raising=False)
     Path(".gitignore").write_text("mine")
     assert build("--new-key") == build("-o", ".") == build("-o", ".") == 0
-    assert main(["build", TINY, "--target", "esp_idf", "-o", "nodes"]) == 0
+    assert main(["board", "build", TINY, "--target", "esp_idf", "-o", "nodes"]) == 0
     keys = [bytes.fromhex(path.read_text()) for path in Path().rglob("*.key") if path.name != "owner.key"]
     keys += [path.read_bytes() for path in Path().rglob("owner.key")]
     added = git_would_add(Path())

@@ -86,7 +86,7 @@ def test_a_tried_fleet_is_replayed_fetched_and_exported(tmp_path: Path, capsys: 
     assert "has no training settings and no seed" in capsys.readouterr().err
     assert main(["fleet", "fetch", str(run), "-o", str(fetched)]) == 0
     assert read_run(fetched).weights(1).any()
-    assert main(["quantize-run", str(fetched), "--node", "1", "-o", str(tmp_path / "generated")]) == 0
+    assert main(["codegen", str(fetched), "--node", "1", "-o", str(tmp_path / "generated")]) == 0
 
 
 def test_a_network_says_unknown_below_a_probability(tmp_path: Path) -> None:

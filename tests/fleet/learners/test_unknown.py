@@ -196,7 +196,7 @@ def test_an_anomaly_fleet_says_that_it_has_nothing_to_export(
     )
     assert main(["fleet", "fetch", tried, "-o", fetched]) == 0
     for folder in tried, fetched:
-        assert main(["quantize-run", folder, "-o", str(tmp_path / "model")]) == 2
+        assert main(["codegen", folder, "-o", str(tmp_path / "model")]) == 2
         assert ", which has nothing to export" in capfd.readouterr().err
 
 

@@ -100,10 +100,10 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
     assert main(["compare", str(out), str(fetched)]) == 0
     assert mentions(capfd.readouterr().out, "last rounds", "final accuracy +0.0000")
     for run in (out, fetched):
-        assert main(["quantize-run", str(run), "-o", str(run / "int8")]) == 0
+        assert main(["codegen", str(run), "-o", str(run / "int8")]) == 0
     assert (out / "int8/model.tflite").read_bytes() == (fetched / "int8/model.tflite").read_bytes()
     for node, says in [("1", "fewer than two classes"), ("2", "no journal has a complete round of board 2")]:
-        assert main(["quantize-run", str(out), "-o", str(out / "none"), "--node", node]) == 2
+        assert main(["codegen", str(out), "-o", str(out / "none"), "--node", node]) == 2
         assert says in capfd.readouterr().err
     (out / "1/journal.bin").unlink()
     assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "one")]) == 2

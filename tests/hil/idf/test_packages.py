@@ -85,7 +85,10 @@ def test_platformio_builds_the_same(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_platformio_takes_an_authors_rules_by_the_flags_of_the_page(tmp_path: Path) -> None:
     small_job(tmp_path, policy=ROBUST)
-    assert cli.main(["build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")]) == 0
+    assert (
+        cli.main(["board", "build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")])
+        == 0
+    )
     (given,) = re.findall(
         r"build_flags = (.*RULES.*)", (FIRMWARE.parent / "docs" / "hardware" / "esp-idf.md").read_text("utf-8")
     )

@@ -219,7 +219,7 @@ def test_build_writes_the_partitions(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.delenv("GOSSAMER_KEY_FILE", raising=False)
     job = small_job(tmp_path)
-    words = ["build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")]
+    words = ["board", "build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")]
     assert main(words) == 0
     assert (tmp_path / "out" / "experiment.bin").read_bytes() == job.image
     kept = kept_key(job.image)  # as `--no-flash` looks for it
