@@ -13,6 +13,7 @@ import io
 import os
 import sys
 from collections.abc import Callable
+from difflib import get_close_matches
 from itertools import chain
 from typing import Annotated, Any, Final
 
@@ -55,10 +56,12 @@ class _UnderHeadings(Commands):
         try:
             return super().resolve_command(ctx, args)
         except _REFUSED as error:
-            groups = [group for group, command in self.commands.items() if name in getattr(command, "commands", ())]
-            if groups:
-                suggestions = " or ".join(f"'gossamer {group} {name}'" for group in groups)
-                error.message = f"No such command {name!r}. Did you mean {suggestions}?"
+            paths = [
+                (group, inner) for group, command in self.commands.items() for inner in getattr(command, "commands", ())
+            ]
+            closest = get_close_matches(name, [*self.commands, *(inner for _, inner in paths)], n=1)
+            if suggestions := [f"'gossamer {group} {inner}'" for group, inner in paths if inner in closest]:
+                error.message = f"No such command {name!r}. Did you mean {' or '.join(suggestions)}?"
             raise
 
     def list_commands(self, ctx: Any) -> list[str]:

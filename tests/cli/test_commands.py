@@ -12,13 +12,12 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
-from types import ModuleType, SimpleNamespace
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
 import pytest
 
-import gossamer
 from gossamer import __version__, native
 from gossamer.cli import main
 from gossamer.experiment import Experiment
@@ -51,10 +50,9 @@ class Places:
 
 @pytest.fixture
 def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
-    """Replace the rooms that the command line imports late, and work in an empty folder."""
+    """Replace the data and the simulator, and work in an empty folder."""
     result = Places()
-    models, twin_sim = ModuleType("models"), ModuleType("twin_sim")
-    models.prepare = lambda experiment, **how: SimpleNamespace(  # type: ignore[attr-defined]
+    prepare = lambda experiment, **how: SimpleNamespace(  # noqa: E731
         experiment=experiment,
         warnings=(),
         recorded_warnings=(),
@@ -66,14 +64,12 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         test_x=np.zeros((2, 1)),
         test_y=np.arange(2),
     )
-    models.dump_kept = lambda job: b""  # type: ignore[attr-defined]
+    monkeypatch.setattr("gossamer.models._kept.dump_kept", lambda job: b"")
     monkeypatch.setattr("gossamer.runs.running._recovered_weights", lambda *_: None)  # Fake nodes have none.
     monkeypatch.setattr("gossamer.runs.running.class_scores", lambda *_: None)
-    twin_sim.open_place = result.open_place  # type: ignore[attr-defined]
-    twin_sim.build_core = lambda where, image: None  # type: ignore[attr-defined]
-    for name, fake in (("models", models), ("twin_sim", twin_sim)):
-        monkeypatch.setitem(sys.modules, f"gossamer.{name}", fake)
-        monkeypatch.setattr(gossamer, name, fake, raising=False)
+    monkeypatch.setattr("gossamer.models.prepare", prepare)
+    monkeypatch.setattr("gossamer.twin_sim.open_place", result.open_place)
+    monkeypatch.setattr("gossamer.twin_sim.build_core", lambda where, image: None)
     monkeypatch.setattr(Workload, "of", lambda job: None)  # such a job has no work to price
     monkeypatch.chdir(tmp_path)
     return result
@@ -139,7 +135,7 @@ def test_an_error_is_one_line(
 def test_a_misspelt_command_is_suggested_where_the_help_lists_it(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["replya"]) == 2
     said = capsys.readouterr().err
-    assert "'experiment replay'" in said and "?;" not in said
+    assert "'gossamer experiment replay'" in said and "?;" not in said
 
 
 def test_every_problem_of_an_experiment_is_a_line(places: Places, capsys: pytest.CaptureFixture[str]) -> None:

@@ -95,7 +95,7 @@ def test_monitor_without_a_board_ends(monkeypatch: pytest.MonkeyPatch, capsys: p
     ("typed", "suggested"),
     [
         ("selftest", ["'gossamer board selftest'"]),
-        ("flash", ["'gossamer board flash'", "'gossamer fleet flash'"]),
+        ("flash", ["'gossamer fleet flash'", "'gossamer board flash'"]),
         ("boards", ["'board'"]),
         ("quantize-run", []),
     ],
