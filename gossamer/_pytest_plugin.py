@@ -20,13 +20,13 @@ _NOT_EVIDENCE: Final = "not evidence"
 
 
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Withdraw Gossamer's packages from those whose assertions pytest rewrites, for which it has no public way.
+    """Withdraw Gossamer from the packages whose assertions pytest rewrites, for which it has no public way.
 
     pytest marks every top-level package of a plug-in's distribution. That would compile hundreds of modules again in
-    each new environment, and would include a project's own package named `models`.
+    each new environment.
     """
     marked: set[str] = getattr(getattr(pluginmanager, "rewrite_hook", None), "_must_rewrite", set())
-    marked -= {"gossamer", "codegen", "hil", "models", "twin_emu", "twin_sim"}
+    marked.discard("gossamer")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -180,16 +180,14 @@ def test_try_fleet_gives_the_figures_of_the_command(project, tmp_path, capsys):
 
 
 @pytest.mark.long
-def test_a_projects_own_models_are_not_rewritten(tmp_path):
+def test_pytest_does_not_rewrite_the_package(tmp_path):
     info = tmp_path / "installed-1.dist-info"  # This is how a wheel's plug-in looks to pytest.
     info.mkdir()
     (info / "METADATA").write_text("Name: installed\nVersion: 1\n")
     (info / "entry_points.txt").write_text("[pytest11]\ngossamer = gossamer._pytest_plugin\n")
-    (info / "RECORD").write_text("models/__init__.py,,\n")
-    (tmp_path / "models").mkdir()
-    (tmp_path / "models/__init__.py").touch()
+    (info / "RECORD").write_text("gossamer/__init__.py,,\n")
     (tmp_path / "test_a.py").write_text(
-        "import models\ndef test_a(): assert 'pytest' not in repr(type(models.__loader__))"
+        "from gossamer import errors\ndef test_a(): assert 'pytest' not in repr(type(errors.__loader__))"
     )
     done = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout
