@@ -27,7 +27,7 @@ _WIDTH: Final = 88  # of a signature on one line
 def python_api_page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Python API"
-    yield "These names are supported: a program that uses them keeps working with later releases."
+    yield "These names are supported. If a release changes one, [the changelog](../../CHANGELOG.md) says what to do."
     for package, about in _PACKAGES.items():
         module = import_module(package)
         yield f"## `{package}`"
@@ -75,7 +75,7 @@ def _members(cls: Any) -> Iterator[str]:
 def _signature(node: ast.FunctionDef, width: int | None = None) -> str:
     """Write a signature without `self`; with one parameter per line if it exceeds `width`."""
     arguments = copy.deepcopy(node.args)
-    arguments.args = [one for one in arguments.args if one.arg not in ("self", "cls")]
+    arguments.args = [one for one in arguments.args if one.annotation or one.arg not in ("self", "cls")]
     listed = re.sub(r"(?<=[\w\]])=", " = ", ast.unparse(arguments)).replace("'", '"')
     result = f" -> {ast.unparse(node.returns)}" if node.returns else ""
     if width is not None and len(node.name + listed + result) > width:
