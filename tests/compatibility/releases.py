@@ -87,9 +87,9 @@ def files_of(commit: str, suffix: str, *folders: str) -> dict[str, bytes]:
     return {path: _CONTENTS[digest] for path, digest in hashes.items()}
 
 
-def run_released(commit: str, program: str) -> None:
+def run_released(commit: str, program: str, *, with_examples: bool = False) -> None:
     """Run Python code with a release, which is unpacked into `released` in the present folder."""
-    with archive_of(commit, ".", ":!tests", ":!docs", ":!examples") as archive:
+    with archive_of(commit, ".", ":!tests", ":!docs", *([] if with_examples else [":!examples"])) as archive:
         unpack(archive, "released")
     environment = os.environ | {"PYTHONPATH": "released", "CC": str(unoptimizing_compiler())}
     subprocess.run([sys.executable, "-c", program], env=environment, check=True)
