@@ -222,8 +222,8 @@ main(sys.argv[2:])
     [
         ("new/identity-0.bin", ["fleet", "build", "fleet/fleet.toml", "-o", "new"]),
         ("earlier/1/fleet.key", ["fleet", "build", "fleet/fleet.toml", "--set=train.lr=0.04"]),
-        ("nodes/identity-0.bin", ["build", TINY, "--target", "esp_idf", "-o", "nodes"]),
-        ("keys/*.key", ["build", TINY, "--target", "esp_idf", "-o", "nodes"]),
+        ("nodes/identity-0.bin", ["board", "build", TINY, "--target", "esp_idf", "-o", "nodes"]),
+        ("keys/*.key", ["board", "build", TINY, "--target", "esp_idf", "-o", "nodes"]),
     ],
 )
 def test_a_killed_command_leaves_no_key_to_git_and_the_next_one_removes_it(
