@@ -59,7 +59,8 @@ class _UnderHeadings(Commands):
             paths = [
                 (group, inner) for group, command in self.commands.items() for inner in getattr(command, "commands", ())
             ]
-            closest = get_close_matches(name, [*self.commands, *(inner for _, inner in paths)], n=1)
+            names = [*self.commands, *(inner for _, inner in paths)]
+            closest = get_close_matches(name, names, n=1, cutoff=0.82)  # allows a typo, but not a further word
             if suggestions := [f"'gossamer {group} {inner}'" for group, inner in paths if inner in closest]:
                 error.message = f"No such command {name!r}. Did you mean {' or '.join(suggestions)}?"
             raise

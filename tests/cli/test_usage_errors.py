@@ -106,6 +106,7 @@ def test_a_command_without_its_group_is_refused_with_a_suggestion(
     assert main([typed, "--help"]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert mentions(line, f"error: No such command '{typed}'", *suggested, "--help")
+    assert ("Did you mean" in line) == bool(suggested)
 
 
 @pytest.mark.long
