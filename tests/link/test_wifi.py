@@ -164,22 +164,19 @@ def test_only_experiments_that_send_over_wifi_are_affected() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("pace", "seconds", "fault"), [("free", 0.040511, "lose frames"), ("lockstep", 0.044355513, "seconds and joules")]
-)
-def test_a_run_with_collisions_resumes_as_it_was_and_says_so(
-    tmp_path: Path, pace: str, seconds: float, fault: str
-) -> None:
+def test_a_run_with_collisions_is_priced_again_in_lockstep_and_says_so_at_the_free_pace(tmp_path: Path) -> None:
+    """Version 0.16.0 modelled 0.040511 s for the free run, and 0.044355513 s in lockstep."""
     unpack(STORED / "wifi-collisions.tar.gz", tmp_path)
-    folder = tmp_path / "wifi-collisions" / pace
-    whole = (folder / "metrics.jsonl").read_text()
-    weights = np.load(folder / "weights.npy")
-    if pace == "free":
-        (folder / "metrics.jsonl").write_text("".join(whole.splitlines(keepends=True)[:12]))
+    free, folder = (tmp_path / "wifi-collisions" / pace for pace in ("free", "lockstep"))
+    assert gs.load(free).cost.seconds == pytest.approx(0.040511) and mentions(gs.load(free).warnings, "Wi-Fi")
+    with pytest.raises(gs.GossamerError, match="cannot be resumed.*Wi-Fi"):
+        gs.run(free / "experiment.toml", out=free, resume=True, show=False)
+    seconds, weights = 0.044355513, np.load(folder / "weights.npy")
     resumed = gs.run(folder / "experiment.toml", out=folder, resume=True, show=False)
-    assert (folder / "metrics.jsonl").read_text() == whole
-    assert np.array_equal(np.load(folder / "weights.npy"), weights)
-    assert resumed.cost is not None and resumed.cost.seconds == pytest.approx(seconds)
-    assert mentions(resumed.warnings, "Wi-Fi", fault)
+    assert np.array_equal(resumed.weights(), weights) and not mentions(resumed.warnings, "Wi-Fi")
     new = gs.run(folder / "experiment.toml", out=tmp_path / "new", show=False)
-    assert new.cost is not None and new.cost.seconds < 0.95 * seconds and not mentions(new.warnings, "Wi-Fi")
+    assert (
+        new.cost is not None
+        and resumed.cost.seconds == new.cost.seconds < 0.95 * seconds
+        and not mentions(new.warnings, "Wi-Fi")
+    )

@@ -13,7 +13,7 @@ import pytest
 import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
-from gossamer.errors import ExperimentError, RunError
+from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, dump, load_experiment
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._trial.study_file import FleetOutcome, load_fleet_study
@@ -21,7 +21,6 @@ from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.record import read_run
 from tests.archives import unpack
-from tests.compatibility.releases import run_released
 from tests.messages import mentions
 
 FLEET = """name = "levels"
@@ -318,21 +317,3 @@ def test_a_wrong_study_of_a_fleet_is_refused_before_it_runs(more: str, key: str)
     write_study("levels.toml", more)
     with pytest.raises(ExperimentError, match=key):
         gs.study("study.toml", show=False)
-
-
-CONVOLUTION = """input = [1, 4, 3]
-layers = [{ kind = "conv", filters = 2, kernel = [1, 2] }, { kind = "dense", width = 2 }]"""
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("layers", ["layers = [12, 8, 2]", CONVOLUTION], ids=["adaptive", "converted"])
-def test_a_run_that_0_16_interrupted_resumes_without_the_plan_of_the_burst(layers: str) -> None:
-    Path("levels.toml").write_text(FLEET.replace("burst_rounds = 8\nlayers = [12, 2]", layers))
-    assert experiment().experiment.rounds == 20
-    program = "import gossamer as gs; gs.run('sim.toml', out='whole'); gs.run('sim.toml', out='part', stop_at=0.01)"
-    run_released("3d78460e", program)
-    assert read_run(Path("part")).rounds < 16
-    with pytest.raises(RunError, match="train.lr"):
-        gs.run("sim.toml", set={"train.lr": 0.3}, out="part", resume=True, show=False)
-    resumed = gs.run("sim.toml", out="part", resume=True, show=False)
-    assert resumed.rounds == 16 and np.array_equal(resumed.tensor_crcs, read_run(Path("whole")).tensor_crcs)

@@ -15,7 +15,8 @@ from typing import Any, Final
 from gossamer._results.recorded import Recorded
 from gossamer._util.details import Detail
 from gossamer.errors import RunError
-from gossamer.experiment import TAGS, Experiment, Section, assumed_by, names_rules, split
+from gossamer.experiment import TAGS, Experiment, assumed_by, names_rules, split
+from gossamer.experiment._idle.findings import is_given
 from gossamer.experiment._own_rules import WORKED_OUT
 from gossamer.fleet._config.config import FleetConfig
 from gossamer.fleet._config.converting import Rewriter
@@ -49,7 +50,7 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     """Copy a run's rule files into a project, and return the settings that name them. Raises RunError, OSError."""
     experiment = run.experiment
     notes: list[str] = []
-    tables = {name: _changed(getattr(experiment, name)) for name in ("train", "policy", "schedule")}
+    tables = {name: _changed(experiment, name) for name in ("train", "policy", "schedule")}
     for name, tag in TAGS.items():
         if names_rules(source := tables[name][tag]):
             tables[name][tag] = _copy_rules(source, run.folder, project)
@@ -118,14 +119,15 @@ def _hardly_trained(train: dict[str, Any], rounds: int) -> bool:
     return bool(rounds * train["local_steps"] < _STEPS_MIN or train["lr"] < _RATE_MIN)
 
 
-def _changed(section: Section) -> dict[str, Any]:
+def _changed(experiment: Experiment, name: str) -> dict[str, Any]:
     """Return the options that are not at their defaults, and all that a class of rules declares."""
+    section = getattr(experiment, name)
     fields = type(section).model_fields
     values = section.model_dump(exclude={*_NOT_COPIED, *section.unused()}, exclude_none=True)
     return {
         key: value
         for key, value in sorted(values.items(), key=lambda item: item[0] not in TAGS.values())
-        if key in _ALWAYS_COPIED or key not in fields or value != fields[key].default
+        if key in _ALWAYS_COPIED or key not in fields or is_given(experiment, f"{name}.{key}")
     }
 
 
