@@ -59,7 +59,7 @@ def test_a_run_is_reported_and_compared(capsys: pytest.CaptureFixture[str]) -> N
 
 def test_a_run_becomes_a_model(capsys: pytest.CaptureFixture[str]) -> None:
     unpack("run")
-    assert main(["quantize-run", "run", "--out", "model"]) == 0
+    assert main(["codegen", "run", "--out", "model"]) == 0
     assert Path("model/model.c").exists()
     assert "again" not in capsys.readouterr().out, "the stored weights are used"
 
@@ -151,7 +151,7 @@ def test_a_journal_is_replayed_up_to_a_merge_that_was_no_mean(capsys: pytest.Cap
     needs("native")
     unpack("uncorrected")
     assert read_run(Path("uncorrected/host")).columns["messages_merged"][:, 5].max() == 4  # each of weight 1/3
-    assert main(["replay", "uncorrected/host"]) == 1
+    assert main(["experiment", "replay", "uncorrected/host"]) == 1
     assert mentions("".join(capsys.readouterr()), "first difference", "node 5", "negative weight")
 
 
@@ -184,12 +184,12 @@ def test_flashed_boards_are_known_again(folder: Path, monkeypatch: pytest.Monkey
 
 def test_a_boards_identity_has_the_same_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GOSSAMER_KEY_FILE", "run.key")
-    assert main(["build", "tiny.toml", "--target", "esp_idf", "--out", "idf"]) == 0
+    assert main(["board", "build", "tiny.toml", "--target", "esp_idf", "--out", "idf"]) == 0
     assert Path("idf/identity-1.bin").read_bytes() == Path("identity-1.bin").read_bytes()
 
 
 def test_a_cost_table_predicts(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["calibrate", "tiny.toml", "--predict", "--table", "cost-table.json"]) == 0
+    assert main(["board", "calibrate", "tiny.toml", "--predict", "--table", "cost-table.json"]) == 0
     assert "train" in capsys.readouterr().out
 
 
