@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final
 from gossamer._util.broker import Address
 from gossamer.cli._check import prepare
 from gossamer.cli._cluster_parts import folder_for, note_code, prepare_part, watch_edits
-from gossamer.cli._options import SHARED_IMAGE
 from gossamer.errors import GossamerError
 from gossamer.experiment import ranges
 from gossamer.runs._profiles import check_cluster
@@ -208,9 +207,6 @@ def write_manifest(
     if job.plan.nodes >= _MANY_NODES and group_size == 1:
         print("note: each node has a container of its own; --group-size 25 needs much less memory", file=sys.stderr)
     here, run = shlex.quote(str(folder)), load(folder / "experiment.toml", ()).emu.run
-    if image == SHARED_IMAGE:
-        fix = f"for a tag of its own, pass --image gossamer:{run}"
-        print(f"warning: every job that builds {image} replaces this cluster's image; {fix}", file=sys.stderr)
     print(f"\nimage: docker build -t {shlex.quote(image)} {here}")
     print(f"run:   {_NEXT[kind].format(folder=here, name=cluster_name(str(run)))}")
     print(f"remove: {_REMOVE[kind].format(folder=here, name=cluster_name(str(run)))}")

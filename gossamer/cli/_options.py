@@ -12,7 +12,6 @@ import typer
 ERROR_EXIT = 2
 PARTED_EXIT = 1
 INTERRUPTED_EXIT = 130
-SHARED_IMAGE = "gossamer:latest"
 _TYPE: Final = re.compile(r" <(?:list\[)?([^<>]+?)(?: range)?\]?>$")
 _PLACEHOLDERS: Final = {"int": "N", "float": "X", "path": "PATH", "str": "TEXT"}
 
