@@ -167,13 +167,16 @@ def test_other_devices_are_left_alone_and_foreign_firmware_needs_consent(usb_des
     os.close(ours), os.close(theirs)
     assert code == 2 and mentions(said, "other firmware", "[y/N]") and desk.boards[1].flash[:0x10000] == sketch, said
 
-    for command in (*RUN, "-o", "unasked"), ("board", "flash", "small.toml"):
+    calibrate = "board", "calibrate", "small.toml", "--on", "hil"
+    for command in (*RUN, "-o", "unasked"), ("board", "flash", "small.toml"), calibrate:
         code, said = desk.run(*command, stdin=subprocess.DEVNULL)
         assert code == 2 and mentions(said, desk.boards[1].mac, "other firmware", "--yes"), said
         assert desk.boards[1].flash[:0x10000] == sketch
 
-    code, said = desk.run("board", "flash", "small.toml", "--yes")
-    assert code == 0 and desk.boards[1].flash[:0x10000] != sketch, said
+    for command in calibrate, ("board", "flash", "small.toml"):
+        desk.boards[1].flash[:0x10000] = sketch
+        code, said = desk.run(*command, "--yes")
+        assert code == 0 and desk.boards[1].flash[:0x10000] != sketch, said
     code, said = desk.run(*RUN, *SAME, "-o", "out")
     assert code == 0 and "other firmware" not in said, said
     assert supply.opens == 0

@@ -468,6 +468,7 @@ def calibrate(
     virtual: Virtual = None,
     port: Ports = None,
     boards: Desk = None,
+    yes: Overwrite = False,
     clock_mhz: Annotated[
         float,
         typer.Option(
@@ -495,7 +496,7 @@ def calibrate(
     """
     from gossamer.cli import _calibrate
 
-    bench = _bench_request(on, virtual, port, boards)
+    bench = _bench_request(on, virtual, port, boards, agrees=yes)
     if on not in (Where.EMU, Where.HIL):
         raise typer.BadParameter(f"nodes of {on.value} have no clock: --on emu or --on hil")
     if bench is not None and (predict or fit):
