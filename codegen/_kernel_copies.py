@@ -15,21 +15,13 @@ from gossamer.codegen._optimization import with_optimization
 from gossamer.codegen.kernels import Q8, files_of, functions_of, header_of
 
 _NOTE = "/* Added by --with-core, so that one program can link copies of this file from several folders. */"
-# Version 0.4.0 called other kernels for the same operators. Builds may list their files, so these are copied as well.
-_FORMERLY: Final = {
-    "gs_q8_vector16": ("gs_q8_conv16", "gs_q8_sum16"),
-    "gs_q8_vector_pairs16": ("gs_q8_add16", "gs_q8_sub16", "gs_q8_mul16"),
-    "gs_q8_vector_map16": ("gs_q8_rectify16", "gs_q8_requantize"),
-    "gs_q8_normalize": ("gs_f32_add", "gs_f32_rsqrt", "gs_f32_sum"),
-}
 # These clamp to parameters, not to constants, so GCC compiles their conditional moves, which save 5 % of their time.
 _WITH_MOVES: Final = ("gs_f32_conv.c", "gs_f32_matrix.c")
 
 
 def copies(kernels: Iterable[str]) -> dict[str, bytes]:
     """Return the files of the firmware that these kernels need, by name."""
-    headers = {header_of(each) for kernel in kernels for each in (kernel, *_FORMERLY.get(kernel, ()))}
-    headers = headers or {Q8 / "gs_q8.h"}
+    headers = {header_of(kernel) for kernel in kernels} or {Q8 / "gs_q8.h"}
     headers |= {header.with_name(f"gs_{header.parent.name}.h") for header in headers}  # which tell the version
     return {path.name: _preamble(path).encode() + path.read_bytes() for path in files_of(frozenset(headers))}
 

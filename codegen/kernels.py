@@ -9,7 +9,6 @@ from pathlib import Path
 
 from gossamer.native import FIRMWARE
 
-CORE = FIRMWARE / "core"  # The forwarders, for programs that were written against earlier releases.
 Q8 = FIRMWARE / "q8"
 F32 = FIRMWARE / "f32"
 SIGNAL = FIRMWARE / "signal"

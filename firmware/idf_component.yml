@@ -12,8 +12,6 @@ files: # of this folder, what the component is built of
   include:
     - CMakeLists.txt
     - node/**/*
-    - core/*
-    - core/samplewise/*
     - f32/*
     - q8/*
     - signal/*

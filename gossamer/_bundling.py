@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 NODE: Final = "node"
-RUNTIME: Final = "fleet_runtime"
+RUNTIME: Final = "fleet"
 _FOLDERS: Final = ("q8", "f32", "signal", "port/model", "fleet/include", "port/bare")
 _INCLUDE: Final = re.compile(rb'^\s*#\s*include "([^"/]+)"', re.MULTILINE)
 _INCLUDED_PATH: Final = re.compile(rb'(?<=#include ")[^"]+/((?:gs_\w+|gossamer)\.h)(?=")')

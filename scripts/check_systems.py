@@ -237,7 +237,7 @@ def check_macos() -> None:
         "port/pc/include",
         identity,
     )
-    board = ("fleet_runtime/**/*.c", "port/pc/*.c", "port/bare/gs_flash.c", f"{identity}/gs_identity.c")
+    board = ("fleet/**/*.c", "port/pc/*.c", "port/bare/gs_flash.c", f"{identity}/gs_identity.c")
     programs = {
         "core.dylib": ("port/native/*.c", "port/trainer/*.c"),
         "node": ("port/host/*.c",),

@@ -20,7 +20,6 @@ from gossamer.rules.schedules.cosine import Cosine
 _METHODS = FIRMWARE / "node" / "methods"
 GIST = _METHODS / "gs_gist.c"
 POLICIES = _METHODS / "gs_policies.h"
-RATES = FIRMWARE / "core" / "gs_rates.c"
 # The policies are listed by the prefix of their functions' names.
 _POLICIES = {
     "dpsgd": policies.DPSGD,
@@ -32,11 +31,6 @@ _POLICIES = {
 }
 # These are listed by the name of their header. A fleet already has a gs_cosine.h.
 _SCHEDULES = {"adastair": AdaStair, "adaloss": AdaLoss, "cosine_rate": Cosine}
-
-
-def rates() -> str:
-    """Return gs_rates.c, which is empty because each schedule has a header. This function's name was released."""
-    return RATES.read_text("utf-8")
 
 
 def sharing() -> str:

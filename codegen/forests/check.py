@@ -25,7 +25,6 @@ from gossamer.codegen.forests.read import Source, read_file, unwrapped
 from gossamer.codegen.forests.scaling import transformed
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.forests.trees import ForestError
-from gossamer.codegen.kernels import CORE as CORE  # noqa: PLC0414  # It was released in this module.
 from gossamer.native import FIRMWARE, shared_library
 
 Array = NDArray[Any]

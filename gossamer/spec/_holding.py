@@ -1,4 +1,4 @@
-"""Report a state only once it has lasted (SPEC.md 15.15); the C is firmware/fleet_runtime/sensing/gs_hold.h."""
+"""Report a state only once it has lasted (SPEC.md 15.15); the C is firmware/fleet/sensing/gs_hold.h."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Watch a machine that changes slowly (SPEC.md 15.16); the C is firmware/fleet_runtime/learners/anomaly/gs_watch.h.
+"""Watch a machine that changes slowly (SPEC.md 15.16); the C is firmware/fleet/learners/anomaly/gs_watch.h.
 
 All sums are of whole numbers, so their order does not matter.
 """

@@ -52,8 +52,7 @@ _WITHOUT_LOOPS: Final = ("-fno-branch-count-reg",)
 _LINK_FLAGS: Final = ("--gc-sections", "--no-relax")
 _TOOLCHAIN: Final = FIRMWARE / "toolchain"
 _KERNELS: Final = (FIRMWARE / "q8", FIRMWARE / "f32", FIRMWARE / "signal")
-# The last folder serves callers that include a header by its path in an earlier release.
-_FOLDERS: Final = (_TOOLCHAIN / "include", *_KERNELS, *NODE_FOLDERS, FIRMWARE / "core")
+_FOLDERS: Final = (_TOOLCHAIN / "include", *_KERNELS, *NODE_FOLDERS)
 BARE: Final = FIRMWARE / "port" / "bare"  # what boards without an operating system share
 # Of it, all that a program needs but is the node itself.
 BARE_RUN_TIME: Final = tuple(BARE / name for name in ("start.S", "vectors.S", "gs_libc.c", "gs_processor.c"))

@@ -195,7 +195,8 @@ def test_exported_c_predicts_from_features_in_their_own_units() -> None:
     )
     firmware = Path(__file__).parents[2] / "firmware"
     sources = ["main.c", "c/net.c", firmware / "q8/gs_q8_dense.c", firmware / "q8/gs_q8_matrix.c"]
-    flags = ["-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Werror", "-Ic", f"-I{firmware}/q8", f"-I{firmware}/core"]
+    flags = ["-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Werror", "-Ic"]
+    flags += [f"-I{firmware}/q8", f"-I{firmware}/node/base"]
     subprocess.run([*native.find_compiler().command, *flags, *sources, "-o", "main"], check=True)
     predicted, *ends = subprocess.run(["./main"], check=True, capture_output=True).stdout.split()
     assert float(predicted) == pytest.approx(500 + 20 * 15 + 0.3 * 800, abs=10) and ends == [b"-128", b"127"]

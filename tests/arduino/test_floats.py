@@ -14,7 +14,7 @@ from gossamer.native import FIRMWARE, executable
 
 @pytest.fixture(scope="module")
 def program() -> Path:
-    flags = [f"-I{PORT}", f"-I{FIRMWARE / 'fleet/include'}", f"-I{FIRMWARE / 'fleet_runtime'}", "-lm"]
+    flags = [f"-I{PORT}", f"-I{FIRMWARE / 'fleet/include'}", f"-I{FIRMWARE / 'fleet'}", "-lm"]
     return executable("floats", [Path(__file__).with_name("floats.c"), PORT / "gs_sketch_signal.c"], flags)
 
 

@@ -189,7 +189,7 @@ def test_features_and_classes_do_not_move_in_silence(
 def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
     replaced = re.findall(r'^    \{"([^"]+)",', (PORT / "gs_sketch.c").read_text("utf-8"), re.MULTILINE)
     sources = [
-        *FIRMWARE.glob("fleet_runtime/**/*.[ch]"),
+        *FIRMWARE.glob("fleet/**/*.[ch]"),
         *FIRMWARE.glob("port/esp_idf/components/*/src/*.[ch]"),
     ]
     text = re.sub(r'"\n +"', "", "".join(path.read_text("utf-8") for path in sources))

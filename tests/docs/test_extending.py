@@ -69,7 +69,7 @@ class Peak(FrontEnd):
         return np.stack(peaks, axis=1), lively
 ```
 
-`firmware/fleet_runtime/sensing/gs_front_peak.c`:
+`firmware/fleet/sensing/gs_front_peak.c`:
 
 ```c
 #include "gs_front.h"
@@ -123,7 +123,7 @@ class Loud(FleetLearner):
         return self.level.to_bytes(4, "little")
 ```
 
-`firmware/fleet_runtime/learners/loud/gs_learner_loud.c`:
+`firmware/fleet/learners/loud/gs_learner_loud.c`:
 
 ```c
 #include "../../gs_fleet_internal.h"

@@ -4,7 +4,7 @@
 #define BURSTS_CHECK_H
 
 #include "check.h"
-#include "gs_bursts.h"
+#include "learners/bursts/gs_bursts.h"
 
 static void check_member(const gs_fleet_t *fleet, const gs_burst_state_t *bursts)
 {

@@ -17,8 +17,8 @@
 #ifdef HAS_ALL_DRIVERS
 #include "camera.h"
 #include "clamp.h"
-#include "gs_interest.h"
 #include "mpu6050.h"
+#include "sensing/gs_interest.h"
 #endif
 
 #define AXP2101 0x34

@@ -1,7 +1,7 @@
 /* Run the front end that a fleet's image names, as a board does. */
 #include <stdlib.h>
 
-#include "gs_front.h"
+#include "sensing/gs_front.h"
 
 /* Returns the error of loading the image; *bad_word is that of the fleet's block. */
 int probe_front(const uint8_t *image, size_t len, const int16_t *readings, uint32_t oldest, uint8_t *features,

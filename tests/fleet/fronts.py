@@ -20,7 +20,7 @@ _CDEF = """int probe_front(const uint8_t *image, size_t len, const int16_t *read
 
 @cache
 def _library() -> tuple[Any, Any]:
-    own = [*FIRMWARE.glob("fleet_runtime/sensing/*.c"), Path(__file__).with_name("front_probe.c")]
+    own = [*FIRMWARE.glob("fleet/sensing/*.c"), Path(__file__).with_name("front_probe.c")]
     return shared_library("fronts", [*core_sources(), *own], _CDEF)
 
 

@@ -31,7 +31,7 @@
 #include "check.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
-#include "gs_ledger.h"
+#include "store/gs_ledger.h"
 
 static const gs_entry_t *ranked(const gs_ledger_t *ledger, uint32_t rank)
 {

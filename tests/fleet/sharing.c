@@ -9,9 +9,9 @@
 #include "gs_bytes.h"
 #include "gs_crc.h"
 #include "gs_fleet.h"
-#include "gs_ledger.h"
 #include "gs_row.h"
 #include "ledger_check.h"
+#include "store/gs_ledger.h"
 
 #define BOARDS 200u
 #define SAMPLES_BYTES (64u * GS_FLASH_SECTOR_BYTES)

@@ -280,7 +280,7 @@ def test_wrong_lessons_are_noticed_and_what_boards_learned_is_exported_in_the_sa
         assert main(["codegen", source, "-o", f"c-{source}", "--name", "m"]) == 0
         folder = Path(f"c-{source}")
         (folder / "caller.c").write_text(CALLER)
-        includes = [f"-I{FIRMWARE / name}" for name in ("f32", "node/base", "core", "q8")]
+        includes = [f"-I{FIRMWARE / name}" for name in ("f32", "node/base", "q8")]
         sources = [*folder.glob("*.c"), FIRMWARE / "f32/gs_f32_matrix.c", *includes]
         subprocess.run(
             ["gcc", *sources, "-ffunction-sections", "-Wl,--gc-sections", "-o", folder / "caller"], check=True

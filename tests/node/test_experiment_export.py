@@ -155,10 +155,11 @@ def test_a_node_starts_in_exactly_the_arena_that_is_named(compiler: str, tmp_pat
 
 
 @pytest.mark.long
-def test_rules_on_arrays_compile_with_the_include_path_of_any_release(tmp_path: Path) -> None:
+def test_rules_on_arrays_compile_with_the_folders_of_the_node(tmp_path: Path) -> None:
     folder, job = tmp_path / "out", small_job(tmp_path, policy=ROBUST)
     assert export_experiment(job, folder) == export_experiment(job, folder)
-    command = [*find_compiler().command, "-fsyntax-only", f"-I{FIRMWARE / 'core'}", *flags(folder), *STRICT]
+    includes = [f"-I{path}" for path in NODE_FOLDERS]
+    command = [*find_compiler().command, "-fsyntax-only", *includes, *flags(folder), *STRICT]
     subprocess.run([*command, folder / "rules.c"], check=True, timeout=60)
     assert build(folder)[1].start(3, bytes(32)) == 0
 

@@ -18,7 +18,7 @@ from gossamer.native._flags import NODE_FOLDERS
 
 FOLDERS = (
     *(f"node/{name}" for name in ("base", "exchange", "methods", "nn", "rules", "wire")),
-    *("fleet_runtime/sensing", "f32", "q8", "signal"),
+    *("fleet/sensing", "f32", "q8", "signal"),
 )
 AS_ON_THE_CHIP = ("-DGS_LANES=1", "-DGS_Q8_LANES=1", "-DGS_TUNED=1")
 # None of these runs for each weight, sample or pixel.

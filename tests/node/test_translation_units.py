@@ -202,9 +202,9 @@ def test_part_of_a_group_and_other_builds_are_compiled_file_by_file():
     [
         ("node/nn/gs_nn.c", "-O2"),
         ("node/nn/gs_pool.c", "-O3"),
-        ("fleet_runtime/store/gs_keep.c", "-Og"),
-        ("fleet_runtime/store/gs_log.c", "-O2"),
-        ("fleet_runtime/sensing/gs_front.c", "-O2"),
+        ("fleet/store/gs_keep.c", "-Og"),
+        ("fleet/store/gs_log.c", "-O2"),
+        ("fleet/sensing/gs_front.c", "-O2"),
         ("port/pc/gs_trace.c", "-O1"),
         ("port/pc/digests/gs_digests.c", "-O2"),
         ("q8/gs_q8_map.c", "-O3"),

@@ -197,7 +197,7 @@ def test_core_includes() -> None:
 
 def test_no_two_files_of_a_board_have_the_same_name() -> None:
     """ESPHome copies them into one folder, and other builds put all their folders on the include path."""
-    fleet = [*(ROOT / "firmware/fleet_runtime").rglob("*.[ch]"), *(ROOT / "firmware/fleet/include").iterdir()]
+    fleet = list((ROOT / "firmware/fleet").rglob("*.[ch]"))
     names = Counter(path.name for path in (*CORE, *Q8, *F32, *SIGNAL, *fleet))
     assert [name for name, count in names.items() if count > 1] == []
 

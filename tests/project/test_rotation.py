@@ -163,7 +163,7 @@ def files() -> set[str]:
         ("gossamer/_extras/esphome.py", set()),
         ("gossamer/fleet/_firmware/arduino/texts.py", set()),
         ("gossamer/fleet/_new/from_run/quantity.py", set()),
-        ("firmware/fleet_runtime/gs_fleet.c", set()),
+        ("firmware/fleet/gs_fleet.c", set()),
         ("gossamer/experiment/_data.py", set()),
     ],
 )
@@ -208,16 +208,16 @@ def test_no_source_imports_what_is_called_unrelated_and_no_rotating_test_what_ch
 
 @pytest.mark.long
 def test_the_c_of_a_subsystem_includes_only_its_sources(files: set[str]) -> None:
-    forwarders = ROTATION.matching(files, ["firmware/core/*"])  # They serve the builds of earlier releases.
+
     # Exported models run on the chip without these parts of the programs that train.
     of_node = ROTATION.matching(files, ["*/bare/main.c", "*/bare/gs_driver.h", "*/gs_meter.c", "*/_cycles/training.c"])
     homes = defaultdict(set)
-    for file in ROTATION.matching(files, ["firmware/*"]) - forwarders:
+    for file in ROTATION.matching(files, ["firmware/*"]):
         homes[Path(file).name].add(file)
     outside = []
     for name, one in OURS.subsystems.items():
         sources = OURS.sources_among(files, one) if one.tests else set()
-        for file in ROTATION.matching(sources, ["*.[chS]"]) - forwarders - (of_node if name in EXPORTER else set()):
+        for file in ROTATION.matching(sources, ["*.[chS]"]) - (of_node if name in EXPORTER else set()):
             headers = re.findall(r'#\s*include "(?:.*/)?(gs_.+?)"', (ROOT / file).read_text("utf-8"))
             outside += [
                 f"{name} {file} {header}" for header in headers if homes[header] and not homes[header] & sources

@@ -17,9 +17,7 @@ TABLE = [
     if re.match(r"\| \d", line)
 ]
 C = "\n".join(
-    path.read_text("utf-8")
-    for room in ("node", "fleet_runtime")
-    for path in sorted((ROOT / "firmware" / room).rglob("*.[ch]"))
+    path.read_text("utf-8") for room in ("node", "fleet") for path in sorted((ROOT / "firmware" / room).rglob("*.[ch]"))
 )
 
 
@@ -67,7 +65,7 @@ def test_what_the_table_names_is_there(row):
             assert any((ROOT / "firmware/node").rglob(name))
         else:
             assert re.search(rf"^[a-z][\w ]*[ *]{name}\(", C, re.MULTILINE), (
-                f"no function {name} in firmware/node or firmware/fleet_runtime"
+                f"no function {name} in firmware/node or firmware/fleet"
             )
 
 

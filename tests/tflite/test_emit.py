@@ -35,6 +35,7 @@ from tests.builds import kernel_sources
 from tests.messages import mentions
 from tests.tflite.single import int8, int32, of_operators
 
+INCLUDES = [f"-I{FIRMWARE / folder}" for folder in ("q8", "node/base")]
 WARNINGS = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedantic", "-Werror", "-fno-pie")
 DRAW = np.random.default_rng(1)
 
@@ -99,10 +100,9 @@ int main() {
 }
 """
     )
-    core = FIRMWARE / "core"
-    sources = [tmp_path / "model.c", core / "gs_q8_map.c"]
+    sources = [tmp_path / "model.c", FIRMWARE / "q8/gs_q8_map.c"]
     for source in sources:
-        subprocess.run(["gcc", f"-I{core}", "-c", source, "-o", tmp_path / f"{source.stem}.o"], check=True)
+        subprocess.run(["gcc", *INCLUDES, "-c", source, "-o", tmp_path / f"{source.stem}.o"], check=True)
     subprocess.run(
         ["g++", "-std=c++11", "-Wall", "-Wextra", "-Wpedantic", "-Werror", tmp_path / "main.cpp"]
         + [tmp_path / f"{source.stem}.o" for source in sources]
@@ -110,12 +110,6 @@ int main() {
         check=True,
     )
     subprocess.run([tmp_path / "main"], check=True)
-
-
-def test_kernels_are_found_where_older_builds_look() -> None:
-    """Generated code once named them in firmware/core; the tests above and below build some from there."""
-    found = sorted((FIRMWARE / "core").glob("gs_q8*"))
-    assert len(found) == 36 and all(f'#include "../q8/{path.name}"' in path.read_text() for path in found)
 
 
 def test_the_same_model_gives_the_same_bytes(model: Path, tmp_path: Path) -> None:
@@ -139,7 +133,7 @@ def test_another_core_is_refused_by_the_compiler(model: Path, tmp_path: Path) ->
 def test_it_uses_nothing_but_the_core(model: Path, tmp_path: Path) -> None:
     export(model, tmp_path, Settings())
     subprocess.run(
-        ["cc", "-O1", "-fno-pie", f"-I{FIRMWARE / 'core'}", "-c", tmp_path / "model.c", "-o", tmp_path / "o.o"],
+        ["cc", "-O1", "-fno-pie", *INCLUDES, "-c", tmp_path / "model.c", "-o", tmp_path / "o.o"],
         check=True,
     )
     symbols = subprocess.run(["nm", tmp_path / "o.o"], check=True, capture_output=True, text=True).stdout.split("\n")
@@ -176,8 +170,8 @@ int main(void)
     return failed;
 }}
 """)
-    sources = sorted((FIRMWARE / "core").glob("gs_q8_*.c"))
-    command = ["cc", *CHECKED, f"-I{FIRMWARE / 'core'}", tmp_path / "main.c", tmp_path / "model.c", *sources]
+    sources = sorted(FIRMWARE.glob("q8/*.c"))
+    command = ["cc", *CHECKED, *INCLUDES, tmp_path / "main.c", tmp_path / "model.c", *sources]
     subprocess.run([*command, "-o", tmp_path / "run"], check=True)
     subprocess.run([tmp_path / "run"], check=True)
 

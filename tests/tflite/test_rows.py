@@ -86,7 +86,7 @@ def test_psram_takes_only_what_rows_cannot_shrink() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("target", Target)
 def test_with_psram_every_limit_is_met_with_the_same_files(target: Target) -> None:
-    """Version 0.4.0 ran whole layers with --psram, and builds list the files of their kernels."""
+    """A build may list the files of the kernels, so a limit must not change them."""
     for seed in range(3):
         graph = camera_net(seed)
         whole = compile_graph(graph, Settings(target=target))

@@ -186,7 +186,7 @@ static inline uint32_t gs_rules_choose(gs_rules_node_t *node, uint32_t count, ui
 
 #endif
 
-/* Builds for earlier releases search only firmware/core, so generated C reaches newer headers through this one. */
+/* The C of a rule that uses arrays defines this macro. */
 #ifdef GS_RULES_WITH_ARRAYS
 #include "gs_rules_arrays.h"
 #endif

@@ -3,8 +3,8 @@
    A trace's picture fills the fleet's region of the frame, or else the middle; the rest is black. JPEG is not modelled, and
    of the sensor's settings only the two flips have an effect. */
 #include "esp_camera.h"
-#include "gs_interest.h"
 #include "gs_models.h"
+#include "sensing/gs_interest.h"
 
 #define FRAME_US 40000u
 #define FRAME_TIMEOUT_US 4000000u

@@ -1,5 +1,5 @@
 /* What applications call of ESP-IDF. The parts in rtos/ are shared with the emulated chip, and those in idf/ replace what
-   ESP-IDF itself does there. They are included here, so that a build which lists the files of an earlier release links. */
+   ESP-IDF itself does there. */
 #include <unistd.h>
 
 #include "gs_tasks.h"
@@ -18,8 +18,7 @@
 #include "rtos/gs_rtos_time.c"
 #include "rtos/gs_rtos_timers.c"
 
-#define GS_PARTS
-#include "gs_console.c"
+#include "parts/gs_console.c"
 
 #ifndef _WIN32
 /* ESP-IDF has these two as well. The C library's would wait by the PC's clock, and stop the virtual time. */

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "gs_release.h"
+#include "updates/gs_release.h"
 
 /* Open a file as the partition `experiment` of so many bytes. NULL: the identity names no owner, or no half can run. */
 gs_releases_t *gs_pc_open_releases(FILE *experiment, uint32_t bytes, const uint8_t *identity, size_t identity_len,

@@ -10,10 +10,9 @@
 #include "gs_line.h"
 #include "idf/gs_kernel.h"
 
-#define GS_PARTS
-#include "gs_crash.c"
-#include "gs_stacks.c"
-#include "gs_watchdog.c"
+#include "parts/gs_crash.c"
+#include "parts/gs_stacks.c"
+#include "parts/gs_watchdog.c"
 #include "rtos/gs_turns.c"
 
 #define FREE_POLLS 10000u /* So many take no time, between two waits of a task. */

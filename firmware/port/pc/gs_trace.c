@@ -5,11 +5,10 @@
 
 #include "gs_bytes.h"
 
-#define GS_PARTS
-#include "gs_devices_pc.c"
+#include "parts/gs_devices_pc.c"
 
 /* This part comes second, because it renames functions. */
-#include "gs_board_pc.c"
+#include "parts/gs_board_pc.c"
 
 /* The file: u32 channels, then rows: u32 ms, u32 pins 0 to 31, u32 pins 32 to 63, u8 said, u8 is_read, i16 a channel.
    With HAS_SAID_MS in the first word, a u32 said_ms precedes the readings. */

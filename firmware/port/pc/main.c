@@ -727,6 +727,5 @@ int main(int count, char **words)
     gs_tasks_end();
 }
 
-#define GS_PARTS
-#include "gs_cipher.c"
-#include "gs_pauses.c"
+#include "parts/gs_cipher.c"
+#include "parts/gs_pauses.c"

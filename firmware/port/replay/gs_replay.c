@@ -1,11 +1,11 @@
 #include "gs_replay.h"
 
 #include "gs_bytes.h"
-#include "gs_coach.h"
 #include "gs_fleet.h"
 #include "gs_frugal.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
+#include "learners/network/gs_coach.h"
 
 enum { ID, IMAGE_CRC, ROUNDS, CONTROL_SEQ, AGE, CHAPTER_WORDS };
 

@@ -39,7 +39,7 @@ from gossamer.spec.constants import (
 )
 
 ADAPTIVE_MILESTONES: Final = (0.5, 0.75, 0.875)  # The third lets boards agree, even from a higher rate.
-# Boards measure how long a step takes. This is the twin's figure for an ESP32-S3 (firmware/port/pc/gs_pauses.c).
+# Boards measure how long a step takes. This is the twin's figure for an ESP32-S3 (firmware/port/pc/parts/gs_pauses.c).
 _PIECE_MS: Final = 2  # A piece of work and its rest take at least this long, and hold as many steps as fit.
 _WHOLE: Final = 1024  # The unit of shares.
 _OTHER_MESSAGES: Final = 2  # Other policies than Gist get the time for so many different messages.

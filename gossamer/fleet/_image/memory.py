@@ -41,7 +41,7 @@ from gossamer.spec.image import parse_image
 _PLACE_SECTORS: Final = CHECKPOINT_PARTITION_BYTES // CHECKPOINT_PLACES_MIN // SECTOR_BYTES
 _CHECKPOINT_BYTES_MAX: Final = _PLACE_SECTORS * SECTOR_BYTES - CHECKPOINT_HEAD_BYTES
 _LEAST_PSRAM_BYTES: Final = 1_500_000  # of the smallest PSRAM, 2 MiB, beside a camera's frames
-# Boards need up to this much more RAM than with earlier releases. tests/compatibility/test_released_ram.py checks that.
+# A chip's smaller heap blocks hold about this much, so a board that exceeds the largest block by less still starts.
 _GROWTH_BYTES_MAX: Final = 32_000
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 _CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"
@@ -117,8 +117,8 @@ def check_backbone(fleet: Fleet) -> tuple[int, int]:
 def fits_as_well(fleet: Fleet, image: bytes, smaller: bytes) -> bool:
     """Tell whether an image stays within each limit of RAM and flash that a smaller one stays within.
 
-    That includes the limits that the smaller one may have met with an earlier release, since its boards still run if
-    they grow no further. Without a C compiler, the sizes are unknown, and the answer is no.
+    That includes the limits that the smaller one meets only with the help of the chip's smaller heap blocks, since its
+    boards run only if they grow no further. Without a C compiler, the sizes are unknown, and the answer is no.
     """
     try:
         heap_bytes, checkpoint_bytes = board_sizes(image)

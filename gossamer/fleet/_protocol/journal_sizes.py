@@ -1,4 +1,4 @@
-"""The numbers of firmware/fleet_runtime that decide how much a board writes to its journal (SPEC.md 15.7).
+"""The numbers of firmware/fleet that decide how much a board writes to its journal (SPEC.md 15.7).
 
 The models of wear and of ESP-NOW use them. tests/fleet/protocol/test_shared_facts.py compares each with the firmware's.
 """

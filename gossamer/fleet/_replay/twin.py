@@ -22,7 +22,7 @@ from gossamer.spec.nn import Model
 
 KEY: Final = bytes(KEY_BYTES)  # of the frames of twins: nobody needs the fleet's
 _PORT: Final = FIRMWARE / "port" / "replay"
-_COACH: Final = [FIRMWARE / f"fleet_runtime/learners/network/gs_{name}.c" for name in ("coach", "rehearsal")]
+_COACH: Final = [FIRMWARE / f"fleet/learners/network/gs_{name}.c" for name in ("coach", "rehearsal")]
 
 
 @cache

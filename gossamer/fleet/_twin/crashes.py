@@ -1,4 +1,4 @@
-"""Explain the crash of a board's program on this PC (firmware/port/pc/gs_crash.c)."""
+"""Explain the crash of a board's program on this PC (firmware/port/pc/parts/gs_crash.c)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The option `check_view` of the front end `model`: a picture's signature tells whether it resembles a lesson.
 
-SPEC.md 15.2 has the arithmetic, and firmware/fleet_runtime/sensing/gs_signature.c the reasons.
+SPEC.md 15.2 has the arithmetic, and firmware/fleet/sensing/gs_signature.c the reasons.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Fleets that learn in bursts (firmware/fleet_runtime/learners/bursts)."""
+"""Fleets that learn in bursts (firmware/fleet/learners/bursts)."""

@@ -1,5 +1,5 @@
 /* The table of gs_sources.h, for test_sources.py. */
-#include "../../../firmware/fleet_runtime/learners/bursts/gs_sources.c"
+#include "../../../firmware/fleet/learners/bursts/gs_sources.c"
 
 /* Each teacher has its samples and three flags. The class is counted twice, so `out` has its row, and then a doubled one. */
 void sources_run(const uint16_t (*teachers)[4], uint32_t count, uint32_t withdrawn, uint32_t (*out)[6])

@@ -1,1 +1,1 @@
-"""The front ends in firmware/fleet_runtime/sensing, and the fleets that use them."""
+"""The front ends in firmware/fleet/sensing, and the fleets that use them."""

@@ -1,5 +1,5 @@
 /* gs_hold.h for test_hold.py. */
-#include "gs_hold.h"
+#include "sensing/gs_hold.h"
 
 void hold_all(uint32_t hold_ms, uint8_t first, size_t count, const uint32_t *passed_ms, uint8_t *labels)
 {

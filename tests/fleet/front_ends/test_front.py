@@ -53,7 +53,7 @@ def test_both_forms_give_the_same_bytes(kind: str, window: int, channels: int) -
     expected = to_bytes(found, mean, gain)
     assert len(np.unique(expected)) > 50
 
-    sources = [*core_sources(), *FIRMWARE.glob("fleet_runtime/sensing/*.c")]
+    sources = [*core_sources(), *FIRMWARE.glob("fleet/sensing/*.c")]
     ffi, lib = shared_library("front", sources, CDEF)
     tables = Tables.of(window)
     joined = np.concatenate([tables.hann, tables.cosine, tables.sine])

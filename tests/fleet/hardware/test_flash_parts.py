@@ -396,7 +396,7 @@ def start(monkeypatch: pytest.MonkeyPatch, *logs: list[str]) -> None:
         ("examples/start/camera/main/main.c", "E (500) camera", "the model does not read RGB pictures"),
         ("examples/start/words/main/main.c", "E (500) words", "the microphone does not start"),
         (
-            "firmware/fleet_runtime/gossamer.c",
+            "firmware/fleet/gossamer.c",
             "W (500) gossamer",
             "the sensor cannot be opened",
         ),

@@ -1,1 +1,1 @@
-"""The learners in firmware/fleet_runtime/learners, except for bursts."""
+"""The learners in firmware/fleet/learners, except for bursts."""

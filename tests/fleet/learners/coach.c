@@ -1,6 +1,6 @@
 /* The arithmetic of gs_coach.c, for test_coach.py. */
-#include "../../../firmware/fleet_runtime/learners/network/gs_coach.c"
-#include "../../../firmware/fleet_runtime/learners/network/gs_rehearsal.c"
+#include "../../../firmware/fleet/learners/network/gs_coach.c"
+#include "../../../firmware/fleet/learners/network/gs_rehearsal.c"
 
 /* `shape` has the classes, the features and the samples of the batch. `memory` has room for two floats per feature. */
 float coach_run(const uint32_t shape[3], uint32_t *counts, uint8_t *means, const float *x, const uint8_t *labels,

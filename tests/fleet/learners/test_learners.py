@@ -37,7 +37,7 @@ def test_no_c_file_asks_which_learner_a_board_has() -> None:
 @pytest.mark.parametrize("kind", Learner)
 def test_a_learner_has_the_same_properties_in_python_and_in_c(kind: Learner) -> None:
     name, learner = kind.name.lower(), learner_class(kind)
-    source = (ROOT / f"firmware/fleet_runtime/learners/{name}/gs_learner_{name}.c").read_text("utf-8")
+    source = (ROOT / f"firmware/fleet/learners/{name}/gs_learner_{name}.c").read_text("utf-8")
     members = set(re.findall(r"\.(\w+) =", source.partition(f"gs_learner_t gs_learner_{name} =")[2]))
     assert learner.trains == ("trains" in members)
     assert learner.learns_normal == ("normal" in members)

@@ -1,1 +1,1 @@
-"""The C in firmware/fleet_runtime: its flash, radio and outputs, and a fleet's life."""
+"""The C in firmware/fleet: its flash, radio and outputs, and a fleet's life."""

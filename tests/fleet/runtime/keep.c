@@ -3,7 +3,7 @@
 
 #include "nor.h"
 
-#include "gs_keep.h"
+#include "store/gs_keep.h"
 
 #define PLACES 60u
 #define ROW_BYTES 30u

@@ -3,7 +3,7 @@
 
 #include "nor.h"
 
-#include "gs_log.h"
+#include "store/gs_log.h"
 
 #define CHANGING 60u
 #define LASTING 4u                  /* things that are written once, so their records move ahead of every erasure */

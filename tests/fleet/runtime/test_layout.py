@@ -1,16 +1,15 @@
-"""The layers of firmware/fleet_runtime, and the forwarders in firmware/fleet."""
+"""The layers of firmware/fleet."""
 
 import re
 import subprocess
 
 import pytest
 
-from gossamer.codegen._tools.source_lists import texts
-from gossamer.native import FIRMWARE, executable, find_compiler
+from gossamer.native import FIRMWARE, executable
 from gossamer.native._build import fleet_sources
 
-RUNTIME = FIRMWARE / "fleet_runtime"
-FILES = sorted(RUNTIME.rglob("*.[ch]"))
+RUNTIME = FIRMWARE / "fleet"
+FILES = sorted(path for path in RUNTIME.rglob("*.[ch]") if path.parent.name != "include")
 
 
 def includes(path):
@@ -22,7 +21,7 @@ def test_the_list_has_every_source_and_no_source_is_included():
     assert [path.name for path in FILES if any(name.endswith(".c") for name in includes(path))] == []
 
 
-def test_the_runtime_reaches_its_own_headers_without_the_forwarders():
+def test_the_runtime_reaches_its_own_headers_by_relative_paths():
     names = {path.name for path in FILES}
     wanted = [(path, name) for path in FILES for name in includes(path) if name.rpartition("/")[2] in names]
     assert [(path.name, name) for path, name in wanted if (path.parent / name).resolve() not in FILES] == []
@@ -34,19 +33,6 @@ def test_the_lowest_layers_use_no_other(layer):
     reached = {(path.parent / name).resolve() for path in files for name in includes(path)}
     assert files and reached & set(FILES) <= set(files)
     assert [path.name for path in files if re.search(r"\bgs_fleet_t\b", path.read_text("utf-8"))] == []
-
-
-def test_the_folder_of_forwarders_never_grows():
-    found = {path for path in (FIRMWARE / "fleet").rglob("*.[ch]") if path.parent.name != "include"}
-    assert found == {path for path in texts() if path.is_relative_to(FIRMWARE / "fleet")}
-    assert len(found) == 126  # Release 0.11.1 had so many.
-
-
-@pytest.mark.long
-def test_every_released_header_can_be_included_alone():
-    folders = [f"-I{FIRMWARE / name}" for name in ("core", "fleet/include", "port/bare")]
-    headers = [path for path in texts() if path.suffix == ".h" and path.is_relative_to(FIRMWARE / "fleet")]
-    subprocess.run([*find_compiler().command, "-std=c11", "-fsyntax-only", *folders, "-xc", *headers], check=True)
 
 
 def test_a_timer_of_gossip_survives_the_overflow_of_the_clock(tmp_path):

@@ -11,8 +11,8 @@ from tests.builds import both_builds
 pytestmark = both_builds
 
 HERE = Path(__file__).parent
-FLASH = [FIRMWARE / "fleet_runtime/store/gs_log.c", FIRMWARE / "port/bare/gs_flash.c", FIRMWARE / "node/base/gs_crc.c"]
-KEEP = [FIRMWARE / "fleet_runtime/store/gs_keep.c", FIRMWARE / "node/base/gs_rng.c"]
+FLASH = [FIRMWARE / "fleet/store/gs_log.c", FIRMWARE / "port/bare/gs_flash.c", FIRMWARE / "node/base/gs_crc.c"]
+KEEP = [FIRMWARE / "fleet/store/gs_keep.c", FIRMWARE / "node/base/gs_rng.c"]
 
 
 def run(name: str, *more: Path, sanitize: bool) -> str:

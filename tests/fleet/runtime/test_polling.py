@@ -18,7 +18,7 @@ class Polls(NamedTuple):
 
 @pytest.fixture(scope="module")
 def poll():
-    folders = [f"-I{FIRMWARE / name}" for name in ("fleet_runtime", "fleet/include", "port/bare")]
+    folders = [f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare")]
     program = executable("polling", [Path(__file__).with_name("polling.c")], [*FAST, *folders])
 
     def run(sensor_hz, rate_hz=119, window=120, phase_us=0, tick_us=1000, pause_us=0):

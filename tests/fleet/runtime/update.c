@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "gs_keep.h"
+#include "store/gs_keep.h"
 
 #define PLACES 24u
 #define ROW_BYTES 200u /* long rows make the log turn often */

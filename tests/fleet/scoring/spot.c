@@ -1,5 +1,5 @@
 /* gs_spot.h for test_events.py. */
-#include "gs_spot.h"
+#include "sensing/gs_spot.h"
 
 void spot_all(uint32_t span_ms, uint32_t step_ms, bool is_state, size_t count, const uint32_t *ms,
               const uint8_t *labels, const float *likeness, uint8_t *events)

@@ -1,8 +1,7 @@
 /* Lets test_pc_board.py call the cipher of a board on the PC. */
 #include <stdio.h>
 
-#define GS_PARTS
-#include "gs_cipher.c"
+#include "parts/gs_cipher.c"
 
 int probe_cipher(bool opens, const uint8_t *key, const uint8_t *nonce, const uint8_t *aad, const uint8_t *in,
                  size_t len, uint8_t *out);

@@ -147,7 +147,7 @@ def test_what_is_required_does_not_hang_on_the_configuration() -> None:
 
 @needs_cmake
 @pytest.mark.parametrize(
-    ("name", "folder"), [("gossamer_node", "node"), ("gossamer_fleet", "fleet_runtime"), ("gossamer_fleet", "q8")]
+    ("name", "folder"), [("gossamer_node", "node"), ("gossamer_fleet", "fleet"), ("gossamer_fleet", "q8")]
 )
 def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder: str, tmp_path: Path) -> None:
     component = tmp_path / "firmware/port/esp_idf/components" / name
@@ -155,7 +155,7 @@ def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder
     shutil.copy(NODE.with_name(name) / "CMakeLists.txt", component)
     added = tmp_path / "firmware" / folder / "gs_added.c"
     added.parent.mkdir()
-    for tree in (tmp_path / "firmware/node", tmp_path / "firmware/fleet_runtime"):
+    for tree in (tmp_path / "firmware/node", tmp_path / "firmware/fleet"):
         tree.mkdir(exist_ok=True)
         (tree / "sources.txt").write_text("# The sources.\n")
     shutil.copy(FIRMWARE / "node/sources.cmake", tmp_path / "firmware/node")

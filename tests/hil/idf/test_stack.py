@@ -20,7 +20,7 @@ pytestmark = pytest.mark.long
 SYSTEM_BYTES = 640
 # The sources of the deepest calls: those that read an image.
 SOURCES = (
-    *(path for path in fleet_sources() if path.parent.name in ("fleet_runtime", "learners", "network", "updates")),
+    *(path for path in fleet_sources() if path.parent.name in ("fleet", "learners", "network", "updates")),
     *(FIRMWARE / "node" / name for name in ("gs_config.c", "gs_roles.c", "nn/gs_model.c")),
     FLEET / "src" / "gs_os_idf.c",
 )

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "gs_fleet.h"
-#include "gs_log.h"
 #include "gs_receiver.h"
+#include "store/gs_log.h"
 
 #define GS_TIMED_JOURNAL_SECTORS 4u /* A log needs this many, and a longer ring erases just as often. */
 

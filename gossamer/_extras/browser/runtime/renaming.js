@@ -2,7 +2,7 @@
 // Carry a class's lessons and actions over to its new name.
 import { concat, crc32, utf8, viewOf } from "./bytes.js";
 
-// gs_log.h and gs_ledger_internal.h in firmware/fleet_runtime/store define these records.
+// gs_log.h and gs_ledger_internal.h in firmware/fleet/store define these records.
 const HEAD_BYTES = 8;
 const KIND_AT = 2;
 const CRC_AT = 4;

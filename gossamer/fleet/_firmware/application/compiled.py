@@ -34,7 +34,7 @@ from gossamer.native._flags import NODE_FOLDERS
 # ESP-IDF's default level. Without inlining, each frame is charged to the function that declares its variables.
 _FLAGS: Final = ("-std=c11", "-w", "-Og", "-fno-inline", "-fno-optimize-sibling-calls", "-DGS_STATIC_CHECK")
 _KEPT_WORDS: Final = ("-DEXT_RAM_BSS_ATTR=EXT_RAM_BSS_ATTR", "-DDRAM_ATTR=DRAM_ATTR")
-_FOLDERS: Final = ("f32", "fleet", "q8", "signal", "core")  # Every build searches these for headers.
+_FOLDERS: Final = ("f32", "fleet", "q8", "signal")  # Every build searches these for headers.
 _TIMEOUT_S: Final = 300
 _USAGE: Final = re.compile(r"^(.+?):(\d+):(?:\d+:)?(\w+)\t(\d+)\t", re.MULTILINE)
 _LABEL_OR_CALL: Final = re.compile(r"^([A-Za-z_]\w*):|^\s+(?:callq?|bl)\s+(\w+)", re.MULTILINE)

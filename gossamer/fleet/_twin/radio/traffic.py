@@ -61,7 +61,7 @@ class Miss(NamedTuple):
 def receiver_library() -> tuple[Any, Any]:
     """Return cffi's interface and the library of firmware/port/pc/model. Raises BuildError."""
     model, portable = FIRMWARE / "port/pc/model", NODE_COMPONENT / "portable"
-    shared = [FIRMWARE / name for name in ("fleet_runtime/store/gs_log.c", "port/bare/gs_flash.c")]
+    shared = [FIRMWARE / name for name in ("fleet/store/gs_log.c", "port/bare/gs_flash.c")]
     folders = [portable, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/bare"))]
     sources = [model / "gs_receiver.c", portable / "gs_radio.c", *shared]
     flags = (*FAST, *(f"-I{folder}" for folder in folders))

@@ -5,7 +5,7 @@ include("${firmware}/node/sources.cmake")
 
 idf_component_register(
     SRCS gs_clock.c gs_host.c gs_margins.c gs_os_emulator.c gs_player.c gs_waits.c
-        gs_watchdogs.c "${firmware}/port/pc/gs_console.c"
+        gs_watchdogs.c "${firmware}/port/pc/parts/gs_console.c"
     PRIV_INCLUDE_DIRS
         ${GOSSAMER_NODE_FOLDERS} "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
     PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer nvs_flash

@@ -159,7 +159,7 @@ async def camera_to_code(config: ConfigType, bundle: Bundle, region: Sequence[in
     """Generate a `CameraInput` for the pictures that a model reads. `region` is in hundredths of a percent."""
     assert bundle.picture
     cg.add_define("USE_GOSSAMER_CAMERA")
-    add_sources([FIRMWARE / "fleet" / "include" / "gs_picture.h", FIRMWARE / "fleet_runtime/sensing/gs_interest.h"])
+    add_sources([FIRMWARE / "fleet" / "include" / "gs_picture.h", FIRMWARE / "fleet/sensing/gs_interest.h"])
     variable = await new_input(config, "CameraInput", await cg.get_variable(config[CONF_CAMERA]), *bundle.picture)
     if region:
         cg.add(variable.set_region(*region))

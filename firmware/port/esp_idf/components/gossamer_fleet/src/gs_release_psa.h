@@ -2,8 +2,8 @@
 #ifndef GS_RELEASE_PSA_H
 #define GS_RELEASE_PSA_H
 
-#include "gs_release.h"
 #include "psa/crypto.h"
+#include "updates/gs_release.h"
 
 #define GS_PSA_PIECE_BYTES 1024u
 
