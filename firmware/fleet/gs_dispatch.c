@@ -57,6 +57,10 @@ bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     if (len < GS_HEADER_BYTES) {
         return false;
     }
+    /* Only a new greeting can show that an incompatible board has been updated. */
+    if (bytes[1] >= GS_DATA_TYPE_MIN && gs_around_is_incompatible(&fleet->around, gs_load_u16(bytes + 4))) {
+        return false;
+    }
     const message_t *message = find_message(bytes[1]);
     if (message && !message->hear_frame) {
         if (message->hear_bytes) {

@@ -54,8 +54,8 @@ typedef struct {
     uint32_t (*now_ms)(void *ctx); /* counts up modulo 2^32 */
     /* Let one task in at a time; NULL: there is only one. */
     void (*guard)(void *ctx, bool enter);
-    /* Send a frame to the board that it names; of those to GS_COORDINATOR, HELLO is for all, others are for the owner
-       alone. It may be lost. */
+    /* Send a frame to the board that it names, or to all boards in reach if that is GS_EVERYBODY. Of those to
+       GS_COORDINATOR, HELLO is for all, and the others are for the owner alone. It may be lost. */
     void (*send)(void *ctx, const uint8_t *frame, size_t len);
     /* Say something to people. */
     void (*log)(void *ctx, const char *text);
@@ -79,9 +79,6 @@ typedef struct {
     void (*show_trigger)(void *ctx, const gs_status_t *status, uint8_t label);
     /* For ports that model time: a training step has used each weight so often in all. May be NULL. */
     void (*on_step)(void *ctx, uint64_t products);
-    /* Whether `send` gives a frame for GS_EVERYBODY to all boards in reach, and this board receives such frames. Unless all
-       boards of a fleet can, its teachers take no turns, and address each frame to one board (SPEC.md 16.15). */
-    bool broadcasts;
     bool is_visitor; /* The radio is on only during visits (gs_visit.h). */
     bool has_slept;  /* This start ends a deep sleep, so it is no sign of a fault. */
     /* A word that keeps its value during a deep sleep, and is 0 after any other start; may be NULL. It holds the cipher's
@@ -178,7 +175,6 @@ struct gs_fleet {
     bool has_saved;
     bool is_new;              /* it knows nothing yet that others should hear */
     bool is_stepping;         /* the node has work */
-    bool was_empty;           /* its flash knew of no data frame at the start */
     uint8_t asked_for;        /* GS_ASK_... that wait */
     uint32_t ask_seq;         /* of the owner's last */
     float *ranges;            /* of the layers' outputs, while an answer is made */

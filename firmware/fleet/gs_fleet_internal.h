@@ -109,7 +109,7 @@ void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip);
 /* Say that this board is there, if it is time to; returns whether it was. */
 bool gs_fleet_say_here(gs_fleet_t *fleet);
 
-/* Take a HERE whose tag is true; returns whether it is well formed. */
+/* Take a HERE whose tag is true; returns whether it is well formed, and from a board that this one can work with. */
 bool gs_fleet_hear_here(gs_fleet_t *fleet, const gs_frame_t *here);
 
 /* Give a data frame to the node; returns whether it was taken. */

@@ -146,7 +146,7 @@ static void hear_other(gs_fleet_t *fleet, uint16_t id, const uint8_t *payload)
     }
     gs_gossip_meet(fleet->gossip, id);
     if (fleet->learner->meet) {
-        fleet->learner->meet(fleet, id, gs_load_u32(payload + 4 * ROUNDS));
+        fleet->learner->meet(fleet, id);
     }
 }
 
@@ -159,11 +159,51 @@ static void answer_visitor(gs_fleet_t *fleet, uint16_t id)
     }
 }
 
+/* Return 0 if the greeting has no digests. */
+static uint32_t read_digest(const gs_frame_t *here, uint32_t topic)
+{
+    return here->len >= HERE_DIGESTS_END ? gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic) : 0;
+}
+
+/* Find the learner's words in a greeting, and return their bytes. */
+static size_t find_learner_words(const gs_frame_t *here, const uint8_t **words)
+{
+    const size_t at = here->len < HERE_DIGESTS_END ? here->len : HERE_DIGESTS_END;
+    *words = here->payload + at;
+    return (here->len - at) / 4 * 4;
+}
+
+/* Whether this board can work with the sender of a greeting. Releases before 0.21.0 have the same word FORMAT as later
+   ones, so they show only by a missing digest or by the learner's words. */
+static bool is_compatible(const gs_fleet_t *fleet, const gs_frame_t *here)
+{
+    if (gs_load_u32(here->payload + 4 * FORMAT) != GS_FLEET_VERSION) {
+        return false;
+    }
+    if (gs_gossip_digest(fleet->gossip, GS_TOPIC_LEARNER) != 0 && read_digest(here, GS_TOPIC_LEARNER) == 0) {
+        return false;
+    }
+    const uint8_t *words;
+    const size_t len = find_learner_words(here, &words);
+    return !fleet->learner->accepts_greeting || fleet->learner->accepts_greeting(fleet, words, len);
+}
+
+static void ignore_board(gs_fleet_t *fleet, uint16_t id)
+{
+    if (gs_around_note_incompatible(&fleet->around, id, gs_fleet_now(fleet))) {
+        gs_owner_log(fleet,
+                     "board # is ignored, because its firmware or policy does not work with this board's; flash both "
+                     "from one build",
+                     id, 0);
+        gs_gossip_greet(fleet->gossip); /* It may not know yet that it has to ignore this board too. */
+    }
+}
+
 static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
 {
-    uint32_t digests[GS_TOPICS] = {0};
-    for (uint32_t topic = 0; topic < GS_TOPICS && here->len >= HERE_DIGESTS_END; ++topic) {
-        digests[topic] = gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic);
+    uint32_t digests[GS_TOPICS];
+    for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
+        digests[topic] = read_digest(here, topic);
     }
     const bool is_visitor = digests[GS_TOPIC_LEARNER] != 0 && digests[GS_TOPIC_LEARNER] % 2 == 0;
     gs_around_note_visitor(&fleet->around, here->src, is_visitor);
@@ -177,13 +217,19 @@ static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
         gs_gossip_hear_digest(fleet->gossip, topic, here->src, digests[topic]);
     }
     if (fleet->learner->hear_greeting) {
-        const size_t at = here->len < HERE_DIGESTS_END ? here->len : HERE_DIGESTS_END;
-        fleet->learner->hear_greeting(fleet, here->src, here->payload + at, (here->len - at) / 4 * 4);
+        const uint8_t *words;
+        const size_t len = find_learner_words(here, &words);
+        fleet->learner->hear_greeting(fleet, here->src, words, len);
     }
 }
 
 bool gs_fleet_hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
 {
+    /* Only the first word is common to all formats, so another one may be shorter. */
+    if (here->src != fleet->id && here->len >= sizeof(uint32_t) && !is_compatible(fleet, here)) {
+        ignore_board(fleet, here->src);
+        return false;
+    }
     if (here->len < HERE_BYTES) {
         return false;
     }

@@ -1,4 +1,4 @@
-"""A fleet that filled a chip's largest block in an earlier release still has room in that chip's other blocks."""
+"""A rebuild does not give momentum, and so more RAM, to a fleet that barely fits its chip."""
 
 from __future__ import annotations
 
@@ -15,17 +15,14 @@ from gossamer.fleet._replay.fetch import Fetcher
 from gossamer.fleet._weights.starting import image_of
 from gossamer.spec.constants import Note
 from gossamer.spec.image import parse_image
-from tests.compatibility.releases import RELEASED
 from tests.fleet.runtime.test_mixed_firmware import Mixed, build_released
 from tests.fleet.sensors import APP, KEY, notes_of, write_fleet
 
 pytestmark = pytest.mark.long
 
-# What a board can add to the largest block: in all, and in one piece. Sketches, and with them the classic ESP32, came
-# with 0.11.0. That chip has about 24 kB left beside Wi-Fi, and an S3 40 kB, of which gs_parts.h spares 8.
-FIRST_WITH_SKETCHES = "5272d93a"
-CLASSIC_BYTES = 16_000, 15_000
-S3_BYTES = 32_000, 22_000
+# Beside its largest block, an S3 with Wi-Fi has 40 kB left, of which gs_parts.h spares 8.
+SMALLER_BLOCKS_BYTES = 32_000
+SECOND_BLOCK_BYTES = 22_000
 
 
 def rows(features: int, classes: int, keep: int, model: str = "") -> str:
@@ -34,33 +31,18 @@ def rows(features: int, classes: int, keep: int, model: str = "") -> str:
     return f"{fleet}[model]\n{model}" if model else fleet
 
 
-def signal(keep: int, model: str, classes: str = '["a", "b", "c"]') -> str:
+def signal(keep: int, model: str) -> str:
     front = '{ kind = "raw", channels = 3, rate_hz = 50, window = 32, step = 16 }'
-    return f'[fleet]\nclasses = {classes}\nscaling = "data"\nkeep = {keep}\nfront = {front}\n[model]\n{model}'
+    return f'[fleet]\nclasses = ["a", "b", "c"]\nscaling = "data"\nkeep = {keep}\nfront = {front}\n[model]\n{model}'
 
 
-# The bytes are those of each commit's own `board_sizes`, for its own image of the file, on a 64-bit PC. They are listed
-# for the release that needed the fewest, and for the one that did among those with sketches.
-FLEETS = {
-    "rows": (rows(64, 4, 400), {"5272d93a": 102_512}),
-    "short rows": (rows(4, 3, 2000), {"5272d93a": 60_976}),
-    "long rows": (rows(200, 4, 20, "layers = [200, 12, 4]"), {"5272d93a": 87_504}),
-    "mostly network": (rows(16, 3, 20, "layers = [16, 64, 32, 3]"), {"5272d93a": 100_800}),
-    "many classes": (rows(40, 16, 300), {"5272d93a": 82_080}),
-    "examples": (rows(64, 4, 800, 'kind = "examples"'), {"5272d93a": 89_872}),
-    "periodic": (signal(200, "layers = [96, 24, 3]"), {"60d1fdc": 64_208, "5272d93a": 67_264}),
-    "bursts": (signal(100, "layers = [96, 24, 3]\nbursts = true"), {"596696f8": 73_424, "5272d93a": 84_928}),
-    "means": (signal(600, "means = true"), {"596696f8": 93_392, "5272d93a": 95_280}),
-    "signal examples": (signal(400, 'kind = "examples"'), {"13c47dc": 64_064, "5272d93a": 65_648}),
-    "anomaly": (signal(600, 'kind = "anomaly"', '["normal", "odd"]'), {"13c47dc": 70_976, "5272d93a": 71_136}),
-}
-# These came close to an S3's block of 180,000 bytes, so their releases gave them no momentum.
+# Fleets that released boards run without momentum, each with the largest block that it needed when it was released.
 FULL_FLEETS = {
-    "0.9.0": (signal(263, "layers = [96, 64, 3]\nbursts = true"), 179_904),
-    "0.11.0": (rows(200, 4, 79), 179_936),
-    "0.11.0, with room to spare": (rows(200, 4, 42), 171_936),
-    "0.14.0": (rows(16, 3, 700, "layers = [16, 96, 48, 3]\nbursts = true"), 180_000),
-    "0.19.0": (rows(16, 3, 607, "layers = [16, 96, 48, 3]\nbursts = true"), 180_000),
+    "signal": (signal(263, "layers = [96, 64, 3]\nbursts = true"), 179_904),
+    "long rows": (rows(200, 4, 79), 179_936),
+    "long rows, with room to spare": (rows(200, 4, 42), 171_936),
+    "many rows": (rows(16, 3, 700, "layers = [16, 96, 48, 3]\nbursts = true"), 180_000),
+    "fewer rows": (rows(16, 3, 607, "layers = [16, 96, 48, 3]\nbursts = true"), 180_000),
 }
 
 
@@ -81,24 +63,13 @@ def parts_outside(image: bytes, block_bytes: int) -> list[int]:
     return outside
 
 
-@pytest.mark.parametrize("name", FLEETS)
-def test_what_a_released_fleet_has_gained_fits_beside_its_block(name: str, tmp_path: Path) -> None:
-    text, released = FLEETS[name]
-    image = image_for(text, tmp_path)
-    for commit, block_bytes in released.items():
-        has_sketches = RELEASED.index(commit) >= RELEASED.index(FIRST_WITH_SKETCHES)
-        all_bytes, piece_bytes = CLASSIC_BYTES if has_sketches else S3_BYTES
-        outside = parts_outside(image, block_bytes)
-        assert sum(outside) <= all_bytes and max(outside, default=0) <= piece_bytes, (commit, outside)
-
-
 @pytest.mark.parametrize("name", FULL_FLEETS)
 def test_a_fleet_that_filled_an_s3_gains_no_momentum(name: str, tmp_path: Path) -> None:
     text, block_bytes = FULL_FLEETS[name]
     image = image_for(text, tmp_path)
     outside = parts_outside(image, block_bytes)
     assert parse_image(image).config["merge_momentum"] == 0
-    assert sum(outside) <= S3_BYTES[0] and max(outside, default=0) <= S3_BYTES[1], outside
+    assert sum(outside) <= SMALLER_BLOCKS_BYTES and max(outside, default=0) <= SECOND_BLOCK_BYTES, outside
 
 
 def test_a_board_that_had_momentum_with_0_23_keeps_its_weights_and_samples_without_it(tmp_path: Path) -> None:

@@ -23,6 +23,13 @@
 #define CAUGHT 64u
 #define ENVELOPE_BYTES (GS_SEAL_BYTES - GS_AEAD_TAG_BYTES)
 
+/* Makes a board's greetings look like those of other firmware. */
+typedef struct {
+    uint32_t at;   /* The u32 at this offset of the payload */
+    uint32_t flip; /* has these bits inverted. */
+    uint32_t len;  /* The payload is cut to this length, unless that is 0. */
+} alteration_t;
+
 typedef struct {
     gs_fleet_t fleet;
     uint8_t *flash;
@@ -43,7 +50,6 @@ typedef struct {
     uint32_t journal_erases;
     uint32_t steps;         /* of training, in the present piece of work */
     uint32_t most_steps;    /* in any piece */
-    bool lacks_broadcasts;  /* Its port says so, from its next start on. */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
     uint32_t counter;       /* of its last nonce */
@@ -55,6 +61,7 @@ typedef struct {
     bool was_full;          /* its store, since that was last asked */
     bool has_heard[BOARDS]; /* a data frame of each, likewise */
     gossamer_guess_t guess; /* of the last window */
+    alteration_t alteration;
 } board_t;
 
 typedef struct {
@@ -186,11 +193,29 @@ static frame_t *copy_frame(frame_t *old, const uint8_t *bytes, size_t len)
     return frame;
 }
 
+static size_t alter_greeting(const board_t *board, const uint8_t *bytes, size_t len, uint8_t *out)
+{
+    const alteration_t *alteration = &board->alteration;
+    uint8_t payload[FRAME_BYTES];
+    gs_frame_t frame;
+    CHECK(!gs_wire_parse(&frame, bytes, len, &board->fleet.key));
+    CHECK(alteration->at + 4 <= frame.len && alteration->len <= frame.len);
+    frame.payload = memcpy(payload, frame.payload, frame.len);
+    gs_store_u32(payload + alteration->at, gs_load_u32(payload + alteration->at) ^ alteration->flip);
+    frame.len = alteration->len ? alteration->len : frame.len;
+    return gs_wire_pack(&frame, &board->fleet.key, out);
+}
+
 static void on_send(void *ctx, const uint8_t *bytes, size_t len)
 {
     board_t *from = ctx;
+    uint8_t altered[FRAME_BYTES];
     if (gs_fleet_is_offline(&from->fleet)) {
         return;
+    }
+    if (bytes[1] == GS_MESSAGE_HELLO && (from->alteration.flip || from->alteration.len)) {
+        len = alter_greeting(from, bytes, len, altered);
+        bytes = altered;
     }
     from->sent_bytes += (uint32_t)len;
     const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
@@ -268,7 +293,6 @@ static void start(board_t *board, const char *path)
         .log = on_log,
         .aead = on_aead,
         .set_pin = on_set_pin,
-        .broadcasts = !board->lacks_broadcasts,
         .is_visitor = board->is_visitor,
         .note = board->journal_bytes ? on_note : NULL,
         .journal_bytes = board->journal_bytes,
@@ -585,8 +609,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->counter = b ? board->counter : 0;
     } else if (!strcmp(verb, "mistag")) {
         board->has_wrong_tags = b;
-    } else if (!strcmp(verb, "unicast")) {
-        board->lacks_broadcasts = b;
+    } else if (!strcmp(verb, "alter")) {
+        CHECK(sscanf(rest, "%u %u %u", &board->alteration.at, &board->alteration.flip, &board->alteration.len) == 3);
     } else if (!strcmp(verb, "visitor")) {
         board->is_visitor = b;
     } else if (!strcmp(verb, "sleeper")) {

@@ -41,7 +41,7 @@ def test_each_rule_has_a_number_of_its_own():
 def test_the_table_of_older_firmware_names_rules_and_releases():
     rows = re.findall(r"^\| (\d\S*) \| (\S+) \|", TEXT.partition("\n## Older firmware")[2], re.MULTILINE)
     releases = re.findall(r"^## (\S+),", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
-    assert len(rows) > 20
+    assert len(rows) == TEXT.partition("\n## Older firmware")[2].count("\n| 1") > 0
     assert [(rule, since) for rule, since in rows if rule not in RULES or since not in releases] == []
 
 

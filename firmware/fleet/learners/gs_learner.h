@@ -39,8 +39,8 @@ typedef struct gs_learner {
 
     /* The others may be NULL. In the learning task: take an unchecked frame of a data type; return whether it is valid. */
     bool (*hear)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
-    /* In the learning task: another board has come, or has started again; it has committed so many rounds. */
-    void (*meet)(gs_fleet_t *fleet, uint16_t board, uint32_t rounds);
+    /* In the learning task: another board has come, or has started again. */
+    void (*meet)(gs_fleet_t *fleet, uint16_t board);
     /* Behind the guard: see the features of each window that the sensor gives. */
     void (*see)(gs_fleet_t *fleet, const uint8_t *features);
     /* Behind the guard: what gossamer.h says. */
@@ -67,6 +67,9 @@ typedef struct gs_learner {
        and at most GS_GREETING_BYTES. Take the same from another board, which may be none. Both may be NULL. */
     size_t (*greet)(gs_fleet_t *fleet, uint8_t *out);
     void (*hear_greeting)(gs_fleet_t *fleet, uint16_t board, const uint8_t *data, size_t len);
+    /* Tell whether the learner can work with a board that adds these words to its greeting. The board is ignored otherwise,
+       and `hear_greeting` is not called. NULL accepts all. */
+    bool (*accepts_greeting)(const gs_fleet_t *fleet, const uint8_t *data, size_t len);
     /* Return the store of a learner that keeps all boards' samples. NULL for one that uses fleet->keep. */
     gs_ledger_t *(*ledger)(const gs_fleet_t *fleet);
     /* In the learning task: tell whether the digest is about to change by this board's own lessons. NULL for a learner

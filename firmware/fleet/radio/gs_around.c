@@ -43,6 +43,12 @@ static uint32_t find_farthest(const gs_around_t *around, uint16_t id)
     }
 }
 
+static void remove_at(gs_around_t *around, uint32_t place)
+{
+    --around->count;
+    memmove(&around->others[place], &around->others[place + 1], (around->count - place) * sizeof *around->others);
+}
+
 static uint32_t choose_leaving(const gs_around_t *around, uint16_t id, uint32_t now_ms)
 {
     const gs_other_t *oldest = NULL;
@@ -62,9 +68,7 @@ static gs_other_t *add(gs_around_t *around, uint16_t id, uint32_t now_ms)
         if (leaving == around->count) {
             return NULL;
         }
-        --around->count;
-        memmove(&around->others[leaving], &around->others[leaving + 1],
-                (around->count - leaving) * sizeof *around->others);
+        remove_at(around, leaving);
     }
     uint32_t place = around->count++;
     for (; place > 0 && around->others[place - 1].id > id; --place) {
@@ -83,8 +87,42 @@ bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms)
     }
     const bool is_new = !other->is_here;
     other->is_here = true;
+    other->is_incompatible = false;
     other->heard_ms = now_ms;
     return is_new;
+}
+
+/* Return whether the table has a free place, after dropping a compatible board that has left if necessary. */
+static bool make_room_for_incompatible(gs_around_t *around)
+{
+    for (uint32_t place = 0; around->count == GS_AROUND_MAX && place < around->count; ++place) {
+        if (!around->others[place].is_here && !around->others[place].is_incompatible) {
+            remove_at(around, place);
+        }
+    }
+    return around->count < GS_AROUND_MAX;
+}
+
+bool gs_around_note_incompatible(gs_around_t *around, uint16_t id, uint32_t now_ms)
+{
+    gs_other_t *other = find(around, id);
+    if (!other && make_room_for_incompatible(around)) {
+        other = add(around, id, now_ms);
+    }
+    if (!other) {
+        return false;
+    }
+    const bool is_news = !other->is_incompatible;
+    other->is_incompatible = true;
+    other->is_here = false;
+    other->heard_ms = now_ms;
+    return is_news;
+}
+
+bool gs_around_is_incompatible(const gs_around_t *around, uint16_t id)
+{
+    const gs_other_t *other = find(around, id);
+    return other && other->is_incompatible;
 }
 
 bool gs_around_has(const gs_around_t *around, uint16_t id)

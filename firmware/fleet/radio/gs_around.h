@@ -18,7 +18,8 @@ typedef struct {
     bool is_here : 1;
     bool is_visitor : 1;        /* Its radio is usually off. */
     bool was_greeted : 1;       /* This board has greeted since `deaf_greetings` last grew. */
-    uint8_t deaf_greetings : 5; /* So many of its last greetings showed that it does not hear this board. */
+    bool is_incompatible : 1;   /* Its last greeting had another format, so it does not count as present. */
+    uint8_t deaf_greetings : 4; /* So many of its last greetings showed that it does not hear this board. */
     uint8_t start;              /* a hash of the nonce in its last HERE */
     uint32_t heard_ms;
     /* The gs_window_t of its data frames, which stays when the board leaves. That type's padding would cost 256 bytes. */
@@ -40,6 +41,12 @@ typedef struct {
    gives way that left first. If none has left, it is the farthest on the ring, which may be the new one. So a fleet of any
    size comes to rest, and each board knows its true neighbours. */
 bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms);
+
+/* A board has greeted in a format that this one cannot work with. It is absent until gs_around_hear is called for it.
+   Returns true only the first time, and false if the table has no room: such a board displaces no present one, and none
+   of its own kind. */
+bool gs_around_note_incompatible(gs_around_t *around, uint16_t id, uint32_t now_ms);
+bool gs_around_is_incompatible(const gs_around_t *around, uint16_t id);
 
 /* Note the hash of a board's start; returns whether the table had another one for it. */
 bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start);

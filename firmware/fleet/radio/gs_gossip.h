@@ -8,7 +8,7 @@
    2. The greeting, which every board in reach hears, carries the digests. Greetings come quickly after a change, and ever
       more slowly after that. A board whose greeting has another digest is told too. So a change also crosses a link that is
       the only one between two floors, whoever the neighbours are.
-   3. A neighbour whose greeting has no digest, as with older firmware, is told now and then without a reason.
+   3. A neighbour whose greeting has no digest is told now and then without a reason.
    4. All of this is paid from one budget of airtime, the most important message first. Only a command may overdraw it.
 
    Answers are the owner's business. They cannot swamp the channel, since each goes back to a message that was paid for.

@@ -479,10 +479,3 @@ uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board)
     }
     return before - ledger->count;
 }
-
-void gs_ledger_drop_aside(gs_ledger_t *ledger)
-{
-    while (ledger->held > ledger->count) {
-        gs_ledger_remove_entry(ledger, gs_ledger_entry_at(ledger, ledger->held - 1));
-    }
-}

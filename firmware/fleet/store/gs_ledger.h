@@ -250,9 +250,6 @@ bool gs_ledger_publish(gs_ledger_t *ledger, uint32_t random);
    that the neighbours have, or an entry that was withdrawn could return. */
 bool gs_ledger_share_rescued(gs_ledger_t *ledger, uint32_t random);
 
-/* Remove all entries that are set aside. */
-void gs_ledger_drop_aside(gs_ledger_t *ledger);
-
 /* Remove all entries of a board, including those that have not arrived yet. Returns how many it held. */
 uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board);
 

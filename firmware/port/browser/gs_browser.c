@@ -120,8 +120,7 @@ const char *gs_browser_start(uint16_t id, const uint8_t *key, const uint8_t *non
                             .rules = &no_rules,
                             .backbone = &gs_backbone,
                             .aead = on_aead,
-                            .set_pin = on_set_pin,
-                            .broadcasts = true};
+                            .set_pin = on_set_pin};
     uint32_t bad_word = 0;
     memcpy(port.nonce, nonce, GS_NONCE_BYTES);
     const size_t bytes = gs_fleet_bytes_of(id, image, image_len, &bad_word);

@@ -527,7 +527,6 @@ bool gs_os_open(gs_os_board_t *board)
                                     .on_step = gs_pauses_see_step,
                                     .samples = region(0, SAMPLES_BYTES),
                                     .checkpoints = region(SAMPLES_BYTES, kept_bytes),
-                                    .broadcasts = true,
                                     .journal_bytes = is_sketch ? UINT32_MAX : 0,
                                     .products_per_ms = products_per_ms};
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */

@@ -140,7 +140,6 @@ static void start(const uint8_t *data)
         .aead = on_aead,
         .rules = &gs_rules,
         .backbone = &gs_backbone,
-        .broadcasts = true,
         .samples = {gs_checkpoints, on_read, on_erase, on_program, SAMPLES_BYTES},
         .checkpoints = {gs_checkpoints + SAMPLES_BYTES, on_read, on_erase, on_program, CHECKPOINTS_BYTES}};
     gs_identity_t who;

@@ -13,19 +13,15 @@ from gossamer.fleet._image.bursts import air_ms
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.spec.constants import Note
-from gossamer.spec.messages import Metrics
 from tests.fleet.bursts.test_adaptive import BALANCES, PARAMETERS, REHEARSES, Plan, teach
 from tests.fleet.rehearsed import naming_weights
-from tests.fleet.runtime.test_mixed_firmware import build_released
 from tests.fleet.sensors import KEY, notes_of, write_fleet
 
 APP = Path(__file__).parents[1] / "keyed_app.c"
 TRUSTS_GIVEN = 32768
-BEFORE_SAMPLES = "d89c6023"  # This is 0.19.0.
 CLASSES = "quiet", "shaken"
 TYPICAL = dict(zip(CLASSES, np.uint8([np.resize([100, 160], 17), np.resize([160, 100], 17)]), strict=True))
 
@@ -111,27 +107,3 @@ def test_a_lone_teacher_takes_its_time_for_a_new_class(known, lessons, split, tm
     if known == CLASSES:
         fleet = load_fleet(tmp_path / "fleet/fleet.toml", ["model.bursts=true", *options])
         assert burst_length(naming_weights(fleet), air_ms(fleet), lessons, 1).all_rounds == 20 * split
-
-
-@pytest.mark.long
-def test_a_released_board_learns_beside_one_that_rehearses_samples_and_its_journal_replays(tmp_path):
-    (tmp_path / "old").mkdir()
-    old_image = parts(tmp_path / "old", 2, trained=0)[1]
-    with Air(*parts(tmp_path, 2, trained=10, samples=True)) as air:
-        old = air.boards[0]
-        air.stop(old)
-        for name in "flash.bin", "journal.bin":
-            (old.folder / name).unlink(missing_ok=True)
-        (old.folder / "experiment.bin").write_bytes(old_image)
-        air._program = build_released(BEFORE_SAMPLES, tmp_path, APP)
-        air.start(old)
-        teach(air, b"0" * 40, b"1" * 40)
-        for board in air.boards:
-            air.type_keys(board, b"?")
-        assert [event.text[-1] for event in air.run(air.ms + 1000) if event.kind == Line.TEXT] == ["0", "0"]
-    assert [last_plan(board).flags & TRUSTS_GIVEN for board in air.boards] == [0, TRUSTS_GIVEN]
-    reports = [[Metrics.parse(data).words for data in notes_of(board.folder, Note.REPORT)] for board in air.boards]
-    assert reports[0][-1]["weights_crc"] == reports[1][-1]["weights_crc"]
-    assert all(sum(report["messages_merged"] for report in own) > 20 for own in reports)
-    old.folder.rename(tmp_path / "old/run/0")
-    assert replays(tmp_path / "old") and replays(tmp_path)

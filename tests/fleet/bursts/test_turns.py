@@ -249,14 +249,17 @@ def test_corrections_on_all_boards_at_once_do_not_flood_the_channel(house):
     assert 3.5 * 2.73 < per_round < 7 * 2.73
 
 
-def test_one_board_that_cannot_overhear_makes_all_address_their_frames_and_say_so(house):
-    house.say("unicast", 9, 1)
+def test_one_board_with_links_makes_all_address_their_frames_and_say_so(house):
+    """Only board 8 hears board 9, so the others have to learn of it from a route."""
     house.confine([set(range(9))] * 8 + [set(range(10)), {8}])
-    start(house, 9, 10)
+    house.build("fleet.links=[[8, 9]]")
+    house.on(9)
+    house.build()
+    start(house, 9)
     house.run(2 * MINUTE_MS)
     assert_all_know(house, range(10))
     assert EVERYBODY not in {head.dst for head in heads(house)}
-    assert mentions(house.logs[0], "9 teachers", "older firmware") and not house.state(0).trouble & Trouble.NONSENSE
+    assert mentions(house.logs[0], "9 teachers", "fleet.links") and not house.state(0).trouble & Trouble.NONSENSE
 
 
 @pytest.mark.long

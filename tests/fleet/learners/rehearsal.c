@@ -19,8 +19,8 @@ static void send_nothing(void *ctx, const uint8_t *frame, size_t len)
 
 /* Write the rows and targets of so many batches, which always draw a sample of class 0. The board has further ones of
    the last class, and an absent teacher's samples lie at 30. Returns the batch size. */
-uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias,
-                      uint32_t last_lessons, uint16_t absent, uint32_t steps, uint8_t *rows, float *targets)
+uint32_t draw_batches(const uint8_t *image, size_t image_len, const uint8_t *sample, uint32_t flags, float last_bias, uint32_t last_lessons, uint16_t absent, uint32_t steps,
+                      uint8_t *rows, float *targets)
 {
     static uint64_t arena[1 << 15];
     static uint32_t memory[1 << 13];

@@ -1,4 +1,4 @@
-"""Boards with the firmware of a release work beside boards with this one, and this one takes over their flash."""
+"""Boards with the last release's firmware work beside boards with this one, which also takes over older flash."""
 
 from __future__ import annotations
 
@@ -15,21 +15,17 @@ import pytest
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._protocol.owner import Here
 from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.native import executable
-from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
 from gossamer.spec.messages import Metrics
 from tests.archives import unpack
-from tests.compatibility.releases import RELEASED, archive_of
+from tests.compatibility.releases import archive_of
 from tests.fleet.bursts.test_bursts_boards import MEANS
-from tests.fleet.sensors import APP, KEY, notes_of, parts_of, write_fleet
-from tests.messages import mentions
+from tests.fleet.sensors import APP, notes_of, parts_of, write_fleet
 
 pytestmark = pytest.mark.long
 
@@ -49,27 +45,15 @@ def is_intact(record: bytes) -> bool:
     return zlib.crc32(record[:4] + record[8:]) == int.from_bytes(record[4:8], "little")
 
 
-BEFORE_ROUTES = "b40e1d6f"  # This is 0.10.3, whose greetings carry no routes.
-BEFORE_OUTLINES = "dfd4dec9"  # This is 0.11.1.
-BEFORE_SUBSTITUTES = "d831f449"  # This is 0.12.0.
-BEFORE_TURNS = "983c9448"  # This is 0.15.0.
-BEFORE_REQUESTS = "44e4f938"  # This is 0.20.0.
+LAST_RELEASE = "f2b947bd"  # This is 0.26.0.
+BEFORE_CHECKSUMS = "13c47dc"  # Its ledger has no checksums of gaps.
+BEFORE_BURSTS = "9aa2413c"  # This is 0.8.0.
 BEFORE_EXPOSURE = "52be21fd"  # This is 0.23.0.
 
 
-@pytest.fixture(
-    scope="module",
-    params=[
-        *(
-            pytest.param(older, marks=pytest.mark.slow(group=older))
-            for older in ("13c47dc", "18049c45", "d5b42ebf", "3e352fd4", "cc8d4d27", "91e00c30", "9aa2413c")
-        ),
-        BEFORE_ROUTES,
-        RELEASED[-1],
-    ],
-)
+@pytest.fixture(scope="module")
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released(request.param, tmp_path_factory.mktemp("released"), APP)
+    return build_released(getattr(request, "param", LAST_RELEASE), tmp_path_factory.mktemp("released"), APP)
 
 
 def build_released(commit: str, folder: Path, app: Path) -> Path:
@@ -143,7 +127,7 @@ def test_networks_hear_each_other_across_restarts_a_replacement_and_an_upgrade(r
     with Mixed(released, {1}, write_fleet(tmp_path / "fleet", 470, (0, 1), lessons=80), tmp_path / "run") as air:
         for change in (
             lambda: None,
-            lambda: air.restart(1),  # it gets a RESUME that it does not know
+            lambda: air.restart(1),
             lambda: air.restart(0, erased=True),
             lambda: (air.old.clear(), air.restart(1)),
         ):
@@ -155,9 +139,8 @@ def test_networks_hear_each_other_across_restarts_a_replacement_and_an_upgrade(r
             assert [here.trouble for here in air.heres.values()] == [0, 0]
 
 
-@pytest.mark.parametrize("released", [BEFORE_ROUTES, RELEASED[-1]], indirect=True)
 @pytest.mark.parametrize("old", [{0, 2}, {1}], ids=["old-new-old", "new-old-new"])
-class TestBesideRecentReleases:
+class TestBesideTheLastRelease:
     @pytest.mark.parametrize("options", [MEANS, ("model.bursts=true",)], ids=["means", "hidden"])
     def test_two_teachers_share_a_burst_and_a_listener_fetches_its_result(
         self, released: Path, old: set[int], options: tuple[str, ...], tmp_path: Path
@@ -187,7 +170,6 @@ class TestBesideRecentReleases:
     def test_the_distance_to_a_teacher_grows_with_each_board(
         self, released: Path, old: set[int], tmp_path: Path
     ) -> None:
-        """A board that did not understand TEACHERS would take its neighbour for a teacher, and tell the distance 1."""
         distances = {}
 
         def carry(frame: bytes) -> list[bytes]:
@@ -225,41 +207,6 @@ class TestBesideRecentReleases:
         assert all(before != after for before, after in pairwise(levels[0]))
 
 
-@pytest.mark.parametrize("released", [BEFORE_TURNS], indirect=True)
-def test_six_teachers_take_turns_only_once_the_older_ones_are_updated(released: Path, tmp_path: Path) -> None:
-    def note(frame: bytes) -> list[bytes]:
-        if frame[1] == MessageType.SEGMENT:
-            receivers.add(int.from_bytes(frame[6:8], "little"))
-        return [frame]
-
-    def agree() -> bool:
-        """Unlabelled windows start further bursts, so wait for a pause between them."""
-        return any(air.wait(5) or len(air.solutions()) == 1 for _ in range(12))
-
-    receivers: set[int] = set()
-    file = write_fleet(tmp_path / "fleet", 220, tuple(range(6)), boards=6, lessons=4)
-    with Mixed(released, {1, 4}, file, tmp_path / "run", "model.bursts=true") as air:
-        air.step_ms, air.fate = 100, note
-        air.wait(60)
-        assert agree() and receivers == set(range(6))
-        assert [here.trouble for here in air.heres.values()] == [0] * 6
-        samples = [air.heres[board].samples for board in range(6)]
-        air.old.clear()
-        for board in air.boards:
-            air.stop(board)
-        for board in air.boards:
-            air.start(board)
-        air.wait(2)
-        assert all(air.heres[board].samples >= samples[board] for board in range(6))
-        receivers.clear()
-        air.programs = build_board(Path(__file__).with_name("undoing_app.c")), released
-        air.restart(1)
-        air.wait(30)
-        assert agree() and receivers == {65534}
-    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 6
-
-
-@pytest.mark.parametrize("released", [RELEASED[-1]], indirect=True)
 def test_teachers_of_dpsgd_merge_whether_they_broadcast_or_not(released: Path, tmp_path: Path) -> None:
     file = write_fleet(tmp_path / "fleet", 220, tuple(range(4)), boards=4, lessons=4)
     with Mixed(released, {1, 2}, file, tmp_path / "run", "model.bursts=true", "policy.name=dpsgd") as air:
@@ -272,15 +219,8 @@ def test_teachers_of_dpsgd_merge_whether_they_broadcast_or_not(released: Path, t
     assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 4
 
 
-@pytest.mark.parametrize("released", ["9aa2413c"], indirect=True)
-class TestBesideTheLastFirmwareWithoutRelays:
-    def test_an_older_teacher_is_relayed_to_an_older_listener(self, released: Path, tmp_path: Path) -> None:
-        with Mixed(released, {0, 2}, write_fleet(tmp_path / "fleet", 80, (0,), boards=3), tmp_path / "run") as air:
-            air.fate = lambda frame: [] if {frame[4], frame[6]} == {0, 2} else [frame]
-            air.wait(80)
-            assert air.merged(2) > 0 and air.merged(0) == 0
-            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
-
+@pytest.mark.parametrize("released", [BEFORE_BURSTS], indirect=True)
+class TestTheFlashOfFirmwareWithoutBursts:
     def test_its_lessons_are_undone_and_the_journal_of_both_replays(self, released: Path, tmp_path: Path) -> None:
         with Mixed(released, {0}, write_fleet(tmp_path / "fleet", 60, (0,)), tmp_path / "run") as air:
             air.wait(65)
@@ -317,77 +257,6 @@ class TestBesideTheLastFirmwareWithoutRelays:
             air.restart(0)
             air.wait(2)
             assert air.heres[0].samples == before.samples >= 6
-
-
-@pytest.mark.parametrize("commit", [BEFORE_SUBSTITUTES, pytest.param(BEFORE_OUTLINES, marks=pytest.mark.slow)])
-def test_an_upgraded_board_carries_out_the_undo_of_an_older_one_from_outlines(commit: str, tmp_path: Path) -> None:
-    def press(board: int, keys: bytes) -> None:
-        for key in keys:
-            air.type_keys(air.boards[board], bytes([key]))
-            air.wait(1)
-        air.wait(70)
-
-    def answers() -> list[str]:
-        for board in air.boards[1:]:
-            air.type_keys(board, b"?")
-        return [event.text[-1] for event in air.run(air.ms + 1000) if event.kind == Line.TEXT]
-
-    def upgrade(board: int) -> None:
-        air.old.remove(board)
-        air.restart(board)
-        air.wait(70)
-
-    app = Path(__file__).parents[1] / "keyed_app.c"
-    older = build_released(commit, tmp_path, app)
-    file = write_fleet(tmp_path / "fleet", 20, (), boards=3)
-    file.write_text(file.read_text().replace('background = "quiet"', ""))
-    with Mixed(older, {0, 1, 2}, file, tmp_path / "run", "model.bursts=true") as air:
-        air.programs, air.step_ms = (build_board(app), older), 250
-        air.wait(5)
-        press(0, b"01" * 8)
-        upgrade(2)
-        upgrade(0)
-        air.stop(air.boards[0])
-        press(1, b"w" * 24)
-        assert answers() == ["1", "1"] or commit == BEFORE_OUTLINES  # That release spares the absent class.
-        press(1, b"u" * 24)
-        assert answers() == ["0", "0"]
-        assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
-    assert notes_of(air.boards[2].folder, Note.ABSENT)
-    assert bool(notes_of(air.boards[1].folder, Note.ABSENT)) == (commit == BEFORE_SUBSTITUTES)
-    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
-
-
-def test_an_older_board_that_cannot_be_told_to_forget_is_named_and_keeps_its_later_lessons(tmp_path: Path) -> None:
-    def press(board: int, keys: bytes) -> list[str]:
-        for key in keys:
-            air.type_keys(air.boards[board], bytes([key]))
-        return [event.text for event in air.run(air.ms + 65_000) if event.kind == Line.TEXT]
-
-    app = Path(__file__).parents[1] / "keyed_app.c"
-    older = build_released(BEFORE_REQUESTS, tmp_path, app)
-    file = write_fleet(tmp_path / "fleet", 20, (), boards=3)
-    file.write_text(file.read_text().replace('background = "quiet"', ""))
-    air = Mixed(older, {2}, file, tmp_path / "run", *MEANS, "model.teachers=1")
-    air.programs = build_board(app), older
-    with air:
-        air.wait(5)
-        press(0, b"00")
-        press(2, b"000111")
-        assert mentions(press(1, b"f"), "board 2 may keep some lessons", "older firmware")
-        assert air.heres[2].samples == 3
-        press(2, b"11")
-        air.old.clear()
-        air.restart(2)
-        air.wait(65)
-        assert air.heres[2].samples == 5
-        air.old.add(1)  # It passes on only the tallies, and must read the flash with the request.
-        air.restart(1)
-        air.fate = lambda frame: [] if {frame[4], frame[6]} == {0, 2} else [frame]
-        air.unheard.update({(0, 2), (2, 0)})
-        press(0, b"f")
-        assert [air.heres[board].samples for board in range(3)] == [2, 0, 0] and len(air.solutions()) == 1
-        assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
 
 
 def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_the_request_of_older_firmware(tmp_path: Path) -> None:
@@ -428,30 +297,6 @@ def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_the_request_of_ol
         assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
 
 
-def test_a_board_that_trains_harder_learns_with_one_of_0_12_0(tmp_path: Path) -> None:
-    app = Path(__file__).parents[1] / "keyed_app.c"
-    older = build_released(BEFORE_SUBSTITUTES, tmp_path, app)
-    file = write_fleet(tmp_path / "fleet", 20, ())
-    file.write_text(file.read_text().replace('background = "quiet"', ""))
-    air = Mixed(older, {0}, file, tmp_path / "run", "model.bursts=true", "fleet.keep=200")
-    air.programs, air.step_ms = (build_board(app), older), 250
-    with air:
-        air.wait(5)
-        for _ in range(35):
-            for board, key in zip(air.boards, (b"0", b"1"), strict=True):
-                air.type_keys(board, key)
-            air.wait(1)
-        air.wait(70)
-        for board in air.boards:
-            air.type_keys(board, b"?")
-        assert [event.text[-1] for event in air.run(air.ms + 1000) if event.kind == Line.TEXT] == ["0", "0"]
-    lengths = [len(notes_of(board.folder, Note.ROUND)[-1]) for board in air.boards]
-    assert lengths == [64, 76]  # Only the new board has adapted its plan.
-    replayed = replay(FleetFolder.read(tmp_path / "run"))
-    assert [board.difference for board in replayed] == [None] * 2
-    assert replayed[0].weights.tobytes() == replayed[1].weights.tobytes()
-
-
 def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released: Path, tmp_path: Path) -> None:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0, 1), boards=3)
     file.write_text(EXAMPLES)
@@ -487,7 +332,7 @@ def test_older_firmware_passes_an_undo_on_and_reads_the_flash_after_it(released:
         assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(11, 0)] * 3
         assert len(air.solutions()) == 1
         air.old.clear()
-        air.restart(2)  # Its flash has a removal, but no checksums.
+        air.restart(2)
         air.wait(5)
         assert (air.heres[2].samples, air.heres[2].trouble & Trouble.DAMAGED) == (11, 0)
 
@@ -508,7 +353,7 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
         air.wait(65)
         assert [air.heres[board].samples for board in (1, 2)] == [11, 11]
         assert air.heres[1].trouble & Trouble.DAMAGED
-        air.stop(air.boards[2])  # Two older boards would give each other both the originals and the copies.
+        air.stop(air.boards[2])
         air.start(air.boards[0])
         air.wait(30)
         air.start(air.boards[2])
@@ -521,43 +366,32 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
         assert [here.samples for here in air.heres.values()] == [12] * 3
 
 
-class MixedRows(Mixed):
-    """Play the tables of a fleet of rows."""
-
-    @staticmethod
-    def parts_of(file: Path, folder: Path, *overrides: str) -> tuple:
-        fleet = load_fleet(file, overrides)
-        traces = list(read_recordings(fleet, None, print).values())
-        folder.mkdir()
-        image = FleetFolder.write(folder, fleet, build_fleet_image(fleet), len(traces)).image
-        return build_board(IDLE_APP), image, KEY, traces, folder
-
-
-@pytest.fixture(scope="module")
-def before_regions(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released("d831f449", tmp_path_factory.mktemp("released"), next(IDLE_APP.glob("*.c")))
-
-
-@pytest.mark.parametrize("model", ["bursts = true", 'kind = "examples"'])
-def test_regions_trouble_no_older_board_and_reach_it_after_its_upgrade(before_regions, model, tmp_path):
-    (tmp_path / "traces").mkdir()
-    for name, places in ("0", [0]), ("1", [10]), ("test", [11, 60]):
-        rows = "".join(f"-1.{n},{b},low\n1.{n},{b},high\n" for b in places for n in range(5))
-        (tmp_path / f"traces/{name}.csv").write_text("a,b,label\n" + rows)
-    file = tmp_path / "fleet.toml"
-    file.write_text(
-        f'name = "rows"\n[model]\n{model}\n[fleet]\nclasses = ["low", "high"]\nfeatures = 2\nranges = [[-3, 3]]\n'
-        'unknown_beyond = 4\ntraces = { test_file = "test.csv", untaught = 1 }'
-    )
-    with MixedRows(before_regions, {0}, file, tmp_path / "run") as air:
-        air.wait(35)
-        assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
-        samples = air.heres[1].samples
-        air.old = {1}
-        air.restart(1)
-        air.restart(0)
-        events = list(air.run(130_000))
-        assert (air.heres[1].samples, air.heres[1].trouble) == (samples, 0)
-    labels = [event.label for event in events if event.kind == Line.WINDOW and event.board == 0]
-    assert labels.count(0) >= 5 and labels.count(1) >= 5 and labels.count(UNKNOWN) >= 10
-    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
+@pytest.mark.parametrize(
+    "released",
+    [
+        BEFORE_CHECKSUMS,
+        *(
+            pytest.param(older, marks=pytest.mark.slow(group=older))
+            for older in ("18049c45", "d5b42ebf", "3e352fd4", "cc8d4d27", "91e00c30", BEFORE_BURSTS, "b40e1d6f")
+        ),
+    ],
+    indirect=True,
+)
+@pytest.mark.parametrize("learner", ["network", "examples"])
+def test_a_fleet_that_is_upgraded_at_once_keeps_its_samples(released: Path, learner: str, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 80, labelled=(0,))
+    if learner == "examples":
+        file.write_text(EXAMPLES + "keep = 8")  # The 12 lessons leave gaps in the ledger.
+    with Mixed(released, {0, 1}, file, tmp_path / "run") as air:
+        air.wait(85)
+        for board in 0, 1:
+            air.restart(board)
+        air.wait(2)
+        before = [air.heres[board].samples for board in (0, 1)]
+        air.old.clear()
+        air.heres.clear()
+        for board in 0, 1:
+            air.restart(board)
+        air.wait(2)
+        assert [air.heres[board].samples for board in (0, 1)] == before and before[0] >= 8
+        assert [here.trouble & ~Trouble.FULL for here in air.heres.values()] == [0, 0]

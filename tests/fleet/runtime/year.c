@@ -143,7 +143,6 @@ static void switch_on(uint32_t number)
                             .now_ms = on_now_ms,
                             .send = on_send,
                             .on_round = on_round,
-                            .broadcasts = true,
                             .samples = region(board->flash[0]),
                             .checkpoints = region(board->flash[1])};
     gs_store_u32(port.nonce, ++board->starts << 8 | number);

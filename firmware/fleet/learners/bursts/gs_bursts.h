@@ -59,9 +59,8 @@ enum {
     GS_BURST_OUTLINES
 };
 
-/* The round of its frame tells that the sender takes several classes or tallies at once, or also the last two kinds, or
-   also broadcasts. In a broadcast, the upper half of the round names the board that has to act on it. */
-enum { GS_BURST_TAKES_MANY = 1, GS_BURST_HAS_OUTLINES, GS_BURST_OVERHEARS };
+/* The round of a frame with such a message. In a broadcast, its upper half names the board that has to act on it. */
+#define GS_BURST_MESSAGE_ROUND 3u
 
 /* The round of broadcast weights is the number of their burst, with this bit if another board has repeated them. */
 #define GS_BURST_REPEATED 0x80000000u
@@ -557,6 +556,7 @@ void gs_bursts_report(gs_fleet_t *fleet);
 
 /* These are as in gs_learner_t. A greeting has the newest call, so that all boards in reach can join at once, and the routes. */
 size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out);
+bool gs_bursts_accepts_greeting(const gs_fleet_t *fleet, const uint8_t *data, size_t len);
 void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
 /* --- gs_bursts_lists.c ------------------------------------------------------------------------------------------ */

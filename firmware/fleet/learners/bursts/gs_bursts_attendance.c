@@ -128,15 +128,10 @@ void gs_attendance_count_present(gs_attendance_t *attendance, uint16_t from)
     }
 }
 
-/* Older firmware passes no frames on, but merges for its neighbours, so beside it one member that is heard well has to
-   speak for the others. */
 uint64_t gs_attendance_missed(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
-    return has_heard_well && gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES)
-               ? 0
-               : bursts->attendance.missed & bursts->call.roster;
+    return bursts->attendance.missed & bursts->call.roster;
 }
 
 /* In a crowd, some pair of teachers always has a bad link. Only the leader's weights become the result, so the others ask

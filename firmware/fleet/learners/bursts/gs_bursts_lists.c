@@ -10,12 +10,6 @@
 #define LISTS_FLOW_MS 1500u  /* While tallies come this often unasked, a crowd sends no lists, */
 #define LISTS_HOLD_MS 15000u /* but not for longer than this. */
 
-/* The bytes that a message may have for a board that has sent this frame. Older firmware takes one class or tally at a time. */
-static size_t lists_room_for(const gs_fleet_t *fleet, const gs_frame_t *frame, size_t least)
-{
-    return frame->round >= GS_BURST_TAKES_MANY ? gs_bursts_room(fleet->config) : least;
-}
-
 /* --- asking ----------------------------------------------------------------------------------------------------- */
 
 static size_t lists_write_item(uint8_t *out, uint16_t board, uint32_t version, uint32_t crc)
@@ -88,7 +82,7 @@ void gs_lists_compare(gs_fleet_t *fleet, const gs_frame_t *notice, const uint8_t
             len = lists_add_class(fleet, label, len);
             ++lists;
         }
-        if (len > 0 && len + list_bytes > lists_room_for(fleet, notice, 0)) {
+        if (len > 0 && len + list_bytes > gs_bursts_room(config)) {
             gs_bursts_send_paid(fleet, notice->src, len);
             len = 0;
             ++sent;
@@ -165,9 +159,7 @@ static void lists_answer_class(gs_fleet_t *fleet, lists_answer_t *answer, const 
 bool gs_lists_answer(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     const uint8_t *end = frame->payload + frame->len;
-    const size_t single = GS_BURST_HEAD_BYTES + gs_bursts_of(fleet)->tallies.tally_bytes;
-    lists_answer_t answer = {
-        .to = frame->src, .room = lists_room_for(fleet, frame, single), .len = GS_BURST_HEAD_BYTES};
+    lists_answer_t answer = {.to = frame->src, .room = gs_bursts_room(fleet->config), .len = GS_BURST_HEAD_BYTES};
     lists_class_t list = {.label = frame->payload[1], .items = frame->payload + GS_BURST_HEAD_BYTES};
     if ((frame->len - GS_BURST_HEAD_BYTES) % GS_BURST_ITEM_BYTES) {
         return false;

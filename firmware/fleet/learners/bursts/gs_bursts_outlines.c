@@ -227,8 +227,7 @@ static void outlines_ask(gs_fleet_t *fleet)
 void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     gs_outlines_t *outlines = &gs_bursts_of(fleet)->outlines;
-    if (frame->round >= GS_BURST_HAS_OUTLINES && outlines_rehearsal(fleet)->places > 0 &&
-        gs_bursts_is_addressee(fleet, frame)) {
+    if (outlines_rehearsal(fleet)->places > 0 && gs_bursts_is_addressee(fleet, frame)) {
         outlines->source = frame->src;
         outlines->tries = frame->payload[0] != GS_BURST_NOTICE ? OUTLINES_TRIES : outlines->tries ? outlines->tries : 1;
     }
@@ -257,7 +256,7 @@ static uint16_t outlines_survey(gs_fleet_t *fleet)
     return teacher;
 }
 
-/* Firmware before 0.12.0 takes a request for nonsense. So a probe asks for a notice, which shows whether one may follow.
+/* A probe asks a board for its notice, and the request for outlines follows once that has come.
    Every second probe goes towards a teacher, and the others to all boards in turn, which may hold copies. */
 static void outlines_probe(gs_fleet_t *fleet)
 {

@@ -117,9 +117,7 @@ bool gs_bursts_are_overheard(const gs_fleet_t *fleet)
 
 void gs_bursts_send_only_to(gs_fleet_t *fleet, uint16_t to, size_t len)
 {
-    const bool has_outlines = gs_network_of(fleet)->coach.rehearsal.places > 0;
-    const uint32_t level = has_outlines ? GS_BURST_HAS_OUTLINES : GS_BURST_TAKES_MANY;
-    radio_send_message(fleet, to, fleet->port.broadcasts ? GS_BURST_OVERHEARS : level, len);
+    radio_send_message(fleet, to, GS_BURST_MESSAGE_ROUND, len);
 }
 
 void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
@@ -127,7 +125,7 @@ void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
     const uint8_t kind = gs_bursts_of(fleet)->radio.message[0];
     const bool is_request = kind == GS_BURST_LIST || kind == GS_BURST_WANT || kind == GS_BURST_ASK_OUTLINES;
     if (!is_request && gs_bursts_are_overheard(fleet)) {
-        radio_send_message(fleet, GS_EVERYBODY, GS_BURST_OVERHEARS | (uint32_t)to << 16, len);
+        radio_send_message(fleet, GS_EVERYBODY, GS_BURST_MESSAGE_ROUND | (uint32_t)to << 16, len);
     } else {
         gs_bursts_send_only_to(fleet, to, len);
     }
@@ -306,18 +304,19 @@ size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out)
     return RADIO_CALL_BYTES + gs_routes_greet(fleet, out + RADIO_CALL_BYTES);
 }
 
+bool gs_bursts_accepts_greeting(const gs_fleet_t *fleet, const uint8_t *data, size_t len)
+{
+    if (fleet->config->policy == GS_POLICY_LOCAL) {
+        return true;
+    }
+    return len >= RADIO_CALL_BYTES && gs_routes_have_known_format(data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
+}
+
 /* A call that is over comes only by a notice, which also has its leader. */
 void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
     if (fleet->config->policy == GS_POLICY_LOCAL ||
         (fleet->gossip->host.is_confined && !gs_fleet_is_neighbour(fleet, from))) {
-        return;
-    }
-    if (len < RADIO_CALL_BYTES) {
-        gs_routes_meet_older(fleet, GS_OLDER_THAN_ROUTES);
-        gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS);
-        gs_requests_meet(fleet, from, false);
-        gs_exposure_hear_greeting(fleet);
         return;
     }
     const uint32_t number = gs_load_u32(data);
@@ -327,7 +326,7 @@ void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
     if (radio_is_valid_call(number, period_ms) && age_ms != GS_BURST_OVER) {
         radio_take_newer_call(fleet, number, age_ms, (uint16_t)period_ms);
     }
-    gs_routes_check_hearing(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
+    gs_routes_check_hearing(fleet, from, data + RADIO_CALL_BYTES);
     if (gs_routes_hear_requests(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES)) {
         gs_exposure_hear_greeting(fleet);
     }
@@ -390,9 +389,6 @@ static bool radio_open_frame(gs_fleet_t *fleet, gs_frame_t frame)
     if (frame.type == GS_MESSAGE_SEGMENT && frame.len > 0) {
         return radio_hear_weights(fleet, &frame);
     }
-    if (frame.type == GS_MESSAGE_BURST && frame.round < GS_BURST_OVERHEARS && fleet->port.broadcasts) {
-        gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS); /* Its greeting may have been lost. */
-    }
     if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, &frame)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         return false;
@@ -445,6 +441,9 @@ static void radio_hear_relayed(gs_fleet_t *fleet, const uint8_t *bytes, size_t l
         return;
     }
     const uint16_t origin = gs_load_u16(bytes + 4);
+    if (gs_around_is_incompatible(&fleet->around, origin)) {
+        return;
+    }
     const bool is_in_reach = gs_around_has(&fleet->around, origin);
     (void)radio_hear_frame(fleet, bytes, len);
     if (!is_in_reach) {

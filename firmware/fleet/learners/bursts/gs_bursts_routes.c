@@ -13,22 +13,16 @@
 
 #define ROUTES_HEAD_BYTES 8u /* in a greeting: the u64 roster of the boards that the sender hears */
 #define ROUTES_ITEM_BYTES 4u /* u16 teacher, u16 hops and further bits */
-#define ROUTES_HOPS_BITS 6u  /* Firmware up to 0.15.0 ignores an item that has a higher bit. */
+#define ROUTES_HOPS_BITS 6u  /* The other bits are the item's tag. */
 #define ROUTES_HOPS_MASK ((1u << ROUTES_HOPS_BITS) - 1)
 #define ROUTES_TAGS (UINT16_MAX >> ROUTES_HOPS_BITS)
 #define ROUTES_ASK_MS 3000u              /* between two requests for repeats, during a burst */
 #define ROUTES_NONE ROUTES_HOPS_MASK     /* as hops */
 #define ROUTES_REQUEST (ROUTES_NONE - 1) /* as hops: the item is a request, and no route */
-#define ROUTES_TAKES_REQUESTS 2u         /* as the tag of the first item; firmware up to 0.20.0 has at most 1 there */
-#define ROUTES_MAX_ALONG_LINKS 31u       /* as in firmware up to 0.15.0, with which boards must agree */
+#define ROUTES_FORMAT 2u                 /* as the tag of the first item */
+#define ROUTES_MAX_ALONG_LINKS 31u /* With so many routes, boards with links merge along them. All must agree on it. */
 
 _Static_assert(GS_REQUESTS_STEPS == ROUTES_TAGS + 1, "a tag holds the step of a request");
-
-/* A route to one of these numbers tells that the fleet has a board with older firmware. */
-static uint16_t routes_older_number(gs_older_kind_t kind)
-{
-    return kind == GS_OLDER_THAN_ROUTES ? GS_COORDINATOR : GS_EVERYBODY;
-}
 
 /* --- the table -------------------------------------------------------------------------------------------------- */
 
@@ -91,46 +85,41 @@ static void routes_consider(gs_fleet_t *fleet, uint16_t teacher, uint16_t via, u
     gs_gossip_restart_greetings(fleet->gossip);
 }
 
-/* --- older firmware --------------------------------------------------------------------------------------------- */
+/* --- confined boards -------------------------------------------------------------------------------------------- */
 
-void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind)
+/* A board whose image has links or no peers is confined: it takes no broadcasts. While an update gives such an image to
+   only some boards, the others must address their frames too. A route to GS_EVERYBODY tells them of the nearest one. */
+
+static void routes_meet_confined(gs_fleet_t *fleet)
 {
-    gs_older_t *older = &gs_bursts_of(fleet)->routes.older[kind];
-    if (!older->was_met) {
-        older->was_met = true;
+    gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
+    routes->confined_heard_ms = gs_fleet_now(fleet);
+    if (!routes->has_met_confined) {
+        routes->has_met_confined = true;
         gs_gossip_restart_greetings(fleet->gossip);
     }
-    older->heard_ms = gs_fleet_now(fleet);
 }
 
-static bool routes_is_beside_older(const gs_fleet_t *fleet, gs_older_kind_t kind)
+static bool routes_hears_confined(const gs_fleet_t *fleet)
 {
-    const gs_older_t *older = &gs_bursts_of(fleet)->routes.older[kind];
-    return older->was_met && gs_fleet_since(fleet, older->heard_ms) < GS_GONE_MS;
-}
-
-/* The news of older firmware counts for one more burst, in which it comes again. */
-bool gs_routes_has_older(const gs_fleet_t *fleet, gs_older_kind_t kind)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    const gs_route_t *older = routes_find(&bursts->routes, routes_older_number(kind));
-    return routes_is_beside_older(fleet, kind) || (older && older->burst + 1 >= bursts->call.number);
-}
-
-bool gs_routes_are_links(const gs_fleet_t *fleet)
-{
-    return fleet->fleet.links && (gs_routes_has_older(fleet, GS_OLDER_THAN_ROUTES) ||
-                                  gs_bursts_of(fleet)->routes.count >= ROUTES_MAX_ALONG_LINKS);
-}
-
-static bool routes_takes_broadcasts(const gs_fleet_t *fleet)
-{
-    return fleet->port.broadcasts && !fleet->gossip->host.is_confined;
+    const gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
+    return routes->has_met_confined && gs_fleet_since(fleet, routes->confined_heard_ms) < GS_GONE_MS;
 }
 
 bool gs_routes_allow_broadcasts(const gs_fleet_t *fleet)
 {
-    return routes_takes_broadcasts(fleet) && !gs_routes_has_older(fleet, GS_OLDER_THAN_TURNS);
+    if (fleet->gossip->host.is_confined || routes_hears_confined(fleet)) {
+        return false;
+    }
+    /* The route counts for one more burst, in which it comes again. */
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_route_t *to_confined = routes_find(&bursts->routes, GS_EVERYBODY);
+    return !to_confined || to_confined->burst + 1 < bursts->call.number;
+}
+
+bool gs_routes_are_links(const gs_fleet_t *fleet)
+{
+    return fleet->fleet.links && gs_bursts_of(fleet)->routes.count >= ROUTES_MAX_ALONG_LINKS;
 }
 
 /* --- repeating broadcasts --------------------------------------------------------------------------------------- */
@@ -203,32 +192,21 @@ static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint32_t hops, u
     return ROUTES_ITEM_BYTES;
 }
 
-/* Write what this board knows of older firmware. The first item also shows that it takes requests, and whether it
-   takes broadcasts. */
-static size_t routes_write_older(gs_fleet_t *fleet, uint8_t *out)
+/* The first item has the format, and tells whether this board is confined, or else how far the nearest such board is. */
+static size_t routes_write_first_item(gs_fleet_t *fleet, uint8_t *out)
 {
+    if (fleet->gossip->host.is_confined) {
+        return routes_write_item(out, GS_COORDINATOR, ROUTES_NONE, ROUTES_FORMAT);
+    }
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_older_t *older = bursts->routes.older;
-    size_t len = 0;
-    for (gs_older_kind_t kind = 0; kind < GS_OLDER_KINDS; ++kind) {
-        older[kind].was_met = routes_is_beside_older(fleet, kind); /* Otherwise it would return when the clock wraps. */
-    }
-    if (routes_takes_broadcasts(fleet)) {
-        const gs_route_t *route = routes_find(&bursts->routes, GS_EVERYBODY);
-        const uint32_t hops = route && route->burst == bursts->call.number ? route->hops : ROUTES_NONE;
-        len +=
-            routes_write_item(out, GS_EVERYBODY, older[GS_OLDER_THAN_TURNS].was_met ? 0 : hops, ROUTES_TAKES_REQUESTS);
-    } else {
-        len += routes_write_item(out, GS_COORDINATOR, ROUTES_NONE, ROUTES_TAKES_REQUESTS);
-    }
-    if (older[GS_OLDER_THAN_ROUTES].was_met) {
-        len += routes_write_item(out + len, GS_COORDINATOR, 0, 0);
-    }
-    return len;
+    gs_routes_t *routes = &bursts->routes;
+    routes->has_met_confined = routes_hears_confined(fleet); /* Otherwise it would return when the clock wraps. */
+    const gs_route_t *route = routes_find(routes, GS_EVERYBODY);
+    const uint32_t hops = route && route->burst == bursts->call.number ? route->hops : ROUTES_NONE;
+    return routes_write_item(out, GS_EVERYBODY, routes->has_met_confined ? 0 : hops, ROUTES_FORMAT);
 }
 
-/* An item has a request's board xor this, since older firmware would apply the tag to a route to the board itself. It also
-   keeps a word that is wrong in any part from naming a board of the fleet. */
+/* An item has a request's board xor this, so that an item which is wrong in any part names no board of the fleet. */
 static uint16_t routes_request_mask(uint32_t step)
 {
     return (uint16_t)(step * GS_GOLDEN_RATIO >> 16);
@@ -255,7 +233,7 @@ size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
     const bool may_ask = gs_routes_allow_broadcasts(fleet);
     bool has_asked = false;
     memcpy(out, &heard, sizeof heard);
-    size_t len = ROUTES_HEAD_BYTES + routes_write_older(fleet, out + ROUTES_HEAD_BYTES);
+    size_t len = ROUTES_HEAD_BYTES + routes_write_first_item(fleet, out + ROUTES_HEAD_BYTES);
     len += routes_write_requests(fleet, out + len);
     if (bursts->samples > 0) {
         len += routes_write_item(out + len, fleet->id, 0, 0);
@@ -275,17 +253,21 @@ size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
     return len;
 }
 
-void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
+bool gs_routes_have_known_format(const uint8_t *data, size_t len)
+{
+    if (len < ROUTES_HEAD_BYTES + ROUTES_ITEM_BYTES) {
+        return false;
+    }
+    const uint8_t *first = data + ROUTES_HEAD_BYTES;
+    return gs_load_u16(first) > GS_NODE_ID_MAX && gs_load_u16(first + 2) >> ROUTES_HOPS_BITS == ROUTES_FORMAT;
+}
+
+void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data)
 {
     uint64_t heard;
-    if (len < ROUTES_HEAD_BYTES) {
-        return;
-    }
     memcpy(&heard, data, sizeof heard);
-    const bool takes_broadcasts =
-        len >= ROUTES_HEAD_BYTES + ROUTES_ITEM_BYTES && gs_load_u16(data + ROUTES_HEAD_BYTES) == GS_EVERYBODY;
-    if (!takes_broadcasts && routes_takes_broadcasts(fleet)) {
-        gs_routes_meet_older(fleet, GS_OLDER_THAN_TURNS);
+    if (gs_load_u16(data + ROUTES_HEAD_BYTES) != GS_EVERYBODY && !fleet->gossip->host.is_confined) {
+        routes_meet_confined(fleet);
     }
     if (gs_around_note_hearing(&fleet->around, from, heard & gs_roster_of(fleet->id))) {
         gs_owner_log(fleet,
@@ -297,22 +279,19 @@ void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 
 bool gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
-    bool takes_requests = false;
     uint32_t listed = 0;
-    for (size_t at = ROUTES_HEAD_BYTES; at + ROUTES_ITEM_BYTES <= len; at += ROUTES_ITEM_BYTES) {
+    for (size_t at = ROUTES_HEAD_BYTES + ROUTES_ITEM_BYTES; at + ROUTES_ITEM_BYTES <= len; at += ROUTES_ITEM_BYTES) {
         const uint16_t number = gs_load_u16(data + at);
         const uint32_t word = gs_load_u16(data + at + 2);
         const uint32_t tag = word >> ROUTES_HOPS_BITS;
-        if (at == ROUTES_HEAD_BYTES) {
-            takes_requests = number > GS_NODE_ID_MAX && tag == ROUTES_TAKES_REQUESTS;
-        } else if ((word & ROUTES_HOPS_MASK) == ROUTES_REQUEST) {
+        if ((word & ROUTES_HOPS_MASK) == ROUTES_REQUEST) {
             gs_requests_hear(fleet, (gs_request_t){number ^ routes_request_mask(tag + 1), (uint16_t)(tag + 1)});
             ++listed;
         }
     }
-    gs_requests_meet(fleet, from, takes_requests);
-    uint64_t heard = 0;
-    memcpy(&heard, data, len < sizeof heard ? 0 : sizeof heard);
+    gs_requests_meet(fleet, from);
+    uint64_t heard;
+    memcpy(&heard, data, sizeof heard);
     return listed < gs_requests_per_greeting(fleet) || heard & gs_roster_of(fleet->id);
 }
 
@@ -320,9 +299,6 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 {
     gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
     uint64_t heard;
-    if (len < ROUTES_HEAD_BYTES) {
-        return;
-    }
     memcpy(&heard, data, sizeof heard);
     for (size_t at = ROUTES_HEAD_BYTES; heard & gs_roster_of(fleet->id) && at + ROUTES_ITEM_BYTES <= len;
          at += ROUTES_ITEM_BYTES) {

@@ -4,7 +4,7 @@
 
 #include "../network/gs_learner_network.h"
 
-#define GS_ROUTES_MAX (GS_BURST_TEACHERS_MAX + 2u) /* Two routes lead to older firmware. */
+#define GS_ROUTES_MAX (GS_BURST_TEACHERS_MAX + 1u) /* One leads to a board that takes no broadcasts. */
 #define GS_ROUTES_ITEMS_MAX 33u                    /* in a greeting, which then fits one ESP-NOW packet */
 #define GS_ROUTES_GREETING_BYTES (8u + 4u * GS_ROUTES_ITEMS_MAX)
 #define GS_ROUTES_HOPS_MAX 32u
@@ -33,14 +33,6 @@ typedef struct {
     uint8_t bytes[GS_RELAY_BYTES];
 } gs_tail_t;
 
-/* What a board with older firmware cannot do. One whose port does not broadcast counts as of the second kind. */
-typedef enum { GS_OLDER_THAN_ROUTES, GS_OLDER_THAN_TURNS, GS_OLDER_KINDS } gs_older_kind_t;
-
-typedef struct {
-    uint32_t heard_ms; /* when such a board last greeted, */
-    bool was_met;      /* if one has */
-} gs_older_t;
-
 typedef struct {
     gs_route_t each[GS_ROUTES_MAX];
     uint32_t count;
@@ -48,7 +40,8 @@ typedef struct {
     uint32_t tails_taken;
     uint32_t next_listed; /* The next greeting begins with this route. */
     uint64_t shunned; /* The last burst missed these teachers, so the next one tries another way than the direct one. */
-    gs_older_t older[GS_OLDER_KINDS];
+    uint32_t confined_heard_ms; /* when a board that takes no broadcasts last greeted */
+    bool has_met_confined;      /* That time is valid. */
 } gs_routes_t;
 
 /* --- gs_bursts_routes.c ----------------------------------------------------------------------------------------- */
@@ -57,16 +50,15 @@ typedef struct {
 size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out);
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
 
+/* Whether the routes of a greeting have this firmware's format. The functions that read routes take only such ones. */
+bool gs_routes_have_known_format(const uint8_t *data, size_t len);
+
 /* Note from the routes of any burst whether their sender hears this board, and log it if no board does. */
-void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+void gs_routes_check_hearing(gs_fleet_t *fleet, uint16_t from, const uint8_t *data);
 
 /* Take the requests of gs_requests.h, which travel among the routes of any burst. Returns whether the greeting would have
    listed an open one for this board. */
 bool gs_routes_hear_requests(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
-
-/* A board with older firmware has greeted; tell whether the fleet has one. */
-void gs_routes_meet_older(gs_fleet_t *fleet, gs_older_kind_t kind);
-bool gs_routes_has_older(const gs_fleet_t *fleet, gs_older_kind_t kind);
 
 /* Whether all boards take broadcasts, and may hear every board in their reach. */
 bool gs_routes_allow_broadcasts(const gs_fleet_t *fleet);
@@ -80,8 +72,8 @@ bool gs_routes_find_asker(const gs_fleet_t *fleet, uint16_t teacher, uint16_t *t
 /* Return the most transmissions that a teacher's broadcast needs to come here. */
 uint32_t gs_routes_farthest(const gs_fleet_t *fleet);
 
-/* Whether the peers of a burst are the linked boards, so that untaught ones relay by merging. Older firmware does that
-   wherever there are links, and so must all boards of its fleet. Links also serve if the routes do not fit. */
+/* Whether the peers of a burst are the linked boards, so that untaught ones relay by merging. That is so if there are links,
+   and the routes do not fit a greeting. */
 bool gs_routes_are_links(const gs_fleet_t *fleet);
 
 /* Write the other teachers that are present or to which there is a way; returns how many. */

@@ -78,14 +78,9 @@ void gs_turns_check_crowd(gs_fleet_t *fleet)
                      GS_BURST_TEACHERS_MAX, 0);
     } else if (turns_are_declined(fleet) || gs_turns_are_broadcast(fleet, teachers)) {
         bursts->has_warned_of_crowd = false;
-    } else if (gs_routes_has_older(fleet, GS_OLDER_THAN_TURNS)) {
-        gs_owner_log(fleet,
-                     "# teachers learn slowly and less well, because a board with older firmware keeps them from "
-                     "taking turns; update all boards",
-                     teachers, 0);
     } else {
         gs_owner_log(fleet,
-                     "# teachers learn slowly and less well, because fleet.links, the policy or the port keeps them "
+                     "# teachers learn slowly and less well, because fleet.links or the policy keeps them "
                      "from taking turns; teach at most # boards",
                      teachers, GS_BURST_ADDRESSED_MAX);
     }

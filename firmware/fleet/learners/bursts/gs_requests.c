@@ -140,19 +140,9 @@ void gs_requests_hear(gs_fleet_t *fleet, gs_request_t heard)
     }
 }
 
-/* Older firmware obeys only its tallies. If its request stayed open, an update would remove the later lessons too. */
-void gs_requests_meet(gs_fleet_t *fleet, uint16_t board, bool takes_requests)
+void gs_requests_meet(gs_fleet_t *fleet, uint16_t board)
 {
-    if (!gs_requests_is_open(fleet, board)) {
-        return;
-    }
-    if (takes_requests) {
+    if (gs_requests_is_open(fleet, board)) {
         requests_tell_soon(fleet, requests_find(fleet, board));
-        return;
-    }
-    gs_requests_close(fleet, board);
-    if (!gs_tallies_have_room_for(&gs_bursts_of(fleet)->tallies, board)) {
-        gs_owner_log(fleet, "board # may keep some lessons, because it has older firmware; call `forget` on that board",
-                     board, 0);
     }
 }

@@ -45,7 +45,7 @@ uint32_t gs_requests_list(gs_fleet_t *fleet, gs_request_t listed[GS_REQUESTS_LIS
 /* Take a request from another board's greeting. */
 void gs_requests_hear(gs_fleet_t *fleet, gs_request_t heard);
 
-/* Call this after the requests of a greeting, whose sender has firmware that obeys them if `takes_requests`. */
-void gs_requests_meet(gs_fleet_t *fleet, uint16_t board, bool takes_requests);
+/* Call this after the requests of a greeting. If its sender's request is open, it is repeated soon. */
+void gs_requests_meet(gs_fleet_t *fleet, uint16_t board);
 
 #endif

@@ -8,9 +8,8 @@
 #define RETRY_MS 600u        /* before a board pulls from another neighbour */
 #define LOOK_MS 250u
 #define VOUCH_MS 10000u /* from the first voucher until the others count as absent */
-#define KNOWS_ASIDE 1u  /* The round of a frame tells what its sender can do: set entries aside, */
-#define KNOWS_COPIES 2u /* and also replace an entry by its copy. */
-#define LACKS_ROOM 3u   /* Likewise, but it had no room for a copy, and needs the removals first. */
+#define HAS_ROOM 2u     /* the usual round of a frame */
+#define LACKS_ROOM 3u   /* the round if its sender had no room for a copy, and needs the removals first */
 #define BURST 8u        /* entries per answer, and their bytes: both fit a default inbox */
 #define BURST_BYTES 3072u
 
@@ -83,7 +82,7 @@ static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *seal
 /* Send so many bytes of `said`. Once they are sealed, the frames are packed in their place, so the message is gone afterwards. */
 static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
-    const uint32_t round = sync->has_refused_copy ? LACKS_ROOM : KNOWS_COPIES;
+    const uint32_t round = sync->has_refused_copy ? LACKS_ROOM : HAS_ROOM;
     const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = round};
     const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
     gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->said);
@@ -260,10 +259,6 @@ static bool help(gs_sync_t *sync, uint16_t to, const compared_t *theirs, bool pu
 static bool answer(gs_sync_t *sync, const gs_frame_t *frame, const compared_t *theirs, bool pulls)
 {
     const bool are_copies_due = lacks_copies(sync->ledger, theirs);
-    if (frame->round < KNOWS_COPIES) {
-        /* Older firmware would keep a copy beside its original, so this board first fetches the originals, and removes them. */
-        return help(sync, frame->src, theirs, pulls && !(are_copies_due && theirs->has_more));
-    }
     /* A board that pulls always gets an answer, or two boards could wait for each other. */
     if (frame->round >= LACKS_ROOM || !(are_copies_due || (theirs->may_have_copies && !pulls))) {
         return help(sync, frame->src, theirs, pulls);
@@ -436,9 +431,6 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
     const gs_take_t taken = gs_reassembly_take(&sync->fragments, &frame, &sealed, &sealed_len);
     if (taken != GS_TAKE_COMPLETE) {
         return taken == GS_TAKE_MORE;
-    }
-    if (frame.type == GS_MESSAGE_LEDGER && frame.round < KNOWS_ASIDE) {
-        gs_ledger_drop_aside(sync->ledger); /* that board has dropped them, and would take them for nonsense */
     }
     if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, &frame, unseal(sync, &frame, sealed, sealed_len))) {
         sync->nonsense_ms = gs_fleet_now(fleet);

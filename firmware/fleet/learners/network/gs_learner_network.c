@@ -189,7 +189,6 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP], guest);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
     gs_network_read_numbers(fleet);
-    fleet->was_empty = fleet->reserved == 0;
     welcome(fleet);
     if (gs_pacer_of(config)->carry) {
         gs_pacer_of(config)->carry(fleet);
@@ -372,9 +371,9 @@ static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     return gs_pacer_of(fleet->config)->hear(fleet, bytes, len);
 }
 
-static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
+static void network_meet(gs_fleet_t *fleet, uint16_t board)
 {
-    gs_network_compare_numbers(fleet, board, rounds);
+    gs_network_tell_resume(fleet, board);
     if (gs_pacer_of(fleet->config)->meet) {
         gs_pacer_of(fleet->config)->meet(fleet, board);
     }
@@ -419,6 +418,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .meet = network_meet,
                                                .seal = gs_bursts_seal_note,
                                                .greet = gs_bursts_greet,
+                                               .accepts_greeting = gs_bursts_accepts_greeting,
                                                .hear_greeting = gs_bursts_hear_greeting,
                                                .forget = network_forget,
                                                .undo = gs_fleet_wish_undo,

@@ -121,8 +121,8 @@ void gs_network_read_numbers(gs_fleet_t *fleet);
 /* Reserve the number of a data frame, before that frame is sent. */
 void gs_network_reserve_number(gs_fleet_t *fleet, uint32_t seq);
 
-/* Tell a board that was just met, and has run so many rounds, which of its numbers are used. */
-void gs_network_compare_numbers(gs_fleet_t *fleet, uint16_t board, uint32_t rounds);
+/* Tell a board which of its numbers are used, if this one remembers any. */
+void gs_network_tell_resume(gs_fleet_t *fleet, uint16_t board);
 
 /* Skip the numbers that neighbours have reported as used. Call it only between rounds. */
 void gs_network_skip_used_numbers(gs_fleet_t *fleet);

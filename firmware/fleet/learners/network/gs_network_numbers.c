@@ -5,8 +5,7 @@
 #include "gs_learner_network.h"
 #include "gs_node_internal.h"
 
-#define NUMBERS_AHEAD 4096u             /* of data frames, reserved at once: flash lasts */
-#define NUMBERS_OF_NEWCOMER 0x40000000u /* beyond what a board that began with 1 reaches in its life */
+#define NUMBERS_AHEAD 4096u /* of data frames, reserved at once: flash lasts */
 #define NUMBERS_END 0xFFF00000u
 
 /* --- reserving numbers -------------------------------------------------------------------------------------------- */
@@ -39,7 +38,7 @@ void gs_network_reserve_number(gs_fleet_t *fleet, uint32_t seq)
 
 /* Such a board uses numbers again, and its frames look like replays. It cannot know that, so its neighbours tell it where to
    go on. Their windows never move back, and an old RESUME changes nothing. */
-static void tell_resume(gs_fleet_t *fleet, uint16_t board)
+void gs_network_tell_resume(gs_fleet_t *fleet, uint16_t board)
 {
     uint32_t greatest = gs_around_greatest(&fleet->around, board);
     for (uint32_t i = 0; i < fleet->node.state->peers; ++i) {
@@ -49,7 +48,6 @@ static void tell_resume(gs_fleet_t *fleet, uint16_t board)
     if (greatest > 0) {
         uint8_t payload[4];
         uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
-        /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
         const gs_frame_t frame = {.type = GS_MESSAGE_RESUME,
                                   .src = fleet->id,
                                   .dst = board,
@@ -79,18 +77,9 @@ bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
         const uint32_t greatest = frame.len >= 4 ? gs_load_u32(frame.payload) : 0;
         fleet->used_until = greatest > fleet->used_until && greatest < NUMBERS_END ? greatest : fleet->used_until;
     } else if (*replays != before || !gs_around_is_new(&fleet->around, frame.src, frame.seq)) {
-        tell_resume(fleet, frame.src);
+        gs_network_tell_resume(fleet, frame.src);
     }
     return false;
-}
-
-/* Firmware before RESUME tells nothing, so a board that joins a running fleet with an empty flash skips ahead unasked. */
-void gs_network_compare_numbers(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
-{
-    if (fleet->was_empty && rounds > fleet->round + GS_NEW_ROUNDS && fleet->used_until < NUMBERS_OF_NEWCOMER) {
-        fleet->used_until = NUMBERS_OF_NEWCOMER;
-    }
-    tell_resume(fleet, board);
 }
 
 void gs_network_skip_used_numbers(gs_fleet_t *fleet)

@@ -107,18 +107,6 @@ static uint8_t periodic_hops_by_neighbours(const gs_fleet_t *fleet, uint32_t lab
     return least;
 }
 
-/* A neighbour that shares weights and does not answer TEACHERS has older firmware, which shares only if it teaches. */
-static void periodic_find_older_teachers(gs_fleet_t *fleet)
-{
-    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
-        const gs_periodic_neighbour_t *neighbour = &gs_periodic_of(fleet)->neighbours[i];
-        if (neighbour->has_shared && !neighbour->has_told &&
-            gs_fleet_since(fleet, neighbour->first_shared_ms) >= PERIODIC_CHECK_MS) {
-            memset(neighbour->hops, 0, fleet->config->model.classes);
-        }
-    }
-}
-
 /* Count the classes whose nearest teacher is at most so far away. */
 static uint32_t periodic_classes_within(const gs_fleet_t *fleet, uint32_t hops)
 {
@@ -146,7 +134,6 @@ static void periodic_find_hops(gs_fleet_t *fleet)
     uint8_t own[GS_CLASS_SET_BYTES] = {0};
     bool has_news = false;
     gs_periodic_list_neighbours(fleet);
-    periodic_find_older_teachers(fleet);
     periodic_find_own(&fleet->keep, own);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         const uint8_t hops = gs_set_has(own, label) ? 0 : periodic_hops_by_neighbours(fleet, label);

@@ -19,11 +19,10 @@
 
 typedef struct {
     uint8_t *hops; /* [classes] */
-    uint32_t first_shared_ms;
     uint16_t id;
     bool is_used;
     bool has_shared;
-    bool has_told; /* It has sent TEACHERS, which firmware before release 0.9.0 never does. */
+    bool has_told; /* It has sent TEACHERS. */
     bool knows;
     bool must_ask; /* The next TEACHERS to it asks for weights. */
     uint8_t owed;  /* rounds in which it gets weights because it asked */

@@ -168,7 +168,6 @@ bool gs_periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     }
     if (neighbour && !neighbour->has_shared) {
         neighbour->has_shared = true;
-        neighbour->first_shared_ms = gs_fleet_now(fleet);
         if (!neighbour->has_told) {
             gs_topic_tell_neighbour(&gs_periodic_of(fleet)->topic, neighbour->id);
         }
@@ -197,7 +196,6 @@ static size_t periodic_tell(void *owner, uint16_t to)
     const uint8_t flags = periodic_flags_for(fleet, neighbour);
     size_t bytes = 0;
     neighbour->must_ask = false;
-    /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
     const gs_frame_t way = {.type = GS_MESSAGE_TEACHERS, .src = fleet->id, .dst = to, .round = UINT32_MAX};
     const uint32_t classes = fleet->config->model.classes;
     for (uint32_t first = 0; first < classes; first += PERIODIC_SLICE) {

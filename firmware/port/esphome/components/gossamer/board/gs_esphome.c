@@ -98,7 +98,6 @@ const char *gs_esphome_open(const gs_esphome_config_t *config)
                             .show_trigger = on_trigger,
                             .backbone = given.backbone,
                             .aead = gs_psa_aead,
-                            .broadcasts = true,
                             .parts = &parts};
     memcpy(port.nonce, given.nonce, sizeof port.nonce);
     if (!gs_region_open(given.files, GS_REGION_SAMPLES, &port.samples) || (given.has_journal && !open_journal())) {
