@@ -3,15 +3,15 @@
 
 #include <stdatomic.h>
 
+#include "asking/gs_asking.h"
+#include "board/gs_fleet_board.h"
+#include "board/gs_row.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
-#include "gs_fleet_internal.h"
 #include "gs_os.h"
 #include "gs_polling.h"
-#include "gs_row.h"
 #include "gs_switching.h"
 #include "gs_uses.h"
-#include "learners/network/gs_asking.h"
 #include "sensing/gs_interest.h"
 #include "updates/gs_release_transfer.h"
 #include "updates/gs_release_trial.h"

@@ -1,7 +1,7 @@
 /* Which module takes a frame from the radio (SPEC.md 15.5). A new message needs one row in `messages`. */
-#include "gs_fleet_internal.h"
+#include "asking/gs_asking.h"
+#include "board/gs_fleet_board.h"
 #include "gs_uses.h"
-#include "learners/network/gs_asking.h"
 #include "outputs/gs_outputs.h"
 #include "regions/gs_regions.h"
 

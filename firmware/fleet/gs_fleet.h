@@ -5,9 +5,9 @@
 #ifndef GS_FLEET_H
 #define GS_FLEET_H
 
+#include "board/gs_visit.h"
 #include "gossamer.h"
 #include "gs_node.h"
-#include "gs_visit.h"
 #include "learners/gs_learner.h"
 #include "outputs/gs_show.h"
 #include "outputs/gs_signals.h"
@@ -235,10 +235,6 @@ void gs_fleet_wake(gs_fleet_t *fleet, uint32_t slept_ms);
    A picture that is too dark gives no window, but the guess GOSSAMER_UNKNOWN. */
 bool gs_fleet_look(gs_fleet_t *fleet, const uint8_t *pixels, gossamer_guess_t *guess);
 
-/* For gs_fleet_init: the bytes that sensing and the recent windows need, and their start in zeroed memory. */
-size_t gs_fleet_sensing_bytes(const gs_fleet_config_t *form);
-gs_err_t gs_fleet_open_sensing(gs_fleet_t *fleet, void *memory);
-
 /* What gossamer.h says. */
 gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms);
 gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t label);
@@ -258,22 +254,6 @@ gossamer_light_t gs_fleet_light(gs_fleet_t *fleet);
 /* End the pulses that are due, from a task that learning cannot delay. Returns as gs_actions_end_pulses does. */
 uint32_t gs_fleet_end_pulses(gs_fleet_t *fleet);
 
-/* Behind the guard: queue a sample for the learning task, a new one if its number is 0. Returns its number; 0: no room. */
-uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *features);
-
-/* Behind the guard: queue a sample that is a lesson by itself. Returns whether there was room. */
-bool gs_fleet_wish_lesson(gs_fleet_t *fleet, const uint8_t *features, uint8_t label);
-
-/* Behind the guard: queue the corrections that have waited for room, the oldest window first. */
-void gs_fleet_queue_corrections(gs_fleet_t *fleet);
-
-/* Behind the guard: ask the learner, and apply `unknown_below` and `check_view`. Returns the trouble for which the latter
-   rejects a picture, or 0. */
-uint32_t gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
-
-/* Behind the guard: show the learner a window of the sensor. */
-void gs_fleet_see(gs_fleet_t *fleet, const uint8_t *features);
-
 /* Take a frame of another board, or of the owner; returns whether it is a board's of this fleet, and new. */
 bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 
@@ -288,12 +268,5 @@ void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id);
 
 /* Do a bounded piece of work; returns whether there is more at once. */
 bool gs_fleet_work(gs_fleet_t *fleet);
-
-/* Let no other task touch what both sides do; for as long as a merge or an answer takes. */
-void gs_fleet_enter(const gs_fleet_t *fleet);
-void gs_fleet_leave(const gs_fleet_t *fleet);
-
-/* Note that something is wrong, or is so no more. */
-void gs_fleet_set_trouble(gs_fleet_t *fleet, uint32_t trouble, bool is_so);
 
 #endif

@@ -1,4 +1,4 @@
-/* Allocating a board's memory part by part. A chip's heap is several regions, and none may have room for all of it. */
+/* Dividing a board's memory into parts, and allocating them. A chip's heap is several regions, and none may have room for all of it. */
 #ifndef GS_PARTS_H
 #define GS_PARTS_H
 
@@ -7,6 +7,26 @@
 /* The parts leave at least so much of the heap, for the stacks of the board's later tasks and for Wi-Fi's packets. */
 #define GS_PARTS_SPARE_BYTES (8u * 1024)
 #define GS_PARTS_WIFI_BYTES (60u * 1024) /* Its driver takes about this much when it starts. */
+
+/* Round the bytes of each part of a memory up to a multiple of 16; returns their sum. */
+static inline size_t gs_parts_align(size_t *parts, uint32_t count)
+{
+    size_t sum = 0;
+    for (uint32_t i = 0; i < count; ++i) {
+        parts[i] = (parts[i] + 15) / 16 * 16;
+        sum += parts[i];
+    }
+    return sum;
+}
+
+/* Write where each of those parts begins. */
+static inline void gs_parts_place(const size_t *parts, uint32_t count, void *memory, void **at)
+{
+    uint8_t *next = memory;
+    for (uint32_t i = 0; i < count; next += parts[i++]) {
+        at[i] = next;
+    }
+}
 
 typedef struct {
     void *(*take)(size_t bytes); /* aligned to 16; NULL: there is not so much */

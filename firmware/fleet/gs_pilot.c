@@ -1,9 +1,9 @@
-/* The learning side of a board: it starts the learner that the image names, and passes calls on to it (SPEC.md 15.11). */
-#include "gs_fleet_internal.h"
+/* Starts a board with the learner that its image names, and gives each part its turn to work (SPEC.md 15.11). */
+#include "asking/gs_asking.h"
+#include "board/gs_fleet_board.h"
+#include "board/gs_row.h"
 #include "gs_nn.h"
-#include "gs_row.h"
 #include "gs_uses.h"
-#include "learners/network/gs_asking.h"
 #include "outputs/gs_outputs.h"
 #include "regions/gs_regions.h"
 
@@ -16,7 +16,7 @@
 #endif
 static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
-/* --- starting --------------------------------------------------------------------------------------------------- */
+/* --- starting ----------------------------------------------------------------------------------------------------- */
 
 enum {
     PART_LEARNER, /* the first of its parts */
@@ -210,157 +210,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     return opened;
 }
 
-/* --- for learners ----------------------------------------------------------------------------------------------- */
-
-static bool peek_wish(gs_fleet_t *fleet, gs_sample_t *sample)
-{
-    gs_fleet_enter(fleet);
-    const bool any = fleet->wishes_count > 0;
-    const gs_wish_t wish = fleet->wishes[fleet->wishes_first];
-    gs_fleet_leave(fleet); /* nobody else takes wishes away, and a new one has another place */
-    *sample = (gs_sample_t){wish.number, wish.label, wish.quiet,
-                            fleet->wished + fleet->wishes_first * gs_fleet_window_bytes(&fleet->fleet)};
-    return any;
-}
-
-static bool is_row(const gs_fleet_t *fleet, const gs_sample_t *sample)
-{
-    return fleet->rows && sample->label != GS_WISH_REMOVAL;
-}
-
-bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
-{
-    /* The application may refill the queue meanwhile, so a piece of work passes over one queue of repeats at most. */
-    for (uint32_t passed = 0; passed < GS_FLEET_WISHES && peek_wish(fleet, sample); ++passed) {
-        if (!is_row(fleet, sample) || gs_row_admit(fleet, sample)) {
-            return true;
-        }
-        gs_fleet_end_wish(fleet);
-    }
-    return false;
-}
-
-bool gs_fleet_is_last_wish(const gs_fleet_t *fleet)
-{
-    gs_fleet_enter(fleet);
-    const bool is_last = fleet->wishes_count == 1;
-    gs_fleet_leave(fleet);
-    return is_last;
-}
-
-static void watch_wear(gs_fleet_t *fleet)
-{
-    const uint32_t bytes = 2 * GS_LOG_HEAD_BYTES + fleet->config->row_bytes;
-    if (gs_wear_add(&fleet->wear, gs_fleet_now(fleet), bytes, fleet->port.samples.bytes)) {
-        gs_owner_log(fleet,
-                     "lessons come so fast that they will wear out the flash; teach only now and then, on average at "
-                     "most # an hour",
-                     fleet->port.samples.bytes / bytes * 3600u / (GS_WEAR_FILL_MS / 1000u), 0);
-    }
-}
-
-void gs_fleet_end_wish(gs_fleet_t *fleet)
-{
-    gs_sample_t sample;
-    const bool is_lesson = peek_wish(fleet, &sample) && sample.label != GS_WISH_REMOVAL;
-    if (is_lesson && fleet->rows) {
-        gs_row_note(fleet, &sample);
-    }
-    if (GS_USES_REGIONS && fleet->regions) {
-        gs_regions_end_wish(fleet, &sample);
-    }
-    if (is_lesson && !sample.quiet && sample.number > fleet->worn_number) { /* A repeated label writes nothing. */
-        fleet->worn_number = sample.number;
-        watch_wear(fleet);
-    }
-    gs_fleet_enter(fleet);
-    fleet->wishes_first = (fleet->wishes_first + 1) % GS_FLEET_WISHES;
-    --fleet->wishes_count;
-    gs_fleet_queue_corrections(fleet);
-    gs_fleet_leave(fleet);
-}
-
-gossamer_err_t gs_fleet_wish_removal(gs_fleet_t *fleet, uint32_t number)
-{
-    if (fleet->wishes_count == GS_FLEET_WISHES) {
-        return GOSSAMER_BUSY;
-    }
-    const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
-    fleet->wishes[place] = (gs_wish_t){.number = number, .label = GS_WISH_REMOVAL};
-    return GOSSAMER_OK;
-}
-
-gossamer_err_t gs_fleet_wish_undo(gs_fleet_t *fleet)
-{
-    if (!fleet->waits) {
-        return gs_fleet_wish_removal(fleet, GS_WISH_UNDO);
-    }
-    fleet->waits = 0; /* the last lesson has not found its window yet */
-    gs_lesson_note(fleet, GS_LESSON_UNDONE, fleet->waiting_label, 0);
-    return GOSSAMER_OK;
-}
-
-/* --- the samples' log ------------------------------------------------------------------------------------------- */
-
-/* Return NULL if the learner uses fleet->keep instead. */
-static gs_ledger_t *ledger_of(const gs_fleet_t *fleet)
-{
-    return fleet->learner->ledger ? fleet->learner->ledger(fleet) : NULL;
-}
-
-const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet)
-{
-    return ledger_of(fleet) ? &ledger_of(fleet)->log : &fleet->keep.log;
-}
-
-uint32_t gs_fleet_count_stored(const gs_fleet_t *fleet)
-{
-    return ledger_of(fleet) ? ledger_of(fleet)->count : fleet->keep.count;
-}
-
-bool gs_fleet_next_sample(const gs_fleet_t *fleet, uint32_t *cursor, gs_sample_t *sample)
-{
-    const gs_ledger_t *ledger = ledger_of(fleet);
-    const gs_keep_t *keep = &fleet->keep;
-    while (ledger && *cursor < ledger->count) {
-        const uint32_t place = ledger->order[(*cursor)++];
-        if (ledger->sources[ledger->entries[place].source].board == fleet->id) {
-            *sample =
-                (gs_sample_t){.label = ledger->entries[place].label, .features = gs_ledger_features(ledger, place)};
-            return true;
-        }
-    }
-    if (ledger || *cursor >= keep->count) {
-        return false;
-    }
-    const size_t place = (*cursor)++;
-    *sample =
-        (gs_sample_t){.label = keep->labels[place], .features = keep->features + place * fleet->config->row_bytes};
-    return true;
-}
-
-uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample)
-{
-    uint32_t copies = 0;
-    gs_sample_t stored;
-    for (uint32_t cursor = 0; gs_fleet_next_sample(fleet, &cursor, &stored);) {
-        copies +=
-            stored.label == sample->label && memcmp(stored.features, sample->features, fleet->config->row_bytes) == 0;
-    }
-    return copies;
-}
-
-bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
-{
-    gs_ledger_t *ledger = ledger_of(fleet);
-    if (!ledger) {
-        return gs_keep_write_record(&fleet->keep, kind, data, len) == GS_OK;
-    }
-    gs_ledger_store_record(ledger, kind, data, len);
-    return ledger->is_mounted;
-}
-
-/* --- calls ------------------------------------------------------------------------------------------------------ */
+/* --- working ------------------------------------------------------------------------------------------------------ */
 
 bool gs_fleet_work(gs_fleet_t *fleet)
 {
@@ -381,52 +231,4 @@ bool gs_fleet_work(gs_fleet_t *fleet)
     }
     const bool is_asking = GS_USES_ASKING && gs_asking_work(fleet);
     return fleet->learner->work(fleet) || is_asking || has_told;
-}
-
-uint32_t gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
-{
-    *guess = (gossamer_guess_t){.event = GOSSAMER_UNKNOWN};
-    const float confidence = fleet->learner->guess(fleet, features, guess);
-    const float limit = fleet->learning.unknown_below;
-    guess->likeliest = guess->label;
-    if (guess->round == 0) {
-        guess->probability = 0.0f; /* nobody taught this board as yet */
-    }
-    const uint32_t trouble = fleet->learner->check_view ? fleet->learner->check_view(fleet, features) : 0;
-    if (trouble || guess->verdict != GOSSAMER_VERDICT_CLEAR ||
-        (limit > 0.0f && (guess->round == 0 || confidence < limit))) {
-        guess->label = GOSSAMER_UNKNOWN;
-    }
-    return trouble;
-}
-
-void gs_fleet_see(gs_fleet_t *fleet, const uint8_t *features)
-{
-    if (fleet->learner->see) {
-        fleet->learner->see(fleet, features);
-    }
-}
-
-gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board)
-{
-    gs_fleet_enter(fleet);
-    const gossamer_err_t err = fleet->learner->forget ? fleet->learner->forget(fleet, board) : GOSSAMER_NO_USE;
-    gs_fleet_leave(fleet);
-    return err;
-}
-
-gossamer_err_t gs_fleet_undo(gs_fleet_t *fleet)
-{
-    gs_fleet_enter(fleet);
-    const gossamer_err_t err = fleet->learner->undo ? fleet->learner->undo(fleet) : GOSSAMER_NO_USE;
-    gs_fleet_leave(fleet);
-    return err;
-}
-
-gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms)
-{
-    gs_fleet_enter(fleet);
-    const gossamer_err_t err = fleet->learner->normal ? fleet->learner->normal(fleet, for_ms) : GOSSAMER_NO_USE;
-    gs_fleet_leave(fleet);
-    return gs_signals_result(fleet, err);
 }

@@ -6,7 +6,7 @@
 #ifndef GS_POLLING_H
 #define GS_POLLING_H
 
-#include "gs_fleet_internal.h"
+#include "board/gs_fleet_board.h"
 #include "gs_os.h"
 #include "sensing/gs_reading_rate.h"
 

@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "gs_fleet_internal.h"
+#include "board/gs_fleet_board.h"
 #include "gs_os.h"
 
 #define GS_SWITCHING_POLL_US 5000u

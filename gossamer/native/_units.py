@@ -86,7 +86,9 @@ GROUPS: Final = {
     "bursts": Group(_LIGHT, (f"{RUNTIME}/learners/bursts",)),
     "sensing": Group("-O2", (f"{RUNTIME}/sensing",), unused_level=_UNOPTIMIZED),
     "examples": Group(
-        _VECTORIZED, _under(f"{RUNTIME}/learners/examples", "gs_discriminant.c gs_typed.c"), unused_level=_UNOPTIMIZED
+        _VECTORIZED,
+        _under(RUNTIME, "board/gs_texts.c learners/examples/gs_discriminant.c learners/examples/gs_typed.c"),
+        unused_level=_UNOPTIMIZED,
     ),
     "api": Group(_LIGHT, _under(RUNTIME, "gossamer.c updates")),  # Only these need gs_os.h.
     "configuration": Group(

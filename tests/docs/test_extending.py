@@ -126,7 +126,7 @@ class Loud(FleetLearner):
 `firmware/fleet/learners/loud/gs_learner_loud.c`:
 
 ```c
-#include "../../gs_fleet_internal.h"
+#include "../../board/gs_fleet_board.h"
 
 static size_t loud_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {

@@ -5,12 +5,13 @@
 #include <string.h>
 
 #include "bursts_check.h"
+#include "board/gs_row.h"
 #include "check.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
 #include "gs_fleet.h"
-#include "gs_row.h"
 #include "ledger_check.h"
+#include "services/gs_services.h"
 #include "store/gs_ledger.h"
 
 #define BOARDS 200u

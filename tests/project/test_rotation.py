@@ -163,7 +163,7 @@ def files() -> set[str]:
         ("gossamer/_extras/esphome.py", set()),
         ("gossamer/fleet/_firmware/arduino/texts.py", set()),
         ("gossamer/fleet/_new/from_run/quantity.py", set()),
-        ("firmware/fleet/gs_fleet.c", set()),
+        ("firmware/fleet/board/gs_fleet.c", set()),
         ("gossamer/experiment/_data.py", set()),
     ],
 )

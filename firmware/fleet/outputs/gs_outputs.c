@@ -1,6 +1,6 @@
 #include "gs_outputs.h"
 
-#include "../gs_fleet_internal.h"
+#include "../services/gs_services.h"
 #include "gs_crc.h"
 
 /* Boards report one utterance within a window's span of each other. These are the limits of that time. */

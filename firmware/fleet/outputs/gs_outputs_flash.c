@@ -2,7 +2,7 @@
 
    They are records in the log of the samples, which spreads the wear over all of its sectors. The learners do not know these
    records, and drop them with their sector. A record is therefore written again when the log has gone half way round. */
-#include "../gs_fleet_internal.h"
+#include "../services/gs_services.h"
 #include "gs_outputs.h"
 
 #define RECORD_OUTPUT 24u /* This kind lies between those of the ledger and those of gs_keep.c's guests. */

@@ -3,7 +3,7 @@
    Every frame has all of its sender's commands, so any later frame makes up for a lost one. It also says what the receiver's
    clock showed, at least, when it was sent. The receiver thereby knows the frame's greatest possible age without a round trip,
    and can refuse one that was recorded or held back without storing anything. */
-#include "../gs_fleet_internal.h"
+#include "../services/gs_services.h"
 #include "gs_crc.h"
 #include "gs_outputs.h"
 

@@ -1,4 +1,4 @@
-#include "../gs_fleet_internal.h"
+#include "../services/gs_services.h"
 
 /* The least time from one status message to the next, by what has changed. */
 #define NEWS_MS 500u

@@ -2,7 +2,7 @@
 #ifndef GS_SHOW_H
 #define GS_SHOW_H
 
-#include "../gs_lesson.h"
+#include "../board/gs_lesson.h"
 #include "../learners/gs_learner.h"
 #include "../sensing/gs_hold.h"
 #include "../sensing/gs_spot.h"

@@ -1,6 +1,6 @@
 #include "gs_signals.h"
 
-#include "../gs_fleet_internal.h"
+#include "../services/gs_services.h"
 #include "gs_outputs.h"
 
 #define ECHO_MS_MAX 5000u /* The windows of a slow sensor last for minutes. */

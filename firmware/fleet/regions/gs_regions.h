@@ -8,7 +8,7 @@
 #ifndef GS_REGIONS_H
 #define GS_REGIONS_H
 
-#include "../gs_fleet_internal.h"
+#include "../services/gs_services.h"
 #include "gs_box.h"
 
 #define GS_REGION_BOXES 4u

@@ -1,6 +1,6 @@
 /* The exchange of regions (SPEC.md 15.25). Two boards swap the checksums of their regions, and each sends those that the
    other did not list. A replayed message does no harm, because only newer versions are taken. */
-#include "../gs_seal.h"
+#include "../services/gs_seal.h"
 #include "gs_crc.h"
 #include "gs_regions.h"
 

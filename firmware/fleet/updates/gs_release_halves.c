@@ -1,6 +1,6 @@
 /* Tickets, and the two halves of the flash that hold releases (SPEC.md 15.20). */
 #include "gs_release_halves.h"
-#include "../gs_fleet_internal.h"
+#include "../board/gs_fleet_board.h"
 #include "gs_crc.h"
 
 uint32_t gs_release_ticket_number(const uint8_t *ticket)

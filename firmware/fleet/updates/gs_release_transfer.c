@@ -1,6 +1,6 @@
 #include "gs_release_transfer.h"
 
-#include "../gs_fleet_internal.h"
+#include "../board/gs_fleet_board.h"
 #include "gs_release_halves.h"
 
 #define REQUEST_BYTES 6u /* u8 kind, u8 layer, u32 offset; a piece begins in the same way */

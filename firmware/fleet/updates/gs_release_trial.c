@@ -1,6 +1,6 @@
 #include "gs_release_trial.h"
 
-#include "../gs_fleet_internal.h"
+#include "../board/gs_fleet_board.h"
 #include "gs_release_halves.h"
 
 #define FRAME_BUFFERS 20u /* about as many buffers of link.mtu_bytes as a port allocates */

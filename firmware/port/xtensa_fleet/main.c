@@ -1,11 +1,11 @@
 /* A board of a fleet on QEMU's Xtensa (gossamer/twin_emu/fleet.py). Its serial line is that of port/pc/gs_line.h: there
    come the calls that an application caused on the PC, GS_CALL_FRAME with a frame of another emulated board, and
    GS_CALL_INIT with identity and image behind the nonce. A second GS_CALL_INIT is a power cut: the flash stays. */
+#include "asking/gs_asking.h"
 #include "gs_board.h"
 #include "gs_bytes.h"
 #include "gs_fleet.h"
 #include "gs_line.h"
-#include "learners/network/gs_asking.h"
 
 #define SAMPLES_BYTES 0x40000u
 #define CHECKPOINTS_BYTES 0x80000u

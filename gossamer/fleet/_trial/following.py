@@ -17,7 +17,7 @@ from gossamer.fleet._twin.boards import Air, Event
 from gossamer.report import TRACE_ENDED
 
 _MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
-_SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet/gs_owner.c
+_SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet/board/gs_owner.c
 _RECOVERED: Final = "gossamer: the sensor works again"
 
 

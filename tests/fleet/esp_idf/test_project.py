@@ -63,7 +63,16 @@ def test_training_and_the_front_ends_are_optimized_for_speed(tmp_path: Path) -> 
     levels = {name: [word for word in words if word.startswith("-O")][-1] for name, words in options.items()}
     fastest = ("gs_nn", "gs_blocks", "gs_math", "gs_front", "gs_front_words", "gs_coach", "gs_discriminant")
     assert {levels[name] for name in fastest} == {"-O3"}
-    fast = ("gs_merge", "gs_box", "gs_learner_anomaly", "gs_ledger", "gs_outline", "gs_rehearsal", "gs_typed")
+    fast = (
+        "gs_merge",
+        "gs_box",
+        "gs_learner_anomaly",
+        "gs_ledger",
+        "gs_outline",
+        "gs_rehearsal",
+        "gs_texts",
+        "gs_typed",
+    )
     assert {levels[name] for name in fast} == {"-O2"}
     assert levels["gs_bursts_radio"] == levels["gs_topics"] == "-Os"
     assert all("-ffp-contract=off" in words for words in options.values())

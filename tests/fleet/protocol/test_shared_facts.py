@@ -47,10 +47,10 @@ def test_a_frame_takes_as_long_in_a_fleet_as_in_an_experiment(frame_bytes: int) 
             },
         ),
         (
-            "fleet/gs_notes.c",
+            "fleet/services/gs_notes.c",
             {"PIECE_HEAD_BYTES": journal_sizes.PIECE_HEAD_BYTES, "CHAPTER_BYTES": journal_sizes.CHAPTER_BYTES},
         ),
-        ("fleet/gs_fleet.c", {"BACKGROUND24": int(2**24 * journal_sizes.BACKGROUND_CHANCE)}),
+        ("fleet/board/gs_fleet.c", {"BACKGROUND24": int(2**24 * journal_sizes.BACKGROUND_CHANCE)}),
     ],
     ids=["flash", "notes", "samples"],
 )

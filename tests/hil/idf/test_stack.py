@@ -19,8 +19,9 @@ pytestmark = pytest.mark.long
 # An interrupt's frame, and the registers of the FPU and the vector unit, which ESP-IDF saves on a task's stack.
 SYSTEM_BYTES = 640
 # The sources of the deepest calls: those that read an image.
+FOLDERS = "fleet", "updates", "network", "board", "asking", "services"
 SOURCES = (
-    *(path for path in fleet_sources() if path.parent.name in ("fleet", "learners", "network", "updates")),
+    *(path for path in fleet_sources() if path.parent.name in FOLDERS),
     *(FIRMWARE / "node" / name for name in ("gs_config.c", "gs_roles.c", "nn/gs_model.c")),
     FLEET / "src" / "gs_os_idf.c",
 )

@@ -1,6 +1,6 @@
 /* The learner `anomaly`: a board keeps samples of what is normal, and reports how far each window is from them
    (SPEC.md 15.16). Samples stay on the board. With the front end `vibration`, gs_machine.h takes the windows after that. */
-#include "../../gs_fleet_internal.h"
+#include "../../board/gs_fleet_board.h"
 #include "gs_drift.h"
 #include "gs_machine.h"
 #include "gs_rest.h"

@@ -5,7 +5,7 @@
 #ifndef GS_MACHINE_H
 #define GS_MACHINE_H
 
-#include "../../gs_fleet_internal.h"
+#include "../../board/gs_fleet_board.h"
 #include "gs_watch.h"
 
 #define GS_MACHINE_SAVE_MS 60000u /* The least time between two samples in flash, and before a calmer state is saved. */

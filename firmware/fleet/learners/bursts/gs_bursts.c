@@ -1,6 +1,6 @@
 #include "gs_bursts.h"
 
-#include "../../gs_seal.h"
+#include "../../services/gs_seal.h"
 #include "gs_node_internal.h"
 
 #define BURSTS_BACKGROUND_MIN 8u /* The mean of fewer still windows is mostly noise. */

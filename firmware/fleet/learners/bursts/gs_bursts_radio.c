@@ -1,6 +1,6 @@
 /* The messages of a fleet that learns in bursts (SPEC.md 16.4). A notice sums up a board's state, and gossip decides who
    gets it. */
-#include "../../gs_seal.h"
+#include "../../services/gs_seal.h"
 #include "gs_bursts.h"
 #include "gs_crc.h"
 

@@ -1,5 +1,5 @@
 /* The memory of a network in bursts, and its records in flash (SPEC.md 16.6). */
-#include "../../gs_seal.h"
+#include "../../services/gs_seal.h"
 #include "gs_bursts.h"
 
 enum {

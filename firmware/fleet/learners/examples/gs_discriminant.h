@@ -3,7 +3,7 @@
 #ifndef GS_DISCRIMINANT_H
 #define GS_DISCRIMINANT_H
 
-#include "gs_given.h"
+#include "../../board/gs_given.h"
 
 typedef struct {
     float *weights;   /* of a dense layer: [classes][features], then the biases */

@@ -1,5 +1,5 @@
 /* The learner `examples`: boards share their samples, and each solves the same discriminant from them (SPEC.md 15.12). */
-#include "../../gs_fleet_internal.h"
+#include "../../board/gs_fleet_board.h"
 #include "../../sensing/gs_signature.h"
 #include "gs_crc.h"
 #include "gs_discriminant.h"
@@ -311,8 +311,8 @@ static void examples_undo_lesson(gs_fleet_t *fleet, examples_t *own)
 
 static float examples_distance(const examples_t *own, const uint8_t *features, uint8_t label)
 {
-    return gs_typed_has_text(&own->pool.given, label) ? gs_typed_distance(&own->typed, features, label)
-                                                      : gs_discriminant_distance(&own->solver, features, label);
+    return gs_texts_exist(&own->pool.given, label) ? gs_typed_distance(&own->typed, features, label)
+                                                   : gs_discriminant_distance(&own->solver, features, label);
 }
 
 /* Return another class within whose limit a lesson's word is, or else the lesson's class. Two typed commands may be that
@@ -327,8 +327,7 @@ static uint8_t examples_closest_class(const gs_fleet_t *fleet, const examples_t 
     uint8_t closest = last->label;
     for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
         const float distance = examples_distance(own, features, label);
-        const bool are_typed =
-            gs_typed_has_text(&own->pool.given, label) && gs_typed_has_text(&own->pool.given, last->label);
+        const bool are_typed = gs_texts_exist(&own->pool.given, label) && gs_texts_exist(&own->pool.given, last->label);
         const bool is_told_apart = are_typed && gs_typed_prefers(&own->typed, features, last->label, label);
         if (label != last->label && distance < least && !is_told_apart) {
             least = distance;
@@ -342,7 +341,7 @@ static uint8_t examples_closest_class(const gs_fleet_t *fleet, const examples_t 
 static void examples_judge_lesson(gs_fleet_t *fleet, const examples_t *own, const gs_entry_t *last)
 {
     const uint8_t *features = gs_ledger_offer(&own->ledger, last).features;
-    const bool is_unlike = gs_typed_is_unlike(&own->pool.given, features, last->label);
+    const bool is_unlike = gs_texts_are_unlike(&own->pool.given, features, last->label);
     const bool is_unused = is_unlike && !gs_typed_has_further(&own->typed, features, last->label);
     const uint8_t closest = examples_closest_class(fleet, own, last);
     gs_fleet_enter(fleet);

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
+#include "../../board/gs_given.h"
 #include "gossamer.h"
-#include "gs_given.h"
 #include "gs_math.h"
 
 typedef struct {

@@ -1,7 +1,7 @@
 #include "gs_sync.h"
 
-#include "../../gs_fleet_internal.h"
-#include "../../gs_seal.h"
+#include "../../board/gs_fleet_board.h"
+#include "../../services/gs_seal.h"
 #include "gs_crc.h"
 
 #define COUNTERS_AHEAD 4096u /* of sealed messages, reserved at once */

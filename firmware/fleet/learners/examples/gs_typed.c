@@ -1,6 +1,6 @@
 #include "gs_typed.h"
 
-#include "../gs_cosine.h"
+#include "../../board/gs_cosine.h"
 #include "gs_discriminant.h"
 #include "gs_math.h"
 
@@ -53,43 +53,6 @@ static const uint8_t *wording_text(const gs_typed_t *typed, uint32_t wording)
 static int8_t *wording_prototype(const gs_typed_t *typed, uint32_t wording)
 {
     return typed->prototypes + wording * typed->pool->given.features;
-}
-
-/* Return the cosine with the nearest text of a class, or -1 if it has none, and set *nearest to that wording. */
-static float find_nearest_text(const gs_given_t *given, const uint8_t *features, uint8_t label, uint32_t *nearest)
-{
-    float best = -1.0f;
-    *nearest = given->wordings;
-    for (uint32_t wording = 0; wording < given->wordings; ++wording) {
-        const uint8_t *row = gs_given_wording(given, wording);
-        const float cosine = row[0] == label ? gs_cosine_of_bytes(features, row + 1, given->features) : -1.0f;
-        if (cosine > best) {
-            best = cosine;
-            *nearest = wording;
-        }
-    }
-    return best;
-}
-
-float gs_typed_text_cosine(const gs_given_t *given, const uint8_t *features, uint8_t label)
-{
-    uint32_t nearest;
-    return find_nearest_text(given, features, label, &nearest);
-}
-
-bool gs_typed_has_text(const gs_given_t *given, uint8_t label)
-{
-    for (uint32_t wording = 0; wording < given->wordings; ++wording) {
-        if (gs_given_wording(given, wording)[0] == label) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool gs_typed_is_unlike(const gs_given_t *given, const uint8_t *features, uint8_t label)
-{
-    return gs_typed_has_text(given, label) && gs_typed_text_cosine(given, features, label) <= GS_TYPED_ALIKE_ABOVE;
 }
 
 static float wording_distance(const gs_typed_t *typed, const uint8_t *features, uint32_t wording)
@@ -159,7 +122,7 @@ static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
         }
         const uint8_t *features = gs_pool_features(pool, rank);
         uint32_t nearest;
-        const bool is_alike = find_nearest_text(&pool->given, features, label, &nearest) > GS_TYPED_ALIKE_ABOVE;
+        const bool is_alike = gs_texts_find_nearest(&pool->given, features, label, &nearest) > GS_TEXTS_ALIKE_ABOVE;
         if (is_alike && nearest == wording) {
             ++lessons;
             add_lesson(typed, features, sum);
@@ -219,7 +182,7 @@ static bool sounds_agree(const gs_typed_t *typed, const uint8_t *a, const uint8_
 /* Whether no wording accounts for a lesson. One that fits the text of another class must not take that command away. */
 static bool is_stray(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
 {
-    if (!gs_typed_is_unlike(&typed->pool->given, features, label)) {
+    if (!gs_texts_are_unlike(&typed->pool->given, features, label)) {
         return false;
     }
     for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
@@ -336,7 +299,7 @@ float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_
 bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint8_t other)
 {
     const gs_given_t *given = &typed->pool->given;
-    return gs_typed_text_cosine(given, features, label) >= gs_typed_text_cosine(given, features, other);
+    return gs_texts_cosine(given, features, label) >= gs_texts_cosine(given, features, other);
 }
 
 static float text_scale(const gs_typed_t *typed, const gs_typed_heard_t *heard, const uint8_t *text)
@@ -384,7 +347,7 @@ static void guess_by_texts(const gs_typed_t *typed, const gs_typed_heard_t *hear
     const float distance = scale * best_fit.greatest;
     const float least = scale * best_fit.mean;
     second = scale * second;
-    if (typed->has_samples && !gs_typed_has_text(&typed->pool->given, guess->label)) {
+    if (typed->has_samples && !gs_texts_exist(&typed->pool->given, guess->label)) {
         if (guess->distance <= distance) {
             return;
         }

@@ -4,11 +4,9 @@
 #ifndef GS_TYPED_H
 #define GS_TYPED_H
 
+#include "../../board/gs_texts.h"
 #include "../../sensing/gs_recent.h"
 #include "gossamer.h"
-#include "gs_given.h"
-
-#define GS_TYPED_ALIKE_ABOVE 0.5f /* A lesson may refine a text with which it has a greater cosine. */
 
 typedef struct {
     const gs_pool_t *pool;
@@ -28,19 +26,11 @@ void gs_typed_open(gs_typed_t *typed, const gs_pool_t *pool, void *memory);
 /* Compute the prototypes from a sorted pool. `scratch` has one float per feature. Nobody may use them meanwhile. */
 void gs_typed_refine(gs_typed_t *typed, float *scratch);
 
-bool gs_typed_has_text(const gs_given_t *given, uint8_t label);
-
-/* Whether a class has texts, and a lesson's features sound like none of them. */
-bool gs_typed_is_unlike(const gs_given_t *given, const uint8_t *features, uint8_t label);
-
 /* Whether a class has a further wording with which the features agree. */
 bool gs_typed_has_further(const gs_typed_t *typed, const uint8_t *features, uint8_t label);
 
 /* The distance from a window's features to the nearest wording of a class that has a text. */
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label);
-
-/* The cosine between a window's features and the nearest text of a class, or -1 if the class has no wording. */
-float gs_typed_text_cosine(const gs_given_t *given, const uint8_t *features, uint8_t label);
 
 /* Whether the features fit a text of class `label` at least as well as any text of class `other`, without lessons. */
 bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint8_t other);

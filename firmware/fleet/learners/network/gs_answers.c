@@ -1,8 +1,8 @@
 /* The weights that answer are those after the last merge: between rounds the node's own, during one a copy. The node makes
    one for itself when a round begins; only where its policy sorts in that place does the board need another. A frugal
    board has no copy: it answers with the node's own weights, and the node takes the lock while it changes them. */
-#include "../../gs_fleet_internal.h"
 #include "gs_crc.h"
+#include "gs_learner_network.h"
 #include "gs_node_internal.h"
 
 static size_t weights_bytes(const gs_config_t *config)

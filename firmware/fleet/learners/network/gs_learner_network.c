@@ -1,10 +1,10 @@
 /* The learner `network`. It speaks the coordinator's part to its own node (SPEC.md 10.5, 15.6): there is one way through a
    round, whoever asks for it. A pacer decides when rounds happen (gs_learner_network.h). */
 #include "gs_learner_network.h"
-#include "../../gs_seal.h"
+#include "../../board/gs_cosine.h"
 #include "../../gs_uses.h"
+#include "../../services/gs_seal.h"
 #include "../bursts/gs_bursts.h"
-#include "../gs_cosine.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
 #include "gs_periodic.h"
@@ -114,6 +114,20 @@ gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, 
                                 .len = len,
                                 .payload = payload};
     return gs_node_on_message(&fleet->node, &message);
+}
+
+void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count)
+{
+    uint8_t *list = (uint8_t *)fleet->peers;
+    if (count == fleet->peers_count && memcmp(list + 2, ids, 2 * (size_t)count) == 0) {
+        return;
+    }
+    gs_store_u16(list, (uint16_t)count);
+    memcpy(list + 2, ids, 2 * (size_t)count);
+    fleet->peers_count = count;
+    if (gs_fleet_tell(fleet, GS_MESSAGE_PEERS, list, 2 + 2 * count) == GS_OK) {
+        gs_notes_add(fleet, GS_NOTE_PEERS, list, 2 + 2 * (size_t)count);
+    }
 }
 
 /* --- starting --------------------------------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
 #ifndef GS_LEARNER_NETWORK_H
 #define GS_LEARNER_NETWORK_H
 
-#include "../../gs_fleet_internal.h"
+#include "../../board/gs_fleet_board.h"
 #include "gs_coach.h"
 
 enum {
@@ -111,6 +111,27 @@ void gs_network_adopt(gs_fleet_t *fleet, const float *weights);
 
 /* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
 void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);
+
+/* Say something to the node as its coordinator. */
+gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len);
+
+/* Tell the node who its neighbours are, if that has changed. */
+void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count);
+
+/* --- gs_answers.c ----------------------------------------------------------------------------------------------- */
+
+/* Bytes of the copy that answers during a round; 0: none is needed. */
+size_t gs_answers_copy_bytes(const gs_config_t *config);
+
+/* Answer with what the node has gone on from. */
+uint32_t gs_answers_crc(const gs_fleet_t *fleet); /* of the node's weights; `first_crc` is that of the initial ones */
+void gs_answers_open(gs_fleet_t *fleet, float *copy, uint32_t first_crc);
+
+/* A round has begun, and no step is made yet: hold on to the weights as they are. */
+void gs_answers_hold(gs_fleet_t *fleet);
+
+/* Make the node's step that merges, and answer with what comes of it. */
+void gs_answers_merge(gs_fleet_t *fleet);
 
 /* --- gs_network_numbers.c ----------------------------------------------------------------------------------------- */
 

@@ -61,12 +61,37 @@ void gs_network_tell_resume(gs_fleet_t *fleet, uint16_t board)
     }
 }
 
+/* Give a data frame to the node; returns whether it was taken. */
+static bool numbers_pass_to_node(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
+{
+    const uint16_t from = gs_load_u16(frame + 4);
+    const uint32_t seq = gs_load_u32(frame + 12);
+    const uint32_t *counters = fleet->node.counters;
+    const uint32_t refused = counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED];
+    const bool is_taken =
+        gs_around_is_new(&fleet->around, from, seq) && gs_node_on_frame(&fleet->node, frame, len) == GS_OK;
+    if (is_taken) {
+        (void)gs_around_hear(&fleet->around, from, gs_fleet_now(fleet));
+        gs_around_note(&fleet->around, from, seq);
+        gs_signals_arrival(fleet, false);
+    }
+    /* A fragment that is refused may have closed a message. */
+    if (is_taken || counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED] != refused) {
+        if (fleet->is_stepping && gs_notes_need_progress(fleet)) {
+            const uint32_t progress[] = {fleet->node.phase, fleet->node.cursor};
+            gs_notes_add(fleet, GS_NOTE_PROGRESS, progress, sizeof progress);
+        }
+        gs_notes_add(fleet, GS_NOTE_FRAME, frame, len);
+    }
+    return is_taken;
+}
+
 bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
     gs_frame_t frame;
     const uint32_t *replays = &fleet->node.counters[GS_METRIC_DROPPED_REPLAY];
     const uint32_t before = *replays;
-    if (bytes[1] != GS_MESSAGE_RESUME && gs_fleet_hear_data(fleet, bytes, len)) {
+    if (bytes[1] != GS_MESSAGE_RESUME && numbers_pass_to_node(fleet, bytes, len)) {
         return true;
     }
     if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.fragment > 0 ||

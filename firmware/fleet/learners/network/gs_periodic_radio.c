@@ -1,6 +1,6 @@
 /* What the boards of a periodic network tell each other (SPEC.md 15.5 and 15.6): greetings say who links with whom, and
    TEACHERS has the distances and the requests. */
-#include "../../gs_seal.h"
+#include "../../services/gs_seal.h"
 #include "gs_crc.h"
 #include "gs_periodic.h"
 

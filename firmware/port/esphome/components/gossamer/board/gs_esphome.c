@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "gs_bytes.h"
-#include "gs_fleet_internal.h"
 #include "gs_psa.h"
 #include "gs_region.h"
+#include "services/gs_services.h"
 
 #ifdef ESP_PLATFORM
 #include "esp_heap_caps.h"

@@ -1,8 +1,8 @@
 #include "gs_lesson.h"
 
-#include "gs_fleet_internal.h"
-#include "learners/examples/gs_typed.h"
-#include "learners/gs_cosine.h"
+#include "gs_cosine.h"
+#include "gs_fleet_board.h"
+#include "gs_texts.h"
 
 /* These are ratios to the liveliness of the quietest window. Those of a steady noise differ by less than 1 dB. */
 #define STANDS_OUT 1.41f  /* 3 dB */
@@ -75,7 +75,7 @@ static gs_recent_window_t *prefer_text(const gs_fleet_t *fleet, gs_recent_window
     const gs_recent_t *recent = &fleet->recent;
     gs_given_t given;
     if (!gs_given_load(&given, fleet->config) ||
-        gs_typed_text_cosine(&given, gs_recent_features(recent, chosen), label) > GS_TYPED_ALIKE_ABOVE) {
+        gs_texts_cosine(&given, gs_recent_features(recent, chosen), label) > GS_TEXTS_ALIKE_ABOVE) {
         return chosen;
     }
     const gs_recent_window_t *noise = find_noise(fleet, label);
@@ -85,7 +85,7 @@ static gs_recent_window_t *prefer_text(const gs_fleet_t *fleet, gs_recent_window
         if (!gs_recent_is_within(window, now_ms, last_ms)) {
             continue;
         }
-        const float cosine = gs_typed_text_cosine(&given, gs_recent_features(recent, window), label);
+        const float cosine = gs_texts_cosine(&given, gs_recent_features(recent, window), label);
         if (cosine > best && (!noise || stands_out(fleet, window, noise))) {
             best = cosine;
             chosen = window;
@@ -120,7 +120,7 @@ void gs_lesson_accept(gs_fleet_t *fleet, const gs_recent_window_t *window, uint8
     gs_lesson_note(fleet, window->is_clipped ? GS_LESSON_CLIPPED : GS_LESSON_TAUGHT, label, 0);
     gs_given_t given;
     if (gs_given_load(&given, fleet->config) &&
-        gs_typed_is_unlike(&given, gs_recent_features(&fleet->recent, window), label)) {
+        gs_texts_are_unlike(&given, gs_recent_features(&fleet->recent, window), label)) {
         /* Only the next solution shows whether the lesson has an effect. */
         gs_signals_show(fleet, GOSSAMER_SIGNAL_NONE);
     }

@@ -2,7 +2,7 @@
 #ifndef GS_SEAL_H
 #define GS_SEAL_H
 
-#include "gs_fleet.h"
+#include "../gs_fleet.h"
 
 void gs_seal_derive_key(const gs_fleet_t *fleet, uint8_t key[GS_SHA256_BYTES]);
 

@@ -1,7 +1,7 @@
 /* What a board keeps when it starts with another image, and what it says about that (SPEC.md 15.10). */
 #include "gs_crc.h"
-#include "gs_fleet_internal.h"
 #include "gs_frugal.h"
+#include "gs_services.h"
 
 #define CHECKPOINT_ROUNDS_AT 8u /* in the head of a checkpoint (gs_memory.c) */
 #define CHECKPOINT_IMAGE_AT 12u

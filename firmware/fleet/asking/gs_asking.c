@@ -1,7 +1,7 @@
 #include "gs_asking.h"
 
-#include "../../gs_fleet_internal.h"
-#include "../../gs_seal.h"
+#include "../services/gs_seal.h"
+#include "../services/gs_services.h"
 #include "gs_nn.h"
 #include "gs_voters.h"
 

@@ -1,8 +1,8 @@
 /* Notes: what a board writes into its journal and tells its owner, in numbered pieces (SPEC.md 15.7). Words are noted as
    they stand in memory: like checkpoints, notes are for little-endian processors. */
 #include "gs_crc.h"
-#include "gs_fleet_internal.h"
 #include "gs_own_rules.h"
+#include "gs_services.h"
 
 #define PIECE_HEAD_BYTES \
     (11u + GS_NONCE_BYTES) /* u8 format, u8 kind, u8 marks, u32 number, u32 ms, the start's nonce */

@@ -1,6 +1,6 @@
-/* The other boards: who says that it is there, and what comes from them (SPEC.md 15.5). */
+/* HERE, the greeting with which boards find each other (SPEC.md 15.5). */
 #include "gs_crc.h"
-#include "gs_fleet_internal.h"
+#include "gs_fleet_board.h"
 
 /* The words of HERE. The start's nonce follows, and then what the board has of: its release, the digests, the learner's
    words, and a cue. */
@@ -10,20 +10,6 @@ enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
 #define HERE_DIGESTS_END (HERE_DIGESTS_AT + 4u * GS_TOPICS)
 #define CUE_BYTES 2u      /* at the end of HERE, after whole words */
 #define CUE_AGAIN_MS 400u /* A broadcast is not acknowledged, so HERE is repeated during a cue. */
-
-void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len)
-{
-    uint8_t bytes[GS_HEADER_BYTES + GS_PIECE_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES];
-    const gs_frame_t frame = {.type = type,
-                              .src = fleet->id,
-                              .dst = GS_COORDINATOR,
-                              .round = fleet->round,
-                              .seq = ++fleet->published,
-                              .fragments = 1,
-                              .len = (uint32_t)len,
-                              .payload = payload};
-    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
-}
 
 /* Digests are odd, so a visitor marks its own by adding 1. */
 static uint32_t digest_offset(gs_fleet_t *fleet)
@@ -109,21 +95,6 @@ void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip)
                                    .is_confined = fleet->fleet.links > 0 || fleet->fleet.peers == 0};
     fleet->gossip = gossip;
     gs_gossip_open(gossip, &host, gs_crc32(fleet->id, fleet->port.nonce, GS_NONCE_BYTES));
-}
-
-void gs_fleet_greet(gs_fleet_t *fleet)
-{
-    fleet->here_ms = gs_fleet_now(fleet) - GS_HERE_MS;
-}
-
-bool gs_fleet_is_neighbour(gs_fleet_t *fleet, uint16_t id)
-{
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    uint32_t count = gs_fleet_neighbours(fleet, ids);
-    while (count > 0 && ids[count - 1] != id) {
-        --count;
-    }
-    return count > 0;
 }
 
 /* A board that has just come or started has not heard that we are there. Every HERE goes to all, so only the boards answer
@@ -245,76 +216,4 @@ bool gs_fleet_hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
         gs_fleet_set_trouble(fleet, GS_TROUBLE_TWIN, true);
     }
     return true;
-}
-
-bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
-{
-    const uint16_t from = gs_load_u16(frame + 4);
-    const uint32_t seq = gs_load_u32(frame + 12);
-    const uint32_t *counters = fleet->node.counters;
-    const uint32_t refused = counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED];
-    const bool is_taken =
-        gs_around_is_new(&fleet->around, from, seq) && gs_node_on_frame(&fleet->node, frame, len) == GS_OK;
-    if (is_taken) {
-        (void)gs_around_hear(&fleet->around, from, gs_fleet_now(fleet));
-        gs_around_note(&fleet->around, from, seq);
-        gs_signals_arrival(fleet, false);
-    }
-    /* A fragment that is refused may have closed a message. */
-    if (is_taken || counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED] != refused) {
-        if (fleet->is_stepping && gs_notes_need_progress(fleet)) {
-            const uint32_t progress[] = {fleet->node.phase, fleet->node.cursor};
-            gs_notes_add(fleet, GS_NOTE_PROGRESS, progress, sizeof progress);
-        }
-        gs_notes_add(fleet, GS_NOTE_FRAME, frame, len);
-    }
-    return is_taken;
-}
-
-uint32_t gs_fleet_count_peers(const gs_fleet_t *fleet)
-{
-    const uint32_t now_ms = gs_fleet_now(fleet);
-    uint32_t peers = 0;
-    for (uint32_t i = 0; i < fleet->around.count; ++i) {
-        const gs_other_t *other = &fleet->around.others[i];
-        peers += other->is_here && other->deaf_greetings == 0 && now_ms - other->heard_ms <= GS_GONE_MS;
-    }
-    return peers;
-}
-
-void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id)
-{
-    gs_around_lose(&fleet->around, id);
-}
-
-uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX])
-{
-    gs_around_lose_silent(&fleet->around, gs_fleet_now(fleet), GS_GONE_MS);
-    gs_around_lose_silent_visitors(&fleet->around, gs_fleet_now(fleet),
-                                   gs_gossip_stretch(fleet->gossip, GS_VISIT_GONE_MS));
-    if (fleet->bridges) {
-        return gs_bridges_choose(fleet->bridges, &fleet->around, fleet->fleet.peers, ids);
-    }
-    return fleet->fleet.links ? gs_fleet_config_linked(&fleet->fleet, fleet->id, ids)
-                              : gs_around_choose(&fleet->around, fleet->id, fleet->fleet.peers, ids);
-}
-
-void gs_fleet_update_peers(gs_fleet_t *fleet)
-{
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
-}
-
-void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count)
-{
-    uint8_t *list = (uint8_t *)fleet->peers;
-    if (count == fleet->peers_count && memcmp(list + 2, ids, 2 * (size_t)count) == 0) {
-        return;
-    }
-    gs_store_u16(list, (uint16_t)count);
-    memcpy(list + 2, ids, 2 * (size_t)count);
-    fleet->peers_count = count;
-    if (gs_fleet_tell(fleet, GS_MESSAGE_PEERS, list, 2 + 2 * count) == GS_OK) {
-        gs_notes_add(fleet, GS_NOTE_PEERS, list, 2 + 2 * (size_t)count);
-    }
 }

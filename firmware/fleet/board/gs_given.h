@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "../../outputs/gs_commands.h"
-#include "../../store/gs_ledger.h"
+#include "../outputs/gs_commands.h"
+#include "../store/gs_ledger.h"
 #include "gs_bytes.h"
 
 #define GS_GIVEN_HEAD_BYTES 8u

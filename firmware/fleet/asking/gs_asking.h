@@ -6,7 +6,7 @@
 #ifndef GS_ASKING_H
 #define GS_ASKING_H
 
-#include "../../gs_fleet.h"
+#include "../gs_fleet.h"
 
 /* Call gs_asking_close at least this often; one tick of FreeRTOS at its default rate. */
 #define GS_ASKING_POLL_MS 10u

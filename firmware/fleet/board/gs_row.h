@@ -3,7 +3,7 @@
 #ifndef GS_ROW_H
 #define GS_ROW_H
 
-#include "gs_fleet.h"
+#include "../gs_fleet.h"
 
 #define GS_ROW_NO_GUESS \
     ((gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN})

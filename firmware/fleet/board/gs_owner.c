@@ -1,33 +1,7 @@
 /* What a board tells people, and what its owner may ask of it (SPEC.md 15.8). */
-#include "gs_fleet_internal.h"
+#include "gs_fleet_board.h"
 
 #define DAMAGE_SHOWN_MS (2u * GS_HERE_MS) /* The board has time to join its broker and report the damage. */
-
-void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second)
-{
-    char text[176];
-    size_t len = 0;
-    for (; *form && len + 13 < sizeof text; ++form) {
-        if (*form != '#' && *form != '@') {
-            text[len++] = *form;
-            continue;
-        }
-        uint32_t unit = 1;
-        while (first / unit >= 10) {
-            unit *= 10;
-        }
-        for (; unit > 0; unit /= 10) {
-            text[len++] = (char)('0' + first / unit % 10);
-        }
-        if (*form == '@') {
-            memcpy(text + len, &"thstndrd"[first % 10 > 3 || first / 10 % 10 == 1 ? 0 : 2 * (first % 10)], 2);
-            len += 2;
-        }
-        first = second;
-    }
-    text[len] = '\0';
-    gs_fleet_log(fleet, text);
-}
 
 void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask)
 {

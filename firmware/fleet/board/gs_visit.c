@@ -1,6 +1,6 @@
 #include "gs_visit.h"
 
-#include "gs_fleet_internal.h"
+#include "gs_fleet_board.h"
 
 #define VISIT_SEARCH_MS 3000u      /* A visit that finds no host ends after this time, which is longer in a crowd. */
 #define VISIT_SILENCE_MS 20000u    /* So does one whose hosts fall silent. */

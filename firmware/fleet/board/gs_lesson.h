@@ -2,8 +2,8 @@
 #ifndef GS_LESSON_H
 #define GS_LESSON_H
 
-#include "learners/gs_learner.h"
-#include "sensing/gs_recent.h"
+#include "../learners/gs_learner.h"
+#include "../sensing/gs_recent.h"
 
 /* The latest news about lessons. The note LESSON holds these words in this order. */
 typedef struct {

@@ -1,66 +1,13 @@
 /* The application's side of a board: sensing, labels, answers. */
-#include "gs_fleet.h"
-
+#include "../asking/gs_asking.h"
+#include "gs_fleet_board.h"
 #include "gs_rng.h"
 #include "gs_row.h"
-#include "learners/network/gs_asking.h"
-#include "sensing/gs_quantity.h"
 
 #define SILENT_MS 60000u
 #define BACKGROUND24 ((1u << 24) / 20) /* the chance of an unnamed window to become a sample */
 
-void gs_fleet_enter(const gs_fleet_t *fleet)
-{
-    if (fleet->port.guard) {
-        fleet->port.guard(fleet->port.ctx, true);
-    }
-}
-
-void gs_fleet_leave(const gs_fleet_t *fleet)
-{
-    if (fleet->port.guard) {
-        fleet->port.guard(fleet->port.ctx, false);
-    }
-}
-
-void gs_fleet_set_trouble(gs_fleet_t *fleet, uint32_t trouble, bool is_so)
-{
-    gs_fleet_enter(fleet);
-    fleet->trouble = is_so ? fleet->trouble | trouble : fleet->trouble & ~trouble;
-    gs_fleet_leave(fleet);
-}
-
 /* --- samples ---------------------------------------------------------------------------------------------------- */
-
-uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *features)
-{
-    if (fleet->wishes_count == GS_FLEET_WISHES) {
-        return 0;
-    }
-    const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
-    if (wish.number == 0) {
-        wish.number = fleet->last_number + 1;
-        fleet->last_number += 1u + wish.copies;
-    }
-    if (fleet->fleet.has_quantity) {
-        wish.label = gs_quantity_range(features + gs_fleet_row_values(&fleet->fleet));
-    }
-    wish.lesson = fleet->lesson;
-    wish.came_ms = (uint16_t)fleet->port.now_ms(fleet->port.ctx);
-    fleet->wishes[place] = wish;
-    memcpy(fleet->wished + place * gs_fleet_window_bytes(&fleet->fleet), features,
-           (1u + wish.copies) * fleet->config->row_bytes);
-    return wish.number;
-}
-
-bool gs_fleet_wish_lesson(gs_fleet_t *fleet, const uint8_t *features, uint8_t label)
-{
-    if (fleet->wishes_count == GS_FLEET_WISHES) {
-        return false;
-    }
-    ++fleet->lesson;
-    return gs_fleet_wish(fleet, (gs_wish_t){.label = label}, features) != 0;
-}
 
 gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t label)
 {

@@ -1,10 +1,10 @@
 #include "gs_row.h"
 
+#include "../regions/gs_regions.h"
+#include "../sensing/gs_quantity.h"
 #include "gs_crc.h"
-#include "gs_fleet_internal.h"
+#include "gs_fleet_board.h"
 #include "gs_nn.h"
-#include "regions/gs_regions.h"
-#include "sensing/gs_quantity.h"
 
 #define ROWS_FAR_STEPS 1024.0f /* from the mean. These are 32 spreads, of which a byte holds 4. */
 #define ROWS_HELD_STEPS 128.0f /* A byte holds so many to either side. */

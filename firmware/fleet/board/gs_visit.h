@@ -6,8 +6,8 @@
 #ifndef GS_VISIT_H
 #define GS_VISIT_H
 
-#include "learners/gs_learner.h"
-#include "radio/gs_gossip.h"
+#include "../learners/gs_learner.h"
+#include "../radio/gs_gossip.h"
 
 #define GS_VISIT_PENDING 2u /* A host adds this to its digest while its lessons are pending, so that visitors wait. */
 #define GS_VISIT_ANSWER_MS 500u /* A host answers a visitor's greeting within this time. */

@@ -1,0 +1,68 @@
+/* The guard, the troubles, the log, and frames for everybody. */
+#include "gs_services.h"
+
+void gs_fleet_enter(const gs_fleet_t *fleet)
+{
+    if (fleet->port.guard) {
+        fleet->port.guard(fleet->port.ctx, true);
+    }
+}
+
+void gs_fleet_leave(const gs_fleet_t *fleet)
+{
+    if (fleet->port.guard) {
+        fleet->port.guard(fleet->port.ctx, false);
+    }
+}
+
+void gs_fleet_set_trouble(gs_fleet_t *fleet, uint32_t trouble, bool is_so)
+{
+    gs_fleet_enter(fleet);
+    fleet->trouble = is_so ? fleet->trouble | trouble : fleet->trouble & ~trouble;
+    gs_fleet_leave(fleet);
+}
+
+void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second)
+{
+    char text[176];
+    size_t len = 0;
+    for (; *form && len + 13 < sizeof text; ++form) {
+        if (*form != '#' && *form != '@') {
+            text[len++] = *form;
+            continue;
+        }
+        uint32_t unit = 1;
+        while (first / unit >= 10) {
+            unit *= 10;
+        }
+        for (; unit > 0; unit /= 10) {
+            text[len++] = (char)('0' + first / unit % 10);
+        }
+        if (*form == '@') {
+            memcpy(text + len, &"thstndrd"[first % 10 > 3 || first / 10 % 10 == 1 ? 0 : 2 * (first % 10)], 2);
+            len += 2;
+        }
+        first = second;
+    }
+    text[len] = '\0';
+    gs_fleet_log(fleet, text);
+}
+
+void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len)
+{
+    uint8_t bytes[GS_HEADER_BYTES + GS_PIECE_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES];
+    const gs_frame_t frame = {.type = type,
+                              .src = fleet->id,
+                              .dst = GS_COORDINATOR,
+                              .round = fleet->round,
+                              .seq = ++fleet->published,
+                              .fragments = 1,
+                              .len = (uint32_t)len,
+                              .payload = payload};
+    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
+}
+
+void gs_fleet_greet(gs_fleet_t *fleet)
+{
+    fleet->here_ms = gs_fleet_now(fleet) - GS_HERE_MS;
+}
