@@ -41,8 +41,7 @@ def include_folders() -> list[Path]:
 def test_no_header_of_the_component_hides_another() -> None:
     """The builds with stubs search the folders in another order, so they would not notice."""
     names = Counter(path.name for folder in include_folders() for path in folder.glob("*.h"))
-    # Those of the int8 kernels are also in the core, where they only lead to the others.
-    assert [name for name, count in names.items() if count > 1 and not name.startswith("gs_q8")] == []
+    assert [name for name, count in names.items() if count > 1] == []
 
 
 @pytest.mark.parametrize("component", COMPONENTS, ids=lambda path: path.name)
@@ -63,16 +62,8 @@ def test_training_and_the_front_ends_are_optimized_for_speed(tmp_path: Path) -> 
     levels = {name: [word for word in words if word.startswith("-O")][-1] for name, words in options.items()}
     fastest = ("gs_nn", "gs_blocks", "gs_math", "gs_front", "gs_front_words", "gs_coach", "gs_discriminant")
     assert {levels[name] for name in fastest} == {"-O3"}
-    fast = (
-        "gs_merge",
-        "gs_box",
-        "gs_learner_anomaly",
-        "gs_ledger",
-        "gs_outline",
-        "gs_rehearsal",
-        "gs_texts",
-        "gs_typed",
-    )
+    fast = ("gs_merge", "gs_box", "gs_learner_anomaly", "gs_ledger", "gs_outline", "gs_rehearsal")
+    fast += ("gs_texts", "gs_typed")
     assert {levels[name] for name in fast} == {"-O2"}
     assert levels["gs_bursts_radio"] == levels["gs_topics"] == "-Os"
     assert all("-ffp-contract=off" in words for words in options.values())
