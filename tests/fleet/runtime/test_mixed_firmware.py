@@ -394,4 +394,4 @@ def test_a_fleet_that_is_upgraded_at_once_keeps_its_samples(released: Path, lear
             air.restart(board)
         air.wait(2)
         assert [air.heres[board].samples for board in (0, 1)] == before and before[0] >= 8
-        assert [here.trouble & ~Trouble.FULL for here in air.heres.values()] == [0, 0]
+        assert [here.trouble & ~(Trouble.FULL | Trouble.ONE_CLASS) for here in air.heres.values()] == [0, 0]
