@@ -27,7 +27,7 @@ uint32_t gs_visit_left_ms(const gs_fleet_t *fleet)
     return spent_ms < fleet->visit.limit_ms ? fleet->visit.limit_ms - spent_ms : 0;
 }
 
-/* Whether the host's greeting has this board's digests, with `offset` added to the learner's. A host with older firmware may
+/* Whether the host's greeting has this board's digests, with `offset` added to the learner's. A host with another image may
    lack the second topic. */
 static bool visit_matches(const gs_fleet_t *fleet, uint32_t offset)
 {
