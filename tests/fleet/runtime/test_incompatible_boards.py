@@ -76,6 +76,19 @@ def test_each_such_board_is_logged_once_and_ignored_until_it_is_updated(
     assert not shares or (2 in house.heard(0) and house.show(0, house.make(1)).round > 0)
 
 
+@pytest.mark.parametrize("house", ["network"], indirect=True)
+def test_a_linked_board_stays_a_neighbour_but_its_weights_are_dropped(house: House) -> None:
+    house.build("fleet.links=[[0, 1]]")
+    house.say("alter", 1, *FORMAT_2)
+    house.on(0, 1)
+    house.run(5000)
+    house.say("tap", int(MessageType.SEGMENT))
+    teach(house, 1)
+    house.run(3 * MINUTE_MS)
+    assert any(line.startswith("frame ") for line in house.logs[0])
+    assert house.heard(0) == set() and len(warnings(house, 0)) == 1
+
+
 def test_a_present_board_leaves_when_it_gets_another_format(house: House) -> None:
     house.on(0, 1)
     house.run(10 * MINUTE_MS + 10_000)
