@@ -16,7 +16,6 @@ from gossamer.codegen._output import write_all, write_generated
 from gossamer.codegen._weights_file import file_name
 from gossamer.codegen.emit import emit, weights_file
 from gossamer.codegen.ir import ModelError
-from gossamer.codegen.kernels import Q8 as Q8  # noqa: PLC0414  # It was released in this module.
 from gossamer.codegen.program import Program, Settings, compile_graph
 
 __all__ = ["check_name", "compile_file", "export", "write_all", "write_program"]

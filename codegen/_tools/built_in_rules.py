@@ -1,6 +1,6 @@
 """Write the C of the rules that every node has, so that firmware builds need no Python.
 
-Run: python -m codegen.built_in_rules [--check]
+Run: python -m gossamer.codegen._tools.built_in_rules [--check]
 """
 
 from __future__ import annotations

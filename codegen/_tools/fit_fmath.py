@@ -3,7 +3,7 @@
 Minimax fits by the Remez exchange in 40 digits, rounded to binary32. The fits are good to 0.06 ulp (exp) and 0.001 ulp
 (log): what error the functions have is the rounding of their operations, which no other choice of digits takes away.
 
-Run: python -m codegen.fit_fmath (a second or two; needs mpmath)
+Run: python -m gossamer.codegen._tools.fit_fmath (a second or two; needs mpmath)
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 `gs_task.c`, the table of the tasks, is written from there, too, and `gs_flash_times.h` from `_util/flash_chip.py`.
 `gs_line_messages.h` comes from `gossamer/fleet/_protocol/messages.py`.
 
-Run: python -m codegen.spec_headers [--check]
+Run: python -m gossamer.codegen._tools.spec_headers [--check]
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 The assembler's macros (firmware/toolchain/vector_unit.inc) make their bytes where the assembler does not know them; the
 emulated processor's stand-in for the unit (firmware/port/xtensa_qemu/) decodes them by gs_vector_codes.h.
 
-Run: python -m codegen.vector_unit [--check]
+Run: python -m gossamer.codegen._tools.vector_unit [--check]
 Source: Espressif, ESP32-S3 Technical Reference Manual, chapter 1 (Processor Instruction Extensions).
 """
 

@@ -128,7 +128,9 @@ def test_equal_to_names_the_correction_that_parts_a_run_from_a_stored_one(capsys
     for judged, other in ("new", "uncorrected/sim"), ("uncorrected/sim", "new"):
         assert main(["run", judged, "--equal-to", other]) == 4
         failure = "".join(capsys.readouterr()).partition("failed:")[2]
-        assert mentions(failure, "--equal-to", "began uncorrected/sim", "negative weight") and "began new" not in failure
+        assert (
+            mentions(failure, "--equal-to", "began uncorrected/sim", "negative weight") and "began new" not in failure
+        )
 
 
 @pytest.mark.long

@@ -175,13 +175,6 @@ def has_same_front(fleet: Fleet, image: bytes) -> bool:
     return has_same_options and stored == [front.number, front.channels, front.rate_hz, front.window]
 
 
-def without_class_names(image: bytes) -> bytes:
-    """Return an image as versions before the block CLASSES built it."""
-    parsed = parse_image(image)
-    blocks = b"".join(pack_block(tag, block) for tag, block in parsed.blocks.items() if tag is not Block.CLASSES)
-    return build_image(parsed.config, parsed.test_x, parsed.test_y, parsed.given, blocks)
-
-
 def data_key(image: bytes, key: bytes) -> bytes:
     """Return the key of the frames of boards with this image and the fleet's key (SPEC.md 15.5)."""
     return hmac.digest(key, struct.pack("<I", fleet_words(image)["model"]), "sha256")

@@ -12,12 +12,13 @@ import pytest
 
 from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, data_key, scaling_of, without_class_names
+from gossamer.fleet._image.image import build_fleet_image, data_key, scaling_of
 from gossamer.fleet._protocol.journal import SAMPLE
 from gossamer.fleet._replay.fetch import Fetcher
 from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._twin.boards import Air
-from gossamer.spec.constants import Note
+from gossamer.spec.constants import Block, Note
+from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of, write_fleet
 
 pytestmark = pytest.mark.long
@@ -26,6 +27,13 @@ STORED = Path(__file__).parents[2] / "stored"
 BETWEEN = ('fleet.classes=["quiet", "bell", "shaken"]', "model.layers=[17, 8, 3]")
 KEPT = ["new image: the weights are kept", "new image: samples are kept, each with its class"]
 ANEW = "new image: the weights are reset, because the model changed"
+
+
+def without_class_names(image: bytes) -> bytes:
+    """Return an image as versions before the block CLASSES built it."""
+    parsed = parse_image(image)
+    blocks = b"".join(pack_block(tag, block) for tag, block in parsed.blocks.items() if tag is not Block.CLASSES)
+    return build_image(parsed.config, parsed.test_x, parsed.test_y, parsed.given, blocks)
 
 
 @dataclass(frozen=True)
