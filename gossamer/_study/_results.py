@@ -34,8 +34,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import (
     Experiment,
 )
-from gossamer.experiment._defaults import filled
-from gossamer.experiment._unstated import revision_of, unstated
+from gossamer.experiment._unstated import full_names, revision_of, unstated
 from gossamer.place import Row
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import Cost
@@ -302,7 +301,8 @@ class Cache:
         experiment = trial.experiment
         faults = [one.fault for one in corrections_since(revision, Computed(experiment, trial.place))]
         then, now = unstated(experiment, revision), unstated(experiment)
-        if outcome.usage and then != now and filled(experiment, then) != filled(experiment, now):
+        redefined = {key for key in now if then[key] != now[key]}  # A digest that lacks one does not say its value.
+        if outcome.usage and redefined and redefined - full_names(experiment.identity()):
             faults.append("seconds and joules were modelled for older firmware")
         self.faults |= dict.fromkeys(faults)
         return None if faults or outcome.lacks_last_scores(experiment) else outcome.scored_for(trial)

@@ -130,6 +130,13 @@ def aged(run: gs.Run, revision: int) -> gs.Run:
     return gs.load(run.folder)
 
 
+def age_trials(revision: int) -> None:
+    for path in Path("s/trials").iterdir():
+        with np.load(path) as stored:
+            arrays = dict(stored)
+        np.savez(path, **arrays | {"reading": np.array(revision)})
+
+
 def test_a_run_without_weights_is_begun_again(capsys):
     options = ["--set=energy.battery_mah=5", "--engine=numpy"]
     assert main(["run", "tiny.toml", *options, "--out", "old"]) == 0
@@ -178,14 +185,19 @@ def test_a_study_repeats_the_trials_that_a_correction_affects(revision, cached, 
     cases = [{"name": "plain"}, {"name": "wifi", "set": wifi}, {"name": "stated", "set": {"time.cycle_table": 2}}]
     study = {"study": {"name": "s", "experiment": "tiny.toml", "seeds": 1, "references": False}, "case": cases}
     first = gs.study(study, out="s", jobs=1, show=False).table
-    for path in Path("s/trials").iterdir():
-        with np.load(path) as stored:
-            arrays = dict(stored)
-        np.savez(path, **arrays | {"reading": np.array(revision)})
+    age_trials(revision)
     capsys.readouterr()
     assert list(gs.study(study, out="s", jobs=1).table["joules"]) == list(first["joules"])
     said = capsys.readouterr().err
     assert f"{cached} of them cached" in said and (mentions(said, "repeated", note) if note else "repeated" not in said)
+
+
+def test_a_trial_that_was_priced_by_a_former_default_is_not_taken_for_the_present_one(capsys):
+    head = {"name": "s", "experiment": "tiny.toml", "seeds": 1, "references": False}
+    gs.study({"study": head}, out="s", jobs=1, show=False)
+    age_trials(5)
+    gs.study({"study": head | {"set": {"time.cycle_table": 3}}}, out="s", jobs=1)
+    assert mentions(capsys.readouterr().err, "repeated", "older firmware")
 
 
 @pytest.mark.long
