@@ -49,6 +49,7 @@ else:
     _FormatName = Literal["auto", *FORMATS]
 _FROM_TRACES: Final = frozenset({"group", "test_fraction", "test_seed"})  # A fleet's traces decide these.
 FILE_OPTIONS: Final = frozenset({"format", "sha256"}).union(*FORMAT_OPTIONS.values())
+HOLD_OUT_OPTIONS: Final = frozenset({"test_fraction", "test_seed", "hold_out"})
 
 
 def _digest(text: str) -> str:
@@ -247,7 +248,7 @@ class DataSection(Section):
         if self.kind == "fleet":
             unused |= _FROM_TRACES
         if self.split is not None or self.test_file is not None:
-            unused |= {"test_fraction", "test_seed", "hold_out"}
+            unused |= HOLD_OUT_OPTIONS
         if self.hold_out == "last":
             unused |= {"test_seed"}
         return tuple(sorted(unused))
@@ -283,7 +284,7 @@ def _check_unused(data: DataSection) -> Iterator[Finding]:
             yield ("data", key), "has no effect when the data is partitioned by group", "remove it"
         elif key == "test_seed" and data.hold_out == "last":
             yield ("data", key), "has no effect together with data.hold_out = 'last'", "remove it"
-        elif key in ("test_fraction", "test_seed", "hold_out") and (data.split or data.test_file):
+        elif key in HOLD_OUT_OPTIONS and (data.split or data.test_file):
             yield (
                 ("data", key),
                 f"has no effect together with data.{'split' if data.split else 'test_file'}",

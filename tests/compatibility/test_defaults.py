@@ -90,6 +90,26 @@ def test_a_record_states_the_defaults():
     assert Path("again/experiment.toml").read_text() == Path("run/experiment.toml").read_text()
 
 
+@pytest.mark.parametrize("option", ["train.task=multi_label", "data.test_file={}/b.csv", "data.hold_out=last"])
+def test_an_override_drops_the_stated_defaults_that_it_makes_meaningless(option):
+    others = [option.format(Path.cwd())]
+    write_table()
+    Path("b.csv").write_text(Path("a.csv").read_text())
+    assert main(["run", "tiny.toml", *(f"--set={one}" for one in REGRESSION), "--engine=numpy", "--out=run"]) == 0
+    recorded, written = (
+        load_experiment("run/experiment.toml", others),
+        load_experiment("tiny.toml", REGRESSION + others),
+    )
+    assert different_keys(recorded.resolved(), written.resolved()) == {}
+
+
+def test_the_defaults_of_an_old_private_record_get_no_warning():
+    unpack("cut-private")
+    record = Path("private/cut/experiment.toml")
+    record.write_text(record.read_text().replace("common_validation = 9", "validation = 0.2"))
+    assert "has no effect" not in "".join(load_experiment(record).warnings())
+
+
 def test_a_default_that_follows_from_another_option_is_no_further_difference():
     plain, other = (
         load_experiment("tiny.toml", options) for options in ([], ["experiment.nodes=4", "train.dp_noise=1"])

@@ -45,7 +45,9 @@ def is_spelled_out(experiment: Setup, key: str) -> bool:
     name, _, option = key.partition(".")
     section = getattr(experiment, name)
     left_out = type(section).model_fields.keys() - section.model_fields_set - set(section.unused())
-    return option in section.model_fields_set and any(getattr(section, other) is not None for other in left_out)
+    later = unstated(experiment)  # An old record lacks these.
+    is_short = any(getattr(section, other) is not None and f"{name}.{other}" not in later for other in left_out)
+    return option in section.model_fields_set and is_short
 
 
 def if_given(experiment: Setup, section: str, options: str, why: str, fix: str | None = None) -> Iterator[Idle]:
