@@ -120,7 +120,8 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         request = replace(request, warnings=tuple(files.warnings))
         if request.resume and is_run(folder):
             stored = files.file or folder / GIVEN / _FILE
-            refuse_corrected(folder, stored, overrides(options, folder / GIVEN), request.place_options)
+            asked_now = {**(options or {}), "experiment.rounds": loaded.experiment.rounds}
+            refuse_corrected(folder, stored, overrides(asked_now, folder / GIVEN), request.place_options)
             _check_same(files, path, folder / GIVEN)
         else:
             check_free(folder)

@@ -114,7 +114,7 @@ CORRECTIONS: Final = (
         lambda run: run.experiment.train.is_private,
         changes_samples=True,
     ),
-    Correction(9, "nodes learned under another clock than that of the modelled seconds and joules", _has_virtual_time),
+    Correction(9, "the virtual clock disagreed with the reported seconds and joules", _has_virtual_time),
     Correction(
         10,
         "names of places or persons in the files' paths could be taken for the classes",
@@ -148,7 +148,7 @@ CORRECTIONS: Final = (
         lambda run: run.experiment.data.hold_out == "last" or run.experiment.data.kind == "fleet",
         changes_samples=True,
     ),
-    Correction(14, "batteries drained at the slower training of firmware before 0.11", _had_table_for_batteries),
+    Correction(14, "the energy of training was that of the firmware before 0.11", _had_table_for_batteries),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)
 

@@ -31,9 +31,7 @@ from gossamer._util.files import whole_file
 from gossamer._util.formats import check_format
 from gossamer._util.outcome import row_scores, scores_of
 from gossamer.errors import RunError
-from gossamer.experiment import (
-    Experiment,
-)
+from gossamer.experiment import Experiment, drains
 from gossamer.experiment._unstated import full_names, revision_of, unstated
 from gossamer.place import Row
 from gossamer.spec._metric import ACCURACY, Metric
@@ -301,8 +299,9 @@ class Cache:
         experiment = trial.experiment
         faults = [one.fault for one in corrections_since(revision, Computed(experiment, trial.place))]
         then, now = unstated(experiment, revision), unstated(experiment)
-        redefined = {key for key in now if then[key] != now[key]}  # A digest that lacks one does not say its value.
-        if outcome.usage and redefined and redefined - full_names(experiment.identity()):
+        redefined = {key for key in now if then[key] != now[key]}
+        is_in_digest = drains(experiment) or not redefined or redefined <= full_names(experiment.identity())
+        if outcome.usage and not is_in_digest:
             faults.append("seconds and joules were modelled for older firmware")
         self.faults |= dict.fromkeys(faults)
         return None if faults or outcome.lacks_last_scores(experiment) else outcome.scored_for(trial)

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from gossamer.errors import GossamerError
 from gossamer.experiment._frames import can_have_independent_frames, scales_statistics
+from gossamer.experiment._rules_needs import drains
 from gossamer.experiment._setup import Setup
 
 _CONSTANT: Final[Mapping[str, Any]] = {
@@ -57,6 +58,7 @@ _TASK_OPTIONS: Final[Mapping[str | None, Mapping[str, Any]]] = {
     "detection": {"object_weight": 10.0, "tolerance": 1.0},
 }
 _CYCLE_TABLES: Final[Mapping[int | None, int]] = {1: 1, 2: 1, 3: 1, 4: 1, 5: 2}  # By revision; later ones had 3.
+_BATTERIES_REPRICED: Final = 14
 
 
 def revision_of(record: Mapping[str, Any]) -> int:
@@ -73,6 +75,8 @@ def unstated(experiment: Setup, revision: int | None = None) -> dict[str, Any]:
         "policy.frames": "joined",
         "time.cycle_table": _CYCLE_TABLES.get(revision, 3),
     }
+    if revision and revision < _BATTERIES_REPRICED and drains(experiment) and experiment.time.measured is None:
+        found["time.cycle_table"] = 1
     with suppress(GossamerError):  # A run can be looked at without its rule files.
         if scales_statistics(experiment) and can_have_independent_frames(experiment):
             found["policy.frames"] = "independent"

@@ -13,6 +13,7 @@ from gossamer._system import quoted
 from gossamer._util.files import whole_file
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
+from gossamer.experiment._sections import TimeSection
 from gossamer.record import Run, read_run
 from gossamer.runs._recovering import weights_in_state
 
@@ -25,12 +26,23 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
     if is_current(folder) or not (corrections := corrections_of(run := read_run(folder))):
         return
     what = f"cannot be resumed, because in the version that began it, {named(corrections)}"
+    overrides = _repriced(file, overrides)
     if _keep_weights(run):
-        how, overrides = "go on from its weights in a new run", _continuing(run, file, overrides)
+        how = "go on from its weights in a new run, in which schedules, events and batteries start again"
+        overrides = _continuing(run, file, overrides)
     else:
         how = "it keeps no weights of its last round, so start a new run"
     sets = "".join(f" --set {quoted(text)}" for text in overrides)
     raise RunError(what, str(folder), f"{how}: gossamer run {quoted(file)} {place}{sets}")
+
+
+def _repriced(file: Path, given: tuple[str, ...]) -> tuple[str, ...]:
+    """Add today's cycle table to the overrides if the file is a record, which would keep its own."""
+    with suppress(GossamerError):
+        time, today = load_experiment(file, given).time, TimeSection().cycle_table_number
+        if "cycle_table" not in time.model_fields_set and time.cycle_table_number != today:
+            return (*given, f"time.cycle_table={today}")
+    return given
 
 
 def _keep_weights(run: Run) -> bool:
@@ -50,11 +62,12 @@ def _continuing(run: Run, file: Path, given: tuple[str, ...]) -> tuple[str, ...]
     path = (run.folder / WEIGHTS).resolve()
     if run.experiment.data.fleet_weights:  # An override of [model] would otherwise drop their scaling.
         given = (*given, "data.fleet_weights=true")
+    endless = [text for text in given if text.partition("=")[0].strip() != "experiment.rounds"]
     with suppress(GossamerError):
         left = load_experiment(file, given).experiment.rounds - run.rounds
         for option in ("node_weights", "weights"):  # CHOCO needs all nodes to start alike.
-            for rounds in ([f"experiment.rounds={left}"], []):  # Scheduled events can need all rounds.
+            for others in (*endless, f"experiment.rounds={left}"), given:  # Scheduled events can need all rounds.
                 with suppress(GossamerError):
-                    load_experiment(file, overrides := (*given, f"model.{option}={path}", *rounds))
+                    load_experiment(file, overrides := (*others, f"model.{option}={path}"))
                     return overrides
     return (*given, f"model.node_weights={path}")

@@ -40,7 +40,7 @@ CASES = [
     (7, "first test samples", "data.file=a.npz experiment.nodes=201", "data.file=a.npz experiment.nodes=200"),
     (7, "header", TABLE, "data.file=a.parquet"),
     (8, "epsilon", "train.dp_noise=1", ""),
-    (9, "another clock", FREE, ""),
+    (9, "virtual clock", FREE, ""),
     (10, "places or persons", 'data.file=["a.csv","b.csv"]', TABLE),
     (11, "Wi-Fi", f"{FREE} radio.kind=wifi", "radio.kind=wifi"),
     (11, "Wi-Fi", f"{BATTERY} radio.kind=wifi", f"{BATTERY} radio.kind=esp_now"),
@@ -150,11 +150,15 @@ def test_a_run_without_weights_is_begun_again(capsys):
 
 def test_the_printed_command_suits_a_method_whose_nodes_must_start_alike(capsys):
     experiment = load_experiment("tiny.toml", ["policy.name=choco", BATTERY])
-    aged(gs.run(experiment, out="old", engine="numpy", show=False), 3)
+    old = aged(gs.run(experiment, out="old", engine="numpy", show=False), 3)
+    longer = load_experiment("tiny.toml", ["policy.name=choco", BATTERY, f"experiment.rounds={old.rounds + 2}"])
     with pytest.raises(gs.GossamerError, match="cannot be resumed") as refused:
-        gs.run(experiment, out="old", resume=True, show=False)
+        gs.run(longer, out="old", resume=True, show=False)
+    assert str(refused.value).count("experiment.rounds=") == 1
     assert main([*shlex.split(str(refused.value).rpartition(": gossamer ")[2]), "--out", "new"]) == 0
-    assert np.array_equal(np.load(gs.load("new").experiment.model.weights), gs.load("old").weights())
+    new = gs.load("new")
+    assert np.array_equal(np.load(new.experiment.model.weights), old.weights())
+    assert new.rounds == 2 and "node_weights" not in "".join(new.warnings)
 
 
 @pytest.mark.parametrize("task", ["classification", "regression"])
@@ -213,4 +217,7 @@ def test_batteries_of_the_last_release_drained_too_fast(capsys):
     error, command = refusal(capsys, *options, "--out", "default")
     assert "firmware before 0.11" in error and "experiment.rounds=2" in command
     assert gs.load("default").cost.joules == gs.load("stated").cost.joules
+    assert gs.load("default").experiment.time.cycle_table == 1
+    assert "time.cycle_table=3" in refusal(capsys, "default/experiment.toml", "--out", "default")[1]
+    assert not any("cycle_table" in word for word in command)
     assert main(["run", *options, "--set=time.cycle_table=1", "--out", "stated", "--resume"]) == 0

@@ -99,7 +99,7 @@ def test_seconds_and_joules_are_read_from_the_timeline(tmp_path: Path) -> None:
     assert run.cost is not None and run.cost.elapsed_s.tolist() == run.at_s[:, 0].tolist()
     assert run.cost.elapsed_s == pytest.approx([MESSAGE_S, 2 * MESSAGE_S + FLASH_S, 3 * MESSAGE_S + FLASH_S])
     assert run.cost.spent_j[-1] == pytest.approx(3.0 * (0.3 * 3 * MESSAGE_S + 0.12 * FLASH_S))
-    assert run.cost.flash_erases.tolist() == [2, 2] and not mentions(run.warnings, "another clock")
+    assert run.cost.flash_erases.tolist() == [2, 2] and not mentions(run.warnings, "virtual clock")
 
 
 def test_the_experimenters_test_changes_neither_times_nor_weights(tmp_path: Path) -> None:
@@ -180,8 +180,8 @@ def test_a_run_with_two_clocks_has_no_cost_and_says_why(tmp_path: Path, capsys: 
     unpack(ROOT / "tests/stored/two-clocks.tar.gz", tmp_path)
     folder = tmp_path / "two-clocks"
     run = gs.load(folder)
-    assert (run.rounds, run.cost) == (4, None) and mentions(run.warnings, "another clock")
+    assert (run.rounds, run.cost) == (4, None) and mentions(run.warnings, "virtual clock")
     assert 0 < run.reached(0.9).seconds <= run.at_s.max()
     for words in (["run", str(folder), "--min-accuracy", "0.9"], ["compare", str(folder), str(folder)]):
         capsys.readouterr()
-        assert main(words) == 0 and mentions(capsys.readouterr().err, "another clock")
+        assert main(words) == 0 and mentions(capsys.readouterr().err, "virtual clock")
