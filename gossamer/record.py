@@ -318,8 +318,7 @@ class Recorder:
 
     def keep(self, weights: NDArray[np.float32]) -> None:
         """Keep the weights [P, N] of the last committed round."""
-        with _writing(self.folder / WEIGHTS):
-            np.save(self.folder / WEIGHTS, weights, allow_pickle=False)
+        keep_weights(self.folder, weights)
 
     def finish(self, weights: NDArray[np.float32] | None = None) -> None:
         """Note that all rounds are done, and keep the weights [P, N] if the place could tell them."""
@@ -361,6 +360,12 @@ def check_free(folder: Path) -> None:
         raise RunError("already holds a run", str(folder), "continue it with --resume, or choose another --out")
     what = "is not empty, and does not hold a run" if folder.is_dir() else "is not a folder"
     raise RunError(what, str(folder), "choose another --out")
+
+
+def keep_weights(folder: Path, weights: NDArray[np.float32]) -> None:
+    """Write the weights [P, N] of a run's last round. Raises RecordWriteError."""
+    with _writing(folder / WEIGHTS), whole_file(folder / WEIGHTS) as partial, partial.open("wb") as file:
+        np.save(file, weights, allow_pickle=False)
 
 
 def _is_free(folder: Path) -> bool:

@@ -5,16 +5,13 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-import numpy as np
-
 from gossamer._results.corrections import named
 from gossamer._results.recorded import WEIGHTS, corrections_of, is_current
 from gossamer._system import quoted
-from gossamer._util.files import whole_file
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.experiment._sections import TimeSection
-from gossamer.record import Run, read_run
+from gossamer.record import Run, keep_weights, read_run
 from gossamer.runs._recovering import weights_in_state
 
 
@@ -27,7 +24,7 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
         return
     what = f"cannot be resumed, because in the version that began it, {named(corrections)}"
     overrides = _repriced(file, overrides)
-    if _keep_weights(run):
+    if _provide_weights(run):
         how = "go on from its weights in a new run, in which schedules, events and batteries start again"
         overrides = _continuing(run, file, overrides)
     else:
@@ -45,14 +42,13 @@ def _repriced(file: Path, given: tuple[str, ...]) -> tuple[str, ...]:
     return given
 
 
-def _keep_weights(run: Run) -> bool:
+def _provide_weights(run: Run) -> bool:
     """Give an interrupted run the file of weights that a finished one has. Return whether it has one now."""
     with suppress(GossamerError, OSError):
         if run.weights() is not None:
             return True
         if (weights := weights_in_state(run)) is not None:
-            with whole_file(run.folder / WEIGHTS) as partial, partial.open("wb") as file:
-                np.save(file, weights, allow_pickle=False)
+            keep_weights(run.folder, weights)
             return True
     return False
 
