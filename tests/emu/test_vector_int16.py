@@ -170,34 +170,26 @@ def test_layers_run_row_by_row_also_beside_psram() -> None:
         assert program.layout.loops and np.array_equal(time_model(program, inputs=inputs).outputs, expected)
 
 
-VALUES: Final = "gs_q8_elementwise gs_q8_pool gs_q8_reduce gs_q8_values16"
-LISTED: Final[dict[str, tuple[Callable[[], Graph], str]]] = {
-    "normalization": (
-        lambda: normalizing(Shape(4, 4, 8), 2, in_arena=False),
-        "gs_f32_elementwise gs_f32_map gs_f32_math gs_f32_reduce gs_q8_convert",
-    ),
-    "convolution": (padded_layer, "gs_q8_conv16"),
-    "sum": (lambda: paired(Drawn(44), "ADD", (16,), (16,), 1), VALUES),
-    "mean": (lambda: mean(Drawn(42), "MEAN"), VALUES),
-    "rectifier": (lambda: rectifier(Drawn(44), "RELU"), VALUES),
-    "conversion": (
-        lambda: one_operator("QUANTIZE", [int16("x", (16,), 2**-12)], int8("y", (16,), 2**-4), Options()),
-        "gs_q8_convert gs_q8_wide",
-    ),
+KINDS: Final[dict[str, Callable[[], Graph]]] = {
+    "normalization": lambda: normalizing(Shape(4, 4, 8), 2, in_arena=False),
+    "convolution": padded_layer,
+    "sum": lambda: paired(Drawn(44), "ADD", (16,), (16,), 1),
+    "mean": lambda: mean(Drawn(42), "MEAN"),
+    "rectifier": lambda: rectifier(Drawn(44), "RELU"),
+    "conversion": lambda: one_operator("QUANTIZE", [int16("x", (16,), 2**-12)], int8("y", (16,), 2**-4), Options()),
 }
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", LISTED)
-def test_a_build_that_lists_the_copies_of_version_0_4_links(name: str, tmp_path: Path) -> None:
-    make, listed = LISTED[name]
-    program = compile_graph(make(), Settings(target=Target.ESP32S3))
+@pytest.mark.parametrize("name", KINDS)
+def test_an_export_links_with_the_kernels_that_it_copies(name: str, tmp_path: Path) -> None:
+    program = compile_graph(KINDS[name](), Settings(target=Target.ESP32S3))
     assert not any(choice.reason for choice in program.choices)
     write_program(program, tmp_path, with_core=True)
     (tmp_path / "main.c").write_text(
         '#include "model.h"\nvoid gs_board_on_fault(void) {}\nint main(void) { return (int)&model_invoke; }\n'
     )
-    image = link([tmp_path / f"{stem}.c" for stem in ("main", "model", *listed.split())], tmp_path / "model.elf")
+    image = link(sorted(tmp_path.glob("*.c")), tmp_path / "model.elf")
     assert "model_invoke" in image.symbols
 
 

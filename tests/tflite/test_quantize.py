@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -86,6 +87,7 @@ def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFi
     assert main(["run", str(ROOT / "examples/digits_gist.toml"), *words, "--on", on, "--out", str(run)]) == 0
     if on == "host":
         (run / "weights.npy").unlink()  # Before 0.11, such a run had none.
+        shutil.rmtree(run / "state")
     assert main(["codegen", str(run), "-o", str(out), "--name", "digits", "--node", "2", "--check"]) == 0
     said = capsys.readouterr().out
     assert "equal to tflite-micro: 100 inputs" in said and "int8 " in said

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -208,6 +209,8 @@ def test_a_folder_without_outlines_gains_them_and_its_boards_keep_their_weights(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     train()
+    record = Path("run/experiment.toml")  # That release lacks some of the options that a record states today.
+    record.write_text(re.sub(r"(?m)^(return_s|log_mib) = .*\n", "", record.read_text()))
     build = ["fleet", "build", "f.toml", "-o", "out"]
     program = f"import gossamer.cli as cli; assert 'released' in cli.__file__; raise SystemExit(cli.main({build}))"
     run_released(BEFORE_PROTECTION, program)
