@@ -14,10 +14,8 @@ from numpy.typing import NDArray
 from gossamer.codegen.lower._requantize import Channels
 from gossamer.codegen.vector import _products
 from gossamer.codegen.vector.assembly import Routine
-from gossamer.codegen.vector.columns import LANES, Column
+from gossamer.codegen.vector.columns import Column
 from gossamer.codegen.vector.pixels import Steps
-
-_HELD_BYTES = 2 * LANES  # of weights that may precede the starts in a table
 
 
 def group(steps: Steps, column: Column, channels: Channels, rows: NDArray[Any]) -> _products.Group:

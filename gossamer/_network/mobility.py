@@ -50,6 +50,3 @@ class RandomWaypoints:
         self._begun_s[nodes] = self._leaves_s[nodes]
         self._arrives_s[nodes] = self._begun_s[nodes] + length_m / between(*field.speed_mps, speed)
         self._leaves_s[nodes] = self._arrives_s[nodes] + between(*field.pause_s, pause)
-
-
-Ways = RandomWaypoints  # its name in 0.1

@@ -126,6 +126,3 @@ def _drawn(draw: Callable[[Any, Any, int, Any], NDArray[Any]], routes: Sequence[
         src, dst, _, seq = np.array(list(alike), np.int64).T
         found += draw(src, dst, round_, seq).tolist()
     return found
-
-
-Shaper = LinkModel  # its name in 0.1

@@ -49,6 +49,3 @@ class DelayedCarrier:
     def _release(self, now_s: float) -> None:
         for node, frame in self._waiting.due(now_s):
             self._carrier.send(node, [frame])
-
-
-Shaped = DelayedCarrier  # its name in 0.1

@@ -243,8 +243,6 @@ class Lines:
 
         return wake
 
-    bell = waker  # its name in 0.1
-
     def nudge_after(self, silence_s: float) -> None:
         """Send every node a lone delimiter, which it ignores, whenever all lines have been silent for so long."""
         self._nudge_after_s = silence_s

@@ -76,7 +76,6 @@ __all__ = [
     "MS_PER",
     "NAMELESS",
     "READINGS_MIN",
-    "WHITENED",
     "Block",
     "Cells",
     "Findings",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -23,7 +22,6 @@ from tests.timing.measured import COMPUTING, PLANTED, heap, slower, write_measur
 from tests.timing.pairs import FLASH_S, cost_of, outcome_of, pair
 
 MEASURED = "time.measured=measured.toml"
-LATER_LAYERS = Path(__file__).with_name("later_layers.toml")
 CLOCK = {"clock_mhz": 240}
 ESP_NOW = {"kind": "esp_now"}
 
