@@ -14,6 +14,7 @@ from gossamer._network import Channel
 from gossamer.experiment import Experiment, RulesPolicy, drains
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._faults import effects
+from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._setup import sends_over_wifi
 
 _TEST_SAMPLES_MOST: Final = 100_000  # The tests of a row cannot read the data, so they assume no more than these.
@@ -41,7 +42,7 @@ def _is_free(run: Computed) -> bool:
 
 
 def _has_virtual_time(run: Computed) -> bool:
-    return _is_free(run) and (run.place == "sim" or (run.place == "emu" and run.experiment.has_virtual_clock))
+    return has_virtual_time(run.experiment, run.place)
 
 
 def _uses(run: Computed, *classes: str) -> bool:

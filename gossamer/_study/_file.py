@@ -33,6 +33,7 @@ from gossamer.experiment import (
 )
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
+from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._unstated import full_names
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
@@ -167,7 +168,7 @@ class Trial:
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(b"reading 3")  # Stored trials are named with these two strings.
-            if self.place == "sim" or (self.place == "emu" and self.experiment.has_virtual_clock):
+            if has_virtual_time(self.experiment, self.place):
                 text.update(b"reading 9" + cycles.read_bytes())
         if drains(self.experiment):  # the modelled energy decides when nodes leave
             text.update(STANDARD.read_bytes() + cycles.read_bytes())

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from gossamer._system import IS_WINDOWS
 from gossamer.errors import need_linux
 from gossamer.experiment import Experiment, drains
+from gossamer.experiment._model import has_virtual_time
 from gossamer.job import Job
 from gossamer.place import Place, Tell
 
@@ -73,8 +74,7 @@ def _open_boards(
 
 def runs_in_real_time(where: str, experiment: Experiment) -> bool:
     """Tell whether real clocks would decide the result of an experiment in a place."""
-    is_virtual = where == "sim" or (where == "emu" and experiment.has_virtual_clock)
-    return experiment.experiment.pace == "free" and not is_virtual
+    return experiment.experiment.pace == "free" and not has_virtual_time(experiment, where)
 
 
 def lockstep_note(experiment: Experiment) -> str | None:
