@@ -53,6 +53,7 @@ RELEASED = (
     "1de418d1",
     "88474c75",
     "f2b947bd",
+    "af9c5afd",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
