@@ -37,7 +37,10 @@ def small_job(
     away: Sequence[tuple[int, int, int]] = (),
     **sections: dict[str, Any],
 ) -> Job:
-    """Prepare an experiment of few nodes; `sections` add to the tables, `away` lists absences: node, from, to."""
+    """Prepare an experiment of few nodes; `sections` add to the tables, `away` lists absences: node, from, to.
+
+    Its nodes have separate links, save every round, and run in real time.
+    """
     tables: dict[str, dict[str, Any]] = {
         "experiment": {"name": "small", "seed": 5, "nodes": nodes, "rounds": rounds},
         "data": {"set": "digits", "partition": "iid"},
@@ -46,6 +49,9 @@ def small_job(
         "policy": {"name": "dpsgd", "bits": 8},
         "topology": {"kind": "full"},
         "link": {"mtu_bytes": 1024},
+        "radio": {"kind": "none"},
+        "time": {"checkpoint_every": 1},
+        "emu": {"clock": "real"},
         "churn": {"leave": [{"node": node, "from": first, "to": end} for node, first, end in away]},
     }
     for name, values in sections.items():

@@ -56,7 +56,7 @@ def _messages_sent(experiment: Experiment, totals: Mapping[str, int], arrived: i
 
 def _remedy(experiment: Experiment, frames_per_message: float) -> str:
     if can_have_independent_frames(experiment):
-        return 'add frames = "independent" to [policy], so that it costs only its own values'
+        return 'set policy.frames = "independent", so that it costs only its own values'
     # Messages differ in length, so the suggested frame has some room to spare.
     mtu_bytes = min(math.ceil(1.25 * frames_per_message) * experiment.link.mtu_bytes, MTU_MAX)
     return f"shorten the messages, or set link.mtu_bytes = {mtu_bytes} if your network carries such frames"

@@ -14,6 +14,7 @@ from gossamer._network import Channel
 from gossamer.experiment import Experiment, RulesPolicy, drains
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._faults import effects
+from gossamer.experiment._ignored_limits import has_free_batteries, out_of_range
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._setup import sends_over_wifi
 
@@ -150,6 +151,10 @@ CORRECTIONS: Final = (
         changes_samples=True,
     ),
     Correction(14, "the energy of training was that of the firmware before 0.11", _had_table_for_batteries),
+    Correction(15, "nodes in lockstep shared beyond radio.range_m", lambda run: out_of_range(run.experiment)),
+    Correction(
+        15, "free-running nodes could go on with empty batteries", lambda run: has_free_batteries(run.experiment)
+    ),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)
 

@@ -64,7 +64,7 @@ def _dropped(experiment: Experiment, dropped: int) -> Iterator[str]:
         yield f"{what}, which has room for {link.reassembly} of {needed} senders; raise link.reassembly to {needed}"
     elif link.jitter_ms or link.overtaking:
         can_slice = can_have_independent_frames(experiment) and not has_independent_frames(experiment)
-        fix = 'add frames = "independent" to [policy]' if can_slice else "raise link.mtu_bytes"
+        fix = 'set policy.frames = "independent"' if can_slice else "raise link.mtu_bytes"
         yield f"{what}, because link.jitter_ms or link.overtaking reorders a message's frames; {fix}"
 
 
@@ -90,12 +90,14 @@ def _of_receivers(experiment: Experiment, total: Mapping[str, int], own: bool, o
     merged, evicted, rejected = (total[f"messages_{fate}"] for fate in ("merged", "evicted", "rejected"))
     arrived, policy = merged + evicted + rejected, experiment.policy
     if 2 * rejected > arrived:
-        weight = ", or their weight was negative" if own else ""
-        return [
-            f"{rejected:,} of {arrived:,} messages were rejected: their values were not finite or exceeded "
-            f"policy.max_norm ({policy.max_norm:g}){weight}; lower train.lr, or raise policy.max_norm"
-            + (", and pack weights of 0 or more" if own else "")
-        ]
+        cause, fix = "their values were not finite", "lower train.lr"
+        if policy.max_norm is not None:
+            cause += f" or exceeded policy.max_norm ({policy.max_norm:g})"
+            fix += ", or raise policy.max_norm"
+        if own:
+            cause += ", or their weight was negative"
+            fix += ", and pack weights of 0 or more"
+        return [f"{rejected:,} of {arrived:,} messages were rejected: {cause}; {fix}"]
     planned = not of_fleet and (own or experiment.experiment.pace == "free")
     if evicted > arrived * (_UNPLANNED if planned else 0.5):
         return [

@@ -33,7 +33,7 @@ _MISHAPS: Final = {
     "frames_lost": ("{:,} frames were lost", "check [link], [faults] and [churn]"),
     "dropped_reassembly": ("{:,} frames or incomplete messages were dropped", "check [link]"),
     "messages_evicted": ("{:,} messages were evicted from a full queue", "raise policy.fifo"),
-    "messages_rejected": ("{:,} messages were rejected", "lower train.lr, or raise policy.max_norm"),
+    "messages_rejected": ("{:,} messages were rejected", "lower train.lr, or raise policy.max_norm if it is set"),
 }
 
 
@@ -138,7 +138,7 @@ def _no_loss(e: Setup) -> Breach:
         "link.between": any(own.loss for own in e.link.between),
         "[churn]": e.churn.away or e.churn.leave or e.churn.absent or e.churn.up_s,
         "faults.event": any(event.do != "slow" for event in e.faults.event),
-        "[radio]": e.radio.on and e.experiment.pace == "free",
+        "[radio]": e.has_ranged_radio or (e.radio.kind == "esp_now" and e.experiment.pace == "free"),
         "[duty]": e.duty.awake_s,
     }
     named = [key for key, is_set in causes.items() if is_set]

@@ -1,17 +1,39 @@
-"""Fill in the defaults of options that are None until they are set, so that a record states them."""
+"""Fill in the defaults that depend on other options, and those of options that are None until they are set."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
-from gossamer.experiment._frames import has_independent_frames
+from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames
 from gossamer.experiment._privacy import DEFAULT_CLIP, DEFAULT_DELTA
+from gossamer.experiment._radio_choice import DEFAULT_KIND, takes_default_radio
 from gossamer.experiment._section import Section
+from gossamer.experiment._sections import EmuSection
 from gossamer.experiment._setup import Setup
 
 _Section = TypeVar("_Section", bound=Section)
+_Setup = TypeVar("_Setup", bound=Setup)
+
+FLEET_MAX_NORM: Final = 1000.0
+
+
+def with_network_and_clock(sections: Mapping[str, Section], tables: Mapping[str, Any]) -> dict[str, Section]:
+    """Give the valid sections of an experiment's tables their radio and their emulated clock, before any checks."""
+    found = dict(sections)
+    if "radio" in found and takes_default_radio(tables):
+        found["radio"] = filled(found["radio"], {"kind": DEFAULT_KIND})
+    if isinstance(emu := found.get("emu"), EmuSection) and not emu.counts_instructions:
+        found["emu"] = filled(emu, {"clock": "real"})
+    return found
+
+
+def with_sharing_defaults(experiment: _Setup) -> _Setup:
+    """Make frames independent where they can be. Nodes that stand for a fleet's boards share as those do."""
+    if experiment.data.kind == "fleet":
+        return filled(experiment, {"policy.max_norm": FLEET_MAX_NORM})
+    return filled(experiment, {"policy.frames": "independent" if can_have_independent_frames(experiment) else "joined"})
 
 
 def defaults(experiment: Setup) -> dict[str, Any]:
@@ -22,6 +44,7 @@ def defaults(experiment: Setup) -> dict[str, Any]:
         "train.task": network.task.name.lower(),
         **{f"train.task_options.{name}": value for name, value in network.objective.options.items()},
         "policy.frames": "independent" if has_independent_frames(experiment) else "joined",
+        "radio.kind": experiment.radio.kind,
         "time.checkpoint_every": time.checkpoint_interval,
         "time.cycle_table": time.cycle_table_number,
     }

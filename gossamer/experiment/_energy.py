@@ -82,7 +82,8 @@ class EnergySection(Section):
     wait: Literal["listen", "sleep"] = "listen"
     """Between exchanges, a node keeps its radio on (`listen`), or turns it off and sleeps when it has no work."""
     battery_mah: Annotated[Capacity | tuple[Capacity, ...], BeforeValidator(_capacities)] | None = None
-    """Capacity of a node's battery in mAh, or a list with one per node. In lockstep, a node leaves when it is empty."""
+    """Capacity of a node's battery in mAh, or a list with one per node. A node leaves when it is empty. Only in
+    lockstep."""
     volts: Annotated[float, Field(gt=0, le=50)] = 3.3
     """Voltage at which the currents are drawn."""
     power: PowerTable | None = None

@@ -23,12 +23,15 @@ from gossamer.spec.nn import Model
 
 _FRAGMENTS_MAX: Final = 65535
 _SCALED_BELOW_BITS: Final = 16
+_SHARED_SCALE: Final = (
+    "the running statistics of batch normalization share a scale with the weights, which can ruin the model"
+)
 # A full slice spends at most this much on its header, on naming its first unit again, and on padding.
 _SLICE_LOSS_BYTES: Final = SLICE_HEADER_BYTES + SLICE_SKIP_BYTES + (1 + RICE_BITS_MAX + STATISTIC_BITS) // 8
 
 
 def has_independent_frames(experiment: Setup) -> bool:
-    """Tell whether frames are independent: by the option, or by default where that keeps statistics out of a scale."""
+    """Tell whether frames are independent: by the option, or in a fleet where that keeps statistics out of a scale."""
     if experiment.policy.frames is not None:
         return experiment.policy.frames == "independent"
     return scales_statistics(experiment) and can_have_independent_frames(experiment)
@@ -66,14 +69,19 @@ def check_partial_messages(experiment: Setup) -> Iterator[Finding]:
         yield ("policy", "frames"), what, "remove it, or let the class send its arrays with pack_units"
 
 
+def check_statistics(experiment: Setup) -> Iterator[Finding]:
+    """Yield a finding if running statistics would share a scale with the weights, and the user has not chosen that."""
+    is_chosen = "frames" in experiment.policy.model_fields_set
+    if not is_chosen and scales_statistics(experiment) and not has_independent_frames(experiment):
+        what = f"is {experiment.policy.bits}, and the frames cannot be independent, so {_SHARED_SCALE}"
+        yield ("policy", "bits"), what, "use 16 bits"
+
+
 def frames_warnings(experiment: Setup) -> Iterator[str]:
-    """Warn if running statistics share a scale with the weights."""
+    """Warn if the chosen frames make running statistics share a scale with the weights."""
     if scales_statistics(experiment) and not has_independent_frames(experiment):
         fix = 'set policy.frames = "independent"' if can_have_independent_frames(experiment) else "use 16 bits"
-        yield (
-            f"policy.bits: with {experiment.policy.bits} bits and joined frames, the running statistics of batch "
-            f"normalization share a scale with the weights, which can ruin the model; {fix}"
-        )
+        yield f"policy.bits: with {experiment.policy.bits} bits and joined frames, {_SHARED_SCALE}; {fix}"
 
 
 def _needs_whole_messages(experiment: Setup) -> str | None:

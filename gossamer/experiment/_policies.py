@@ -34,13 +34,15 @@ class _Policy(Section):
     """Add each value's quantization error to the next transmission of that value."""
     frames: Literal["joined", "independent"] | None = None
     """With `independent`, each frame of a message can be used without the others, so a lost frame costs only the values
-    in it. With `joined`, it discards its whole message. The default is `joined`, except for a model that trains a batch
-    normalization and has fewer than 16 `bits`."""
+    in it. With `joined`, it discards its whole message. Experiments have independent frames wherever the policy and
+    `link.mtu_bytes` allow them. Fleets have joined frames, unless they train a batch normalization with fewer than 16
+    `bits`."""
     fifo: Count16 | None = None
     """Capacity of the queue of received messages. When it is full, the oldest is dropped. The default is computed from
     the policy and the topology."""
-    max_norm: Positive = 1000.0
-    """A received message is rejected if the Euclidean norm of its values exceeds this limit."""
+    max_norm: Positive | None = None
+    """A received message is rejected if the Euclidean norm of its values exceeds this limit. By default, an experiment
+    has no limit, and a fleet has 1000."""
     own_weight: Annotated[Real, Field(gt=0, le=1)] = 1.0
     """Factor on the weight that a node gives its own model when it merges."""
     merge_momentum: Beta = 0.0

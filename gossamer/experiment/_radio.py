@@ -26,7 +26,7 @@ SET_BY_KIND: Final = ("rate_kbps", "preamble_us", "gap_us", "slot_us", "window",
 
 
 def _without_none(kind: Any) -> Any:
-    """TOML has no null, so an override needs a word with which it can remove a file's radio."""
+    """TOML has no null, so a file needs a word with which it can do without a radio."""
     return None if kind == "none" else kind
 
 
@@ -34,13 +34,14 @@ class RadioSection(Section):
     """One shared radio channel with carrier sense, instead of separate links. In lockstep, it only takes time."""
 
     kind: Annotated[Literal["esp_now", "wifi", "none"] | None, BeforeValidator(_without_none)] = None
-    """Turns the radio model on, with the frames and the timing of ESP-NOW, or of Wi-Fi through an access point.
-    `none` is the same as leaving it out."""
+    """The frames and the timing of ESP-NOW, or of Wi-Fi through an access point. With `none`, nodes have separate
+    links, or a radio that the other options describe. The default is `wifi`, unless `range_m` or a link's
+    `bandwidth_kbps` is set."""
     throughput_kbps: Annotated[float, Field(ge=1, le=1e7)] | None = None
     """With `kind`: the throughput of a single sender in kbit/s. The defaults are Espressif's measurements in the open
     air: 214 for ESP-NOW and 20,000 for Wi-Fi. More than the bit rate can carry is refused."""
     range_m: Metres | None = None
-    """Distance in metres within which a frame can be received. Setting it turns the radio model on."""
+    """Distance in metres within which a frame can be received. In lockstep, it must cover all nodes."""
     sense_m: Metres | None = None
     """Distance within which a sender is sensed and interferes with other frames. The default is `range_m`."""
     rate_kbps: Annotated[int, Field(ge=1, le=10_000_000)] = 1000

@@ -40,7 +40,7 @@ def without_sharing(experiment: Experiment) -> Experiment:
         model=experiment.model,
         train=experiment.train,
         schedule=experiment.schedule,
-        policy=LocalPolicy(name="local"),
+        policy=LocalPolicy(name="local", max_norm=1000.0),  # Stored references are named with this limit.
         topology=RingTopology(kind="ring"),
     )
 

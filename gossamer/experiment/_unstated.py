@@ -28,6 +28,7 @@ _CONSTANT: Final[Mapping[str, Any]] = {
     "model.layers.slope": 0.0,
     "train.task": "classification",
     "topology.one_peer": False,
+    "radio.kind": None,
     "time.checkpoint_every": 1,
     "time.measured.format": 1,
     "boards.groups.merge_among": "all",
@@ -59,6 +60,10 @@ _TASK_OPTIONS: Final[Mapping[str | None, Mapping[str, Any]]] = {
 }
 _CYCLE_TABLES: Final[Mapping[int | None, int]] = {1: 1, 2: 1, 3: 1, 4: 1, 5: 2}  # By revision; later ones had 3.
 _BATTERIES_REPRICED: Final = 14
+# These defaults changed with this revision. Earlier records state the limit, so a record without it has none.
+NEW_DEFAULTS_REVISION: Final = 15
+_CHANGED: Final = ("policy.frames", "radio.kind", "time.checkpoint_every", "emu.clock")
+FORMER_MAX_NORM: Final = 1000.0
 
 
 def revision_of(record: Mapping[str, Any]) -> int:
@@ -92,6 +97,21 @@ def unstated(experiment: Setup, revision: int | None = None) -> dict[str, Any]:
     if "everybody" in type(experiment.policy).model_fields:
         found |= {"policy.everybody": False, "policy.asks": False}
     return found
+
+
+def former_defaults(experiment: Setup) -> dict[str, Any]:
+    """Return the values that the options which an experiment does not state had before `NEW_DEFAULTS_REVISION`."""
+    table = unstated(experiment)
+    former = {key: table[key] for key in _CHANGED} | {"policy.max_norm": FORMER_MAX_NORM}
+    if experiment.radio.throughput_kbps is not None:
+        del former["radio.kind"]
+
+    def is_changed(key: str) -> bool:
+        name, _, option = key.partition(".")
+        section = getattr(experiment, name)
+        return option not in section.model_fields_set and getattr(section, option) != former[key]
+
+    return {key: former[key] for key in filter(is_changed, former)}
 
 
 def without(values: Mapping[str, Any], table: Mapping[str, Any], kept: Collection[str] = (), at: str = "") -> Any:

@@ -27,7 +27,7 @@ _RESUMED: Final = "continues from the last committed round"
 def check_virtual_clock(experiment: Experiment) -> None:
     """Raise GossamerError if the options of [emu] do not allow the virtual clock that they ask for."""
     emu = experiment.emu
-    if emu.machine != "kc705":
+    if not emu.counts_instructions:
         what = f"is {emu.clock!r}, but the emulator {emu.machine!r} cannot count instructions for a virtual clock"
         raise GossamerError(what, "emu.clock", 'set emu.machine = "kc705", or emu.clock = "real"')
     if emu.on_loss != "stop" and "on_loss" in emu.model_fields_set:

@@ -121,7 +121,8 @@ class Coordinator:
         self._new_exchange = partial(Exchange, settings, self._dialogue, window_frames, clock_s, say)
         self._exchange = self._new_exchange()
         is_simulated = self._is_simulated or isinstance(transport, InProcess)
-        self._schedule = CheckpointSchedule(job.plan, TimeSection() if is_simulated else job.experiment.time)
+        saving = TimeSection(checkpoint_every=1) if is_simulated else job.experiment.time
+        self._schedule = CheckpointSchedule(job.plan, saving)
         limit_bytes = None if remote is None else remote.log_bytes
         self._log = MessageLog(settings.nodes, log_folder, key, self._identity.id, limit_bytes)
         self._unsaved: dict[int, int] = {}  # By node: its last round, if it has not saved that.

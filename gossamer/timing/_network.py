@@ -140,17 +140,7 @@ class SharedChannel:
 
     def warnings(self) -> list[str]:
         """Say where lockstep, which delivers every frame, is faster than such a radio would be."""
-        experiment, found = self._experiment, [f"radio: {obstacle.message}" for obstacle in self.obstacles()]
-        head, radio = experiment.experiment, experiment.radio
-        if head.pace == "free" or experiment.policy.kind is PolicyKind.LOCAL:
-            return []
-        places_m = experiment.field.first_places(head.seed, head.nodes)
-        if radio.range_m is not None and (span_m := math.hypot(*np.ptp(places_m, axis=0))) > radio.range_m:
-            found.append(
-                f"radio: lockstep models nodes that all hear each other, but they stand up to {span_m:.0f} m apart; "
-                'raise radio.range_m, or choose experiment.pace = "free"'
-            )
-        return found
+        return [f"radio: {obstacle.message}" for obstacle in self.obstacles()]
 
     def obstacles(self) -> list[Obstacle]:
         """Return a finding if lockstep delivers frames that would collide."""

@@ -48,7 +48,7 @@ def test_a_run_is_held_to_limits(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_a_run_prints_one_object(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*RUN, "--out", "a", "--json", "--min-accuracy", "0.95"]) == 4
+    assert main([*RUN, "--set", "policy.frames=joined", "--out", "a", "--json", "--min-accuracy", "0.95"]) == 4
     found = json.loads(capsys.readouterr().out)
     assert found["accuracy"] == pytest.approx(0.9440, abs=5e-5)
     assert (found["bytes_sent"], found["rounds"], found["finished"], found["exit_code"]) == (6492, 4, True, 4)

@@ -47,15 +47,16 @@ CASES = [
     (11, "outputs of a trained", f"{TABLE} model.weights=w.npy", "model.weights=w.npy"),
     (13, "tested on its end", f"{TABLE} data.hold_out=last", TABLE),
     (14, "firmware before 0.11", BATTERY, f"{BATTERY} time.cycle_table=3"),
+    (15, "beyond radio.range_m", "radio.range_m=5.0", "radio.range_m=150.0"),
+    (15, "empty batteries", f"{FREE} {BATTERY}", BATTERY),
 ]
 
 
 def faults(revision: int, options: str, place: str = "sim", has_stopped: bool = False) -> str:
     for name in ("a.csv", "b.csv", "a.npz", "a.parquet"):
         Path(name).write_text(name)
-    return named(
-        corrections_since(revision, Computed(load_experiment("tiny.toml", options.split()), place, has_stopped))
-    )
+    experiment = load_experiment("tiny.toml", options.split(), run_files=False)
+    return named(corrections_since(revision, Computed(experiment, place, has_stopped)))
 
 
 @pytest.mark.parametrize(("revision", "word", "affected", "spared"), CASES)
@@ -65,11 +66,12 @@ def test_a_correction_affects_earlier_runs_with_its_options(revision, word, affe
 
 
 def test_some_corrections_depend_on_the_place_or_the_end_of_a_run():
-    counted = f"{FREE} emu.clock=counted"
+    real = f"{FREE} radio.kind=none emu.clock=real"
+    counted = f"{real} emu.clock=counted"
     assert [bool(faults(8, counted, place)) for place in ("sim", "emu", "host")] == [True, True, False]
-    assert not faults(8, FREE, "emu")
+    assert not faults(8, real, "emu")
     assert "--stop-at-target" in faults(10, FREE, has_stopped=True)
-    assert not faults(10, FREE) + faults(10, "", has_stopped=True)
+    assert not faults(10, real) + faults(10, "", has_stopped=True)
 
 
 def test_a_new_run_stores_the_last_revision():

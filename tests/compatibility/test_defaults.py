@@ -16,7 +16,6 @@ from gossamer._study import load_study
 from gossamer.cli import main
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._defaults import defaults
-from gossamer.experiment._sections import TimeSection
 from gossamer.experiment._unstated import unstated
 from gossamer.record import different_keys
 from tests.compatibility.releases import run_released
@@ -30,7 +29,7 @@ ALWAYS_RECORDED = {
     "model.layers": "activation padding stride groups multiplier",
     "train": "optimizer momentum beta1 beta2 epsilon weight_decay trainable",
     "schedule": "policy milestones stair_factor floor patience loss_factor reference loss_ema",
-    "policy": "bits error_feedback max_norm own_weight merge_momentum robust trim clip segments sends threshold unit "
+    "policy": "bits error_feedback own_weight merge_momentum robust trim clip segments sends threshold unit "
     "score reduce score_ema base head spread success success_base pulls ratio reuse_after fanout gamma",
     "topology": "redraw degree rewire branching clusters inside bridges",
     "link": "loss corruption duplication overtaking delay_ms jitter_ms mtu_bytes auth bandwidth_kbps between",
@@ -43,6 +42,7 @@ ALWAYS_RECORDED = {
     "duty": "phase",
     "boards": "groups",  # A record without this section had no groups.
 }
+FORMER = {"policy.frames": "joined", "policy.max_norm": 1000, "radio.kind": "none", "time.checkpoint_every": 1}
 REGRESSION = ["data.file=a.csv", "train.task=regression", "model.layers=[2,1]", "data.partition=iid"]
 
 
@@ -80,10 +80,11 @@ def test_a_record_states_the_defaults():
     expected = {
         "data": {"hold_out": "random", "test_max": 6_666_666},
         "train": {"dp_delta": 1e-5, "dp_clip": 1.0, "task_options": {"standardize": True}},
-        "policy": {"frames": "joined"},
-        "time": {"checkpoint_every": 1, "cycle_table": 3},
+        "policy": {"frames": "independent"},
+        "radio": {"kind": "wifi"},
+        "time": {"checkpoint_every": 100, "cycle_table": 3},
         "energy": {"wait": "listen", "volts": 3.3},
-        "emu": {"clock": "real", "machine": "kc705"},
+        "emu": {"clock": "counted", "machine": "kc705"},
     }
     assert {name: {key: stated[name].get(key) for key in own} for name, own in expected.items()} == expected
     assert main(["run", "run/experiment.toml", "--engine=numpy", "--out=again", "--equal-to=run"]) == 0
@@ -118,9 +119,9 @@ def test_a_default_that_follows_from_another_option_is_no_further_difference():
         "experiment.nodes",
         "train.dp_noise",
     }
-    assert different_keys(plain, load_experiment("tiny.toml", ["time.checkpoint_every=1"])) == {}
+    assert different_keys(plain, load_experiment("tiny.toml", ["time.checkpoint_every=100"])) == {}
     assert different_keys(plain, load_experiment("tiny.toml", ["time.checkpoint_every=2"])) == {
-        "time.checkpoint_every": (1, 2)
+        "time.checkpoint_every": (100, 2)
     }
 
 
@@ -132,25 +133,23 @@ def test_an_old_record_has_the_cycles_of_its_firmware(revision, table):
     assert gs.load("run").experiment.time.cycle_table == table
 
 
-def change_defaults(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Do what a later release might: save every 100th round, and send independent frames."""
-    interval = property(lambda time: 100 if time.checkpoint_every is None else time.checkpoint_every)
-    monkeypatch.setattr(TimeSection, "checkpoint_interval", interval)
-    monkeypatch.setattr("gossamer.experiment._frames.scales_statistics", lambda experiment: True)
-
-
 @pytest.mark.parametrize("file", ["tiny.toml", "cut-numpy/experiment.toml"])
-def test_a_changed_default_does_not_alter_a_stored_run(file, monkeypatch):
+def test_a_changed_default_does_not_alter_a_stored_run(file):
     unpack("run")
     unpack("cut-numpy")
-    unchanged = gs.run("tiny.toml", set={"time.cycle_table": 1}, engine="numpy", show=False)
-    change_defaults(monkeypatch)
+    unchanged = gs.run("tiny.toml", set={"time.cycle_table": 1, **FORMER}, engine="numpy", show=False)
     changed = gs.run("tiny.toml", set={"time.cycle_table": 1}, engine="numpy", show=False)
     assert changed.bytes_sent != unchanged.bytes_sent and changed.cost.seconds < unchanged.cost.seconds / 2
     resumed = gs.run(file, out="cut-numpy", resume=True, show=False)
-    assert np.array_equal(resumed.weights(), gs.load("run").weights())
+    assert np.array_equal(resumed.weights(), gs.load("run").weights()) and resumed.experiment.policy.max_norm == 1000
     for run in resumed, gs.load(unchanged.folder):
         assert (run.bytes_sent, run.cost.seconds) == (gs.load("run").bytes_sent, unchanged.cost.seconds)
+
+
+def test_resuming_does_not_take_over_a_limit_that_the_user_chose():
+    gs.run("tiny.toml", set={"policy.max_norm": 1000}, out="run", engine="numpy", show=False)
+    with pytest.raises(gs.GossamerError, match=r"policy\.max_norm differ"):
+        gs.run("tiny.toml", out="run", resume=True, show=False)
 
 
 def test_resuming_does_not_take_over_an_option_that_the_user_chose():
@@ -159,14 +158,14 @@ def test_resuming_does_not_take_over_an_option_that_the_user_chose():
         gs.run("tiny.toml", out="run", resume=True, show=False)
 
 
-def test_a_changed_default_names_a_trial_anew_unless_it_states_the_former_value(monkeypatch):
+def test_a_changed_default_names_a_trial_anew_unless_it_states_the_former_value():
     def digest(options: str) -> str:
         Path("s.toml").write_text(f'[study]\nname = "s"\nexperiment = "tiny.toml"\nseeds = 1\nset = {{ {options} }}\n')
         return load_study(Path("s.toml")).trials[0].digest
 
-    before = digest("")
-    change_defaults(monkeypatch)
-    assert digest("") != before == digest('"policy.frames" = "joined"')
+    of_0_26 = "8c27a716b0e4a43dcf306a0d"
+    assert digest('"policy.frames" = "joined", "policy.max_norm" = 1000') == of_0_26
+    assert of_0_26 not in map(digest, ["", '"policy.frames" = "joined"', '"policy.max_norm" = 1000'])
 
 
 @pytest.mark.long

@@ -78,9 +78,13 @@ def job_for(name, folder, pace="lockstep"):
         "model": {"input": [1, 1, 3], "layers": LAYERS},
         "train": {"local_steps": 2, "weight_decay": 0.05},
         "link": {"loss": 0.1},
+        "radio": {"kind": "none"},
+        "time": {"checkpoint_every": 1},
         **SPECIAL.get(name, {}),
     }
-    sections["policy"] = {"bits": 8, **sections.get("policy", {})}
+    sections["policy"] = {"bits": 8, "max_norm": 1000.0, **sections.get("policy", {})}
+    if name in ("gradient_tracking", "beer", "relay_sum", "clipped_gossip", "krum", "alie", "ipm", "fedbn"):
+        sections["policy"]["frames"] = "joined"
     return job_of(experiment(folder, SOURCES[name], **sections))
 
 

@@ -23,6 +23,8 @@ from gossamer.record import read_run
 from tests.messages import mentions
 
 STORED = Path(__file__).parents[1] / "stored"
+FORMER = ["policy.frames=joined", "policy.max_norm=1000"]  # The stored images have these defaults of 0.27.0.
+SET_FORMER = [f"--set={option}" for option in FORMER]
 IMAGE_CRC = "cf465787"  # of tiny.toml's experiment image, as zlib counts it
 
 
@@ -97,7 +99,10 @@ def test_checkpoints_of_nodes_that_held_the_first_weights_of_all_are_resumed() -
     assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
     assert main(["run", "own/tiny.toml", "--engine", "numpy", "--out", "whole"]) == 0
     assert np.array_equal(read_run(Path("own/cut")).tensor_crcs, read_run(Path("whole")).tensor_crcs)
-    assert models.prepare(load_experiment(Path("own/tiny.toml"))).image_of(1) == Path("own/node-1.bin").read_bytes()
+    assert (
+        models.prepare(load_experiment(Path("own/tiny.toml"), FORMER)).image_of(1)
+        == Path("own/node-1.bin").read_bytes()
+    )
 
 
 def test_checkpoints_of_c_keep_the_slices_that_wait() -> None:
@@ -181,12 +186,12 @@ def test_flashed_boards_are_known_again(folder: Path, monkeypatch: pytest.Monkey
     (folder / "gossamer" / "keys").mkdir(parents=True)
     shutil.copy("run.key", folder / "gossamer" / "keys" / f"{IMAGE_CRC}.key")
     monkeypatch.setenv("XDG_STATE_HOME", str(folder))
-    assert kept_key(models.prepare(load_experiment(Path("tiny.toml"))).image) == b"\x5a" * 32
+    assert kept_key(models.prepare(load_experiment(Path("tiny.toml"), FORMER)).image) == b"\x5a" * 32
 
 
 def test_a_boards_identity_has_the_same_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GOSSAMER_KEY_FILE", "run.key")
-    assert main(["board", "build", "tiny.toml", "--target", "esp_idf", "--out", "idf"]) == 0
+    assert main(["board", "build", "tiny.toml", *SET_FORMER, "--target", "esp_idf", "--out", "idf"]) == 0
     assert Path("idf/identity-1.bin").read_bytes() == Path("identity-1.bin").read_bytes()
 
 

@@ -114,12 +114,17 @@ def test_only_fedbn_keeps_the_normalization_local(policy, tmp_path):
         ({"name": "dpsgd", "bits": 8, "frames": "joined"}, True),
         ({"name": "dpsgd", "bits": 16, "frames": "joined"}, False),
         ({"name": "fedbn", "bits": 4, "frames": "joined"}, False),
-        ({"name": "beer", "bits": 8}, True),  # It cannot have independent frames.
+        ({"name": "beer", "bits": 8, "frames": "joined"}, True),
     ],
 )
 def test_statistics_that_share_a_scale_are_warned_of(policy, warns):
     experiment = gs.check(tables(0) | {"model": NORMALIZED, "policy": policy})
     assert any("share a scale" in warning for warning in experiment.warnings()) == warns
+
+
+def test_statistics_never_share_a_scale_by_default():
+    with pytest.raises(gs.GossamerError, match=r"policy\.bits.*share a scale.*16 bits"):
+        gs.check(tables(0) | {"model": NORMALIZED, "policy": {"name": "beer", "bits": 8}})  # It needs whole messages.
 
 
 def test_batch_normalization_folds_away_in_an_export():

@@ -80,6 +80,7 @@ def test_rules_count_the_rounds_that_train_and_broadcast_each_part_once(tmp_path
 
 def test_only_speakers_train_and_everybody_hears_what_they_send_once(tmp_path):
     tables = in_a_burst("dpsgd") | {"link": {}, "data": {"set": "digits", "partition": "iid"}}
+    tables["policy"]["frames"] = "joined"
     rows = run(prepare(tables, tmp_path), "native", tmp_path)
     for number, each in enumerate(rows):
         speakers = [row["node"] for row in each if row["frames_sent"]]

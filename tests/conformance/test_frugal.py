@@ -117,7 +117,9 @@ def test_training_leaves_followed_layers_alone(tmp_path: Path) -> None:
 
 def test_frames_are_merged_until_the_norm_exceeds_the_limit(tmp_path: Path) -> None:
     """The first frame has (1024 - 38 - 16) // 4 values, whose norm is about 1.8; with the second it is about 2.5."""
-    weights, rows = one_round(tmp_path, {"last_layers": 2}, policy={"max_norm": 2.2}, link={"mtu_bytes": 1024})
+    weights, rows = one_round(
+        tmp_path, {"last_layers": 2}, policy={"max_norm": 2.2, "frames": "joined"}, link={"mtu_bytes": 1024}
+    )
     np.testing.assert_allclose(weights[:242, 0], STARTS[:242, :2].mean(axis=1), atol=1e-7)
     assert (weights[242:, 0] == STARTS[242:, 0]).all()
     assert [(row["messages_merged"], row["messages_rejected"]) for row in rows] == [(0, 1), (0, 2), (0, 1)]

@@ -103,8 +103,8 @@ def learn(folder, loss, **policy):
 
 
 def test_a_fifth_of_the_frames_lost_costs_under_two_points_and_few_bytes(tmp_path):
-    whole, sliced = learn(tmp_path / "whole", 0.0), learn(tmp_path / "sliced", 0.2, frames="independent")
-    broken = learn(tmp_path / "broken", 0.2)
+    whole, sliced = learn(tmp_path / "whole", 0.0, frames="joined"), learn(tmp_path / "sliced", 0.2)
+    broken = learn(tmp_path / "broken", 0.2, frames="joined")
     assert sliced.final_accuracy.mean() > whole.final_accuracy.mean() - 0.02 > broken.final_accuracy.mean() + 0.2
     assert 1 < sliced.columns["bytes_sent"].sum() / whole.columns["bytes_sent"].sum() < 1.05
     assert mentions(" ".join(broken.warnings), "% of the messages arrived", 'frames = "independent"')

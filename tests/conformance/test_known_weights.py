@@ -35,7 +35,7 @@ KNOWN: list[tuple[str, dict[str, Any], int]] = [
 def crc_of(policy: str, options: dict[str, Any], place: str, folder: Path) -> int:
     tables = combination(policy, 8, "constant")
     tables["model"]["layers"] = [64, 7, 10]
-    tables["policy"] |= options
+    tables["policy"] |= options | {"frames": "joined"}
     rounds = run(prepare(tables, folder), place, folder)
     return zlib.crc32(str([(row["weights_crc"], row["bytes_sent"]) for rows in rounds for row in rows]).encode())
 

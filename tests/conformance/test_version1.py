@@ -51,6 +51,7 @@ def test_dense_models_keep_their_bits(name: str, tmp_path: Path) -> None:
         "link": {"loss": 0.1},
         **own,
     }
+    tables["policy"] = own["policy"] | {"frames": "joined"}
     path = tmp_path / "e.toml"
     path.write_text(to_toml(tables))
     job = models.prepare(load_experiment(path))

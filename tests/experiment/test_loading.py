@@ -72,7 +72,7 @@ def test_a_missing_option_takes_its_default(write) -> None:
     experiment = load_experiment(write(MINIMAL.replace('"dpsgd"', '"gist"')))
     policy = experiment.policy.model_dump()
     assert policy == {
-        "name": "gist", "bits": 32, "error_feedback": False, "frames": None, "fifo": None, "max_norm": 1000.0,
+        "name": "gist", "bits": 32, "error_feedback": False, "frames": "independent", "fifo": None, "max_norm": None,
         "own_weight": 1.0, "merge_momentum": 0.0, "robust": "none", "trim": 1, "clip": 0.5,
         "segments": 5, "sends": 7, "head": 0.0, "threshold": 5,
         "unit": "parameter", "score": "update", "probes": 10, "reduce": "l2", "score_ema": 0.9, "base": 1.0,
@@ -121,7 +121,7 @@ def test_overrides_are_toml_values_or_bare_words() -> None:
 def test_another_policy_leaves_only_the_old_ones_options_behind() -> None:
     policy = load_experiment(EXAMPLE, ["policy.name=topk", "policy.ratio=0.3"]).policy
     assert policy.model_dump() == {
-        "name": "topk", "bits": 8, "error_feedback": False, "frames": None, "fifo": None, "max_norm": 1000.0,
+        "name": "topk", "bits": 8, "error_feedback": False, "frames": "independent", "fifo": None, "max_norm": None,
         "own_weight": 1.0, "merge_momentum": 0.0, "robust": "none", "trim": 1, "clip": 0.5,
         "ratio": 0.3,
     }  # fmt: skip
@@ -288,7 +288,7 @@ def test_a_graph_in_parts_is_allowed_and_named(write) -> None:
 
 def test_words_are_exactly_those_of_the_image_and_binary32() -> None:
     found = words(EXAMPLE, "experiment.seed=18446744073709551614", "train.momentum=0.9")
-    assert list(found) == list(CONFIG_WORDS)
+    assert list(found) == [*CONFIG_WORDS, "frames"]
     for name, kind in CONFIG_WORDS.items():
         assert type(found[name]) is (float if kind == "f" else int), name
         if kind == "f":

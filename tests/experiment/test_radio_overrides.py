@@ -1,4 +1,4 @@
-"""Overrides that worked on a starter without a radio give the same experiment on one with Wi-Fi."""
+"""An override that describes another network replaces Wi-Fi, whether that is written or the default."""
 
 import tomllib
 from pathlib import Path
@@ -9,7 +9,6 @@ import gossamer as gs
 from gossamer._study import load_study
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
-from tests.messages import mentions
 
 STARTER = Path(gs.__file__).parent / "examples/start/digits/experiment.toml"
 SLOW = "link.bandwidth_kbps=[100,400]"
@@ -24,20 +23,20 @@ def changed(folder: Path, old: str, new: str) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("overrides", "network"),
+    "overrides",
     [
-        ([SLOW], "separate links"),
-        (["link.between=[{nodes=[0,2],loss=0.5},{nodes=[0,1],bandwidth_kbps=5}]", "topology.kind=full"], "separate"),
-        (["radio.rate_kbps=250", RANGE], "your own"),
-        (["radio.rate_kbps=1000", "radio.retries=3", RANGE, "experiment.pace=free"], "your own"),
-        (["link.bandwidth_kbps=[1000,1000]"], "separate links"),
-        (["radio.retries=0", RANGE], "your own"),
+        [SLOW],
+        ["link.between=[{nodes=[0,2],loss=0.5},{nodes=[0,1],bandwidth_kbps=5}]", "topology.kind=full"],
+        ["radio.rate_kbps=250", RANGE],
+        ["radio.rate_kbps=1000", "radio.retries=3", RANGE, "experiment.pace=free"],
+        ["link.bandwidth_kbps=[1000,1000]"],
+        ["radio.retries=0", RANGE],
     ],
 )
-def test_an_override_selects_its_network(overrides: list[str], network: str, tmp_path: Path) -> None:
+def test_an_override_selects_its_network(overrides: list[str], tmp_path: Path) -> None:
     experiment = load_experiment(STARTER, overrides)
     assert experiment == load_experiment(changed(tmp_path, 'kind = "wifi"', ""), overrides)
-    assert mentions(experiment.warnings(), overrides[0].partition("=")[0], "selects", network, "wifi")
+    assert experiment.radio.kind is None and not experiment.warnings()
 
 
 @pytest.mark.parametrize(
@@ -51,7 +50,7 @@ def test_an_override_selects_its_network(overrides: list[str], network: str, tmp
 )
 def test_other_overrides_keep_wifi(overrides: list[str]) -> None:
     experiment = load_experiment(STARTER, overrides)
-    assert experiment.radio.kind == "wifi" and not mentions(experiment.warnings(), "selects")
+    assert experiment.radio.kind == "wifi"
 
 
 @pytest.mark.parametrize("other", ["radio.kind=wifi", "radio.throughput_kbps=900.0", RANGE, "link.between=3"])
@@ -65,10 +64,12 @@ def test_a_file_that_contradicts_itself_is_refused(tmp_path: Path) -> None:
         load_experiment(changed(tmp_path, "[link]", "[link]\nbandwidth_kbps = [5, 9]"), ["link.loss=0.1"])
 
 
-def test_the_cases_of_a_study_share_a_network_unless_they_name_one(tmp_path: Path) -> None:
+@pytest.mark.parametrize("written", ['kind = "wifi"', ""])
+def test_the_cases_of_a_study_share_a_network_unless_they_name_one(written: str, tmp_path: Path) -> None:
+    changed(tmp_path, 'kind = "wifi"', written).rename(tmp_path / "base.toml")
     changed(tmp_path, "rounds = 200", "rounds = 100")
     (tmp_path / "study.toml").write_text(f"""
-        study = {{ name = "links", experiment = '{STARTER}', seeds = 1 }}
+        study = {{ name = "links", experiment = "base.toml", seeds = 1 }}
         case = [
             {{ name = "plain" }},
             {{ name = "tuned", grid = {{ "link.bandwidth_kbps" = [[100, 400], [1000, 1000]] }} }},
@@ -80,11 +81,10 @@ def test_the_cases_of_a_study_share_a_network_unless_they_name_one(tmp_path: Pat
     study = load_study(tmp_path / "study.toml")
     assert [trial.experiment.radio.kind for trial in study.trials] == [None, None, None, "esp_now", "wifi", "wifi"]
     assert [trial.experiment.radio.kind for trial in study.validation] == [None, None]
-    assert mentions(study.trials[1].experiment.warnings(), "selects separate links")
 
 
 def test_sections_from_python_take_a_bandwidth(tmp_path: Path) -> None:
     options = {"link.bandwidth_kbps": (100, 400), "experiment.rounds": 1, "experiment.nodes": 6}
     run = gs.run(tomllib.loads(STARTER.read_text("utf-8")), set=options, out=tmp_path / "run", engine="numpy")
-    assert mentions(run.warnings, "selects separate links")
+    assert run.cost.network == "separate links"
     assert load_experiment(tmp_path / "run/given/experiment.toml").radio.kind is None

@@ -94,7 +94,7 @@ class Killer:
 
 
 @pytest.mark.parametrize("pace", ["lockstep", "free"])
-@pytest.mark.parametrize(("every", "expected"), [(None, [10, 11]), (4, [4, 8]), (11, [11]), (12, []), (0, [])])
+@pytest.mark.parametrize(("every", "expected"), [(1, [10, 11]), (4, [4, 8]), (11, [11]), (12, []), (0, [])])
 def test_nodes_save_in_the_stated_rounds(tmp_path: Path, pace: str, every: int | None, expected: list[int]) -> None:
     rounds_of(HostPlace(job_of(tmp_path, every, experiment={"pace": pace}), tmp_path), 11)
     assert saved(tmp_path) == [expected] * 4

@@ -113,7 +113,7 @@ def test_an_absent_node_hears_nothing_and_is_reported_frozen(tmp_path: Path) -> 
 
 
 def test_the_server_averages_by_weight(tmp_path: Path) -> None:
-    job = small_job(tmp_path, nodes=2, policy={"name": "fedavg", "bits": 32})
+    job = small_job(tmp_path, nodes=2, policy={"name": "fedavg", "bits": 32, "frames": "joined"})
     own = {0: (np.float32(1.0), 1.0), 1: (np.float32(5.0), 3.0)}
 
     def to_server(node: int, number: int) -> list[tuple[int, bytes]]:

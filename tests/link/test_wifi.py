@@ -158,7 +158,7 @@ def test_both_paces_take_the_same_time_per_frame_in_a_crowd_as_in_a_pair(tmp_pat
 
 
 def test_only_experiments_that_send_over_wifi_are_affected() -> None:
-    cases = [], ["radio.kind=esp_now"], ["radio.kind=wifi", "policy.name=local"], ["radio.kind=wifi"]
+    cases = ["radio.kind=none"], ["radio.kind=esp_now"], ["radio.kind=wifi", "policy.name=local"], ["radio.kind=wifi"]
     found = [sends_over_wifi(load_experiment(STORED / "tiny.toml", options)) for options in cases]
     assert found == [False, False, False, True]
 

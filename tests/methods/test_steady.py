@@ -59,7 +59,7 @@ def test_the_name_implies_8_bits_and_independent_frames_unless_the_experiment_sa
     implied = experiment(tmp_path, "steady")
     assert (implied.policy.bits, implied.policy.frames, implied.warnings()) == (8, "independent", [])
     other = load_experiment(tmp_path / "tiny.toml", ["policy.name=fedprox"]).policy
-    assert (other.bits, other.frames) == (32, None)
+    assert (other.bits, other.frames) == (32, "independent")
     given = experiment(tmp_path, "steady", policy={"bits": 32, "frames": "joined"}).policy
     assert (given.bits, given.frames) == (32, "joined")
 

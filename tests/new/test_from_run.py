@@ -273,7 +273,11 @@ def test_a_built_in_set_without_units_is_taken_as_it_is_and_thinned_to_fit(capsy
     ("tables", "options", "reason"),
     [
         ({"model": [2, 200, 200, 3]}, (), "train.trainable = 1, boards train and send 603"),
-        ({"model": [2, 80, 80, 3], "policy": {"name": "dpsgd", "bits": 32}}, (), "smaller model or policy.bits = 8"),
+        (
+            {"model": [2, 80, 80, 3], "policy": {"name": "dpsgd", "bits": 32, "frames": "joined"}},
+            (),
+            "smaller model or policy.bits = 8",
+        ),
         ({"data": {"scaling": "sample"}}, (), "data.scaling"),
         ({"policy": {"name": "choco"}}, (), "model.weights"),
         ({}, ("--label", "lux"), "--label"),

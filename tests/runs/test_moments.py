@@ -18,6 +18,7 @@ from gossamer._study import Cache, TimedOutcome, load_study
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_experiment
+from gossamer.runs.studying import run_trial
 from gossamer.report import along
 from gossamer.runs.studying import run_trial
 from gossamer.spec._metric import ACCURACY, Metric
@@ -139,7 +140,11 @@ def test_curves_count_each_free_node_at_its_own_end_of_a_round(tmp_path: Path) -
 
 def test_only_a_battery_that_was_overdrawn_for_a_round_hides_the_cost(tmp_path: Path) -> None:
     def history(joules: float) -> History:
-        return outcome_of(uneven_pair(tmp_path), f"energy.battery_mah=[{joules / 10.8}, 1000]").history
+        """Only stored runs can have free-running nodes with batteries."""
+        stored = load_experiment(
+            uneven_pair(tmp_path), [f"energy.battery_mah=[{joules / 10.8}, 1000]"], run_files=False
+        )
+        return run_trial(stored, "sim").priced(stored).history
 
     drained_waiting, drained_early = history(1.0), history(1.5 * MESSAGE_S * SENDING_W)
     assert drained_waiting.cost and drained_waiting.cost.joules_by_cause["listening"][0] == pytest.approx(

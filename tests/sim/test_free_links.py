@@ -21,7 +21,8 @@ def run(out: Path, policy: str = "dpsgd", topology: str = "full", **sections: An
         "data": {"set": "digits", "test_max": 20},
         "model": [64, 10],
         "train": {"batch": 8, "local_steps": 2, "lr": 0.1},
-        "policy": {"name": policy},
+        "policy": {"name": policy, "frames": "joined"},
+        "radio": {"kind": "none"},
         "topology": {"kind": topology},
     }
     sections["time"] = {"checkpoint_every": 0, **sections.get("time", {})}

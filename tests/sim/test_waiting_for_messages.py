@@ -38,7 +38,7 @@ def test_a_node_merges_what_it_has_at_the_time_limit(tmp_path: Path) -> None:
 
 def test_a_node_waits_for_the_messages_that_it_accepts(tmp_path: Path) -> None:
     link = {"mtu_bytes": 256, "loss": 0.05, "corruption": 0.1, "duplication": 0.3, "delay_ms": 500.0}
-    rows = simulate(tmp_path, link=link, time={"wait_messages": 2, "wait_s": 100.0})
+    rows = simulate(tmp_path, link=link, policy={"frames": "joined"}, time={"wait_messages": 2, "wait_s": 100.0})
     timed_out = np.diff(column(rows, "at_s"), axis=0, prepend=0) > 100
     assert timed_out.any() and not timed_out.all()
     assert (column(rows, "messages_merged")[~timed_out] >= 2).all()

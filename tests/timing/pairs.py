@@ -31,7 +31,7 @@ def pair(folder: Path, **sections: dict[str, Any]) -> Path:
     """Write an experiment of two nodes and three rounds, on a link of 100 kbit/s."""
     tables: dict[str, dict[str, Any]] = {
         "data": {"test_fraction": 0.02},
-        "policy": {"bits": 32},
+        "policy": {"bits": 32, "frames": "joined"},
         "link": {} if "radio" in sections else {"bandwidth_kbps": [100, 100]},
         "time": INSTANT,
         "energy": {"power": POWER, "volts": 3.0},

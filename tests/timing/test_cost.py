@@ -378,7 +378,8 @@ def test_the_lives_in_the_summary_are_those_of_one_node(tmp_path: Path) -> None:
 def test_a_charge_that_never_changes_is_named(tmp_path: Path) -> None:
     file = on_batteries(tmp_path)
     assert not load_experiment(file).warnings()
-    assert mentions(load_experiment(file, ["experiment.pace=free"]).warnings(), "charge", "battery_mah")
+    without_battery = pair(tmp_path, policy={"name": "mine.py:Mine"})
+    assert mentions(load_experiment(without_battery).warnings(), "charge", "battery_mah")
 
 
 # --- what users see ---------------------------------------------------------------------------------------------------
@@ -545,7 +546,9 @@ def power(**changes: Any) -> list[str]:
         (["time.cycles_per_instruction=2"], ("time.cycles_per_instruction", "lockstep")),
         (["radio.kind=wifi", "radio.rate_kbps=5"], ("radio.rate_kbps", "radio.kind")),
         (["radio.kind=wifi", "link.bandwidth_kbps=[5, 5]"], ("link.bandwidth_kbps", 'radio.kind = "none"')),
-        (["radio.throughput_kbps=555"], ("radio.throughput_kbps", "radio.kind")),
+        (["radio.kind=none", "radio.throughput_kbps=555"], ("radio.throughput_kbps", "radio.kind")),
+        (["energy.battery_mah=5", "experiment.pace=free"], ("energy.battery_mah", 'pace = "lockstep"')),
+        (["radio.range_m=5"], ("radio.range_m", "m apart", 'pace = "free"')),
     ],
 )
 def test_what_is_refused(sets: list[str], parts: tuple[str, ...]) -> None:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from gossamer.experiment._own_rules import OwnRules
 from gossamer.experiment._setup import Setup
-from gossamer.experiment._unstated import unstated
+from gossamer.experiment._unstated import FORMER_MAX_NORM, unstated
+
+_RECORDED: Final = {"policy.frames": "independent", "policy.max_norm": FORMER_MAX_NORM}  # Defaults that records state.
 
 
 class Idle(NamedTuple):
@@ -33,7 +35,7 @@ def is_given(experiment: Setup, key: str) -> bool:
     section = getattr(experiment, name)
     if field := type(section).model_fields.get(option):
         value = getattr(section, option)
-        return bool(value != field.default and value != unstated(experiment).get(key))
+        return value not in (field.default, unstated(experiment).get(key), _RECORDED.get(key))
     if not isinstance(section, OwnRules) or option not in section.own:
         return False
     defaults = getattr(experiment, name).program.values({}, rounds=experiment.training_rounds)

@@ -15,6 +15,7 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._assumptions import unfit_for_fleets
 from gossamer.experiment._boards import BoardGroup, BoardsSection
 from gossamer.experiment._checks import check_success
+from gossamer.experiment._defaults import FLEET_MAX_NORM, filled
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Finding, Key, explain_unknown
@@ -73,6 +74,7 @@ from gossamer.spec._fronts import Backbone, SpeechEntry
 from gossamer.spec._learners import FleetLearner, learner_class, learner_named
 from gossamer.spec.constants import Learner
 
+_FLEET_DEFAULTS: Final = {"policy.max_norm": FLEET_MAX_NORM, "time.checkpoint_every": 1}  # Experiments have others.
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]
 _BUILT_IN: Final = TypeAdapter[Section](BuiltInPolicy)
 # The checks of a node's settings name these as an experiment file does.
@@ -362,7 +364,7 @@ class FleetLoader(OtherLoader):
         for finding in list(check_target(config)) or check_bursts(config):
             self._note(*finding)
         self._check_all(sections)
-        settings = Experiment.model_validate(sections)
+        settings = filled(Experiment.model_validate(sections), _FLEET_DEFAULTS)
         if config.model.weights is None and not self._problems and settings.network.frozen:
             what = "freezes layers, which would stay random without model.weights"
             self._note(("train", "trainable"), what, "name trained weights, or remove it")

@@ -61,7 +61,8 @@ def test_such_a_release_is_still_sent(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("units", "limit"), [(90, None), (135, "145,000"), (160, "173,000"), (225, "260,000")])
 def test_a_node_above_the_largest_block_gets_a_warning(units: int, limit: str | None, tmp_path: Path) -> None:
-    job = small_job(tmp_path, nodes=2, model={"layers": [64, units, 10]}, boards={"module": "n4", "frugal": False})
+    sections = {"policy": {"frames": "joined"}, "boards": {"module": "n4", "frugal": False}}
+    job = small_job(tmp_path, nodes=2, model={"layers": [64, units, 10]}, **sections)
     warnings = [line for line in map(str, write_module_files(job, tmp_path)) if line.startswith("warning")]
     assert [limit in line for line in warnings] == [True] * bool(limit)
 
