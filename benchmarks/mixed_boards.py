@@ -34,7 +34,7 @@ Tables = dict[str, Any]
 Trial = Callable[[int, float], NDArray[np.float64]]  # of a seed and a learning rate: each node's accuracy
 
 ROOT = Path(__file__).parent.parent
-DPSGD = {"name": "dpsgd", "bits": 8}
+DPSGD = {"name": "dpsgd", "bits": 8, "frames": "joined"}
 RING = {"kind": "watts_strogatz", "degree": 4, "rewire": 0.0}  # two neighbours on each side
 SMALL_RAM_BYTES = 64 << 10
 FREE_MTU_BYTES = 4096

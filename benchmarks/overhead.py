@@ -27,10 +27,11 @@ from gossamer import twin_sim
 HERE = Path(__file__).parents[1]
 COMMAND = "import sys; from gossamer.cli import main; sys.exit(main(sys.argv[1:]))"
 SAMPLES = 20  # of a node in the large run; there are not enough digits
-FREE = ("experiment.pace=free",)
+FREE = ("experiment.pace=free", "radio.kind=none")
 WORKS = {  # with the rounds that are timed, from the first on
     "lockstep": (150, ()),
     "free-running": (40, FREE),
+    "free-running on Wi-Fi": (40, ("experiment.pace=free",)),
     "free-running, unequal speeds, 10 % loss": (10, (*FREE, "time.spread=2.0", "link.loss=0.1")),
 }
 WHOLE_ROUNDS = 100
@@ -51,6 +52,7 @@ def node_round_us(work: str) -> float:
 def whole_run_us(pace: str, rounds: int = WHOLE_ROUNDS) -> float:
     """Return the CPU time of a whole run, per node-round."""
     changes = {"experiment.pace": pace, "experiment.rounds": rounds, "experiment.eval_every": rounds}
+    changes |= {"radio.kind": "none"}
     with tempfile.TemporaryDirectory() as folder:
         begun_s = time.process_time()
         run = gs.run(simulation.EXPERIMENT, set=changes, out=Path(folder) / "run", threads=1, show=False)

@@ -68,14 +68,14 @@ def test_a_file_that_contradicts_itself_is_refused(tmp_path: Path) -> None:
 def test_the_cases_of_a_study_share_a_network_unless_they_name_one(written: str, tmp_path: Path) -> None:
     changed(tmp_path, 'kind = "wifi"', written).rename(tmp_path / "base.toml")
     changed(tmp_path, "rounds = 200", "rounds = 100")
-    (tmp_path / "study.toml").write_text(f"""
-        study = {{ name = "links", experiment = "base.toml", seeds = 1 }}
+    (tmp_path / "study.toml").write_text("""
+        study = { name = "links", experiment = "base.toml", seeds = 1 }
         case = [
-            {{ name = "plain" }},
-            {{ name = "tuned", grid = {{ "link.bandwidth_kbps" = [[100, 400], [1000, 1000]] }} }},
-            {{ name = "named", set = {{ "radio.kind" = "esp_now" }} }},
-            {{ name = "measured", set = {{ "radio.throughput_kbps" = 900.0 }} }},
-            {{ name = "other file", experiment = "changed.toml" }},
+            { name = "plain" },
+            { name = "tuned", grid = { "link.bandwidth_kbps" = [[100, 400], [1000, 1000]] } },
+            { name = "named", set = { "radio.kind" = "esp_now" } },
+            { name = "measured", set = { "radio.throughput_kbps" = 900.0 } },
+            { name = "other file", experiment = "changed.toml" },
         ]
     """)
     study = load_study(tmp_path / "study.toml")

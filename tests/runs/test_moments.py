@@ -18,7 +18,6 @@ from gossamer._study import Cache, TimedOutcome, load_study
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_experiment
-from gossamer.runs.studying import run_trial
 from gossamer.report import along
 from gossamer.runs.studying import run_trial
 from gossamer.spec._metric import ACCURACY, Metric
