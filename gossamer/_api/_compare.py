@@ -20,14 +20,13 @@ class Comparisons(list[Comparison]):
 
     @property
     def agree(self) -> bool:
-        """Whether all runs are identical; for free-running nodes, whether their accuracies are indistinguishable."""
+        """Whether all runs are identical; for free-running nodes, whether their scores are within the tolerance."""
         return all(found.agrees for found in self)
 
     def __str__(self) -> str:
-        from gossamer.report import describe, figures_table
+        from gossamer.report import comparison_text
 
-        parts = [figures_table(self.runs, self), *("\n".join(describe(found)) for found in self)]
-        return "\n\n".join(parts)
+        return comparison_text(self.runs, self)
 
     __repr__ = __str__
 

@@ -45,14 +45,12 @@ class Difference:
 
 @dataclass(frozen=True)
 class FreeDifference:
-    """Hold how far runs differ of which one is free: no bits can be compared, curves can.
+    """The difference of runs whose bits cannot be compared, because one is free-running.
 
-    Differences are the second's minus the first's; `half` is how far the 95 % interval of their mean over nodes reaches
-    to either side, the same node of both being a pair. NaN where nothing was measured.
+    Differences are the second run's minus the first's, and NaN where nothing was measured.
     """
 
-    accuracy: float  # or another task's score, after the last round that both have, mean over nodes
-    half: float
+    accuracy: float  # or another task's score, after `Comparison.scored_rounds`, mean over nodes
     farthest: float  # of the mean over nodes, in any round
     farthest_round: int
     seconds: tuple[float, float]  # until the mean node had reported its last round, of each; 0 in lockstep
@@ -60,9 +58,8 @@ class FreeDifference:
 
     @property
     def agrees(self) -> bool:
-        """Whether final scores were measured and cannot be told apart at 5 %, or differ by less than the tolerance."""
-        reach = self.tolerance if math.isnan(self.half) else max(self.half, self.tolerance)
-        return math.isfinite(self.accuracy) and abs(self.accuracy) <= reach
+        """Whether the scores were measured, and differ by at most the tolerance."""
+        return math.isfinite(self.accuracy) and abs(self.accuracy) <= self.tolerance
 
 
 @dataclass(frozen=True)
@@ -82,12 +79,32 @@ class Comparison:
     differences: tuple[Difference, ...]
     """The first difference in each recorded figure other than the weights."""
     free: FreeDifference | None
-    """The statistical comparison of runs that cannot be compared bit for bit."""
+    """The difference in the scores of runs that cannot be compared bit for bit."""
 
     @property
     def rounds(self) -> int:
         """The number of rounds that both runs have."""
         return len(self.equal)
+
+    @property
+    def caveat(self) -> str | None:
+        """A sentence that says so if a run is unfinished or the runs differ in length; otherwise None."""
+        first, second = self.first, self.second
+        facts = [
+            f"{run.folder} was interrupted after {run.progress()} rounds, or is still running"
+            for run in (first, second)
+            if not run.is_finished and not run.of_fleet
+        ]
+        if first.rounds != second.rounds:
+            facts.append(
+                f"{first.folder} and {second.folder} differ in length: {first.rounds} and {second.rounds} rounds"
+            )
+        return "; ".join(dict.fromkeys(facts)) or None
+
+    @property
+    def scored_rounds(self) -> int:
+        """The number of rounds after which the scores are compared. With a `caveat`, both runs tested in the last."""
+        return _scored_rounds(self.first, self.second, self.rounds)
 
     @property
     def equal_rounds(self) -> int:
@@ -103,10 +120,17 @@ class Comparison:
 
     @property
     def score_difference(self) -> float:
-        """The second run's mean score minus the first's, after the common rounds; NaN if their metrics differ."""
+        """The second run's mean score minus the first's, after `scored_rounds`; NaN if their metrics differ."""
         if self.first.metric != self.second.metric:
             return math.nan
-        return mean(self.second.score_after(self.rounds)) - mean(self.first.score_after(self.rounds))
+        return mean(self.second.score_after(self.scored_rounds)) - mean(self.first.score_after(self.scored_rounds))
+
+    @property
+    def final_difference(self) -> float:
+        """The second run's last mean score minus the first's, whatever their lengths; NaN if their metrics differ."""
+        if self.first.metric != self.second.metric:
+            return math.nan
+        return mean(self.second.final_score) - mean(self.first.final_score)
 
     @property
     def accuracy_difference(self) -> float:
@@ -168,18 +192,27 @@ def _should_be_equal(first: Recorded, second: Recorded) -> bool:
     return first.clock is None or "emu" in (first.info["place"], second.info["place"])
 
 
-def _free_difference(first: Recorded, second: Recorded, rounds: int) -> FreeDifference:
-    from gossamer._util.statistics import one_interval  # what it needs takes long to import
+def _scored_rounds(first: Recorded, second: Recorded, rounds: int) -> int:
+    """Return `rounds`, or fewer if a run that goes beyond them would be judged by an older test than the other."""
+    if not rounds or (
+        first.rounds == second.rounds and all(run.is_finished or run.of_fleet for run in (first, second))
+    ):
+        return rounds
+    tested = [run.columns["test_count"][:rounds].any(axis=1) for run in (first, second)]
+    both = np.flatnonzero(tested[0] & tested[1])
+    return int(both[-1]) + 1 if both.size else 0
 
-    ends = [run.score_after(rounds) for run in (first, second)]
+
+def _free_difference(first: Recorded, second: Recorded, rounds: int) -> FreeDifference:
+    ends = [run.score_after(_scored_rounds(first, second, rounds)) for run in (first, second)]
     means = [np.array([mean(row) for row in run.score[:rounds]]) for run in (first, second)]
     unlike = 0.0 if first.metric == second.metric else math.nan
     with np.errstate(invalid="ignore"):  # errors may be infinite
-        final, gaps = one_interval((ends[1] - ends[0] + unlike).tolist()), means[1] - means[0] + unlike
+        final, gaps = mean(ends[1]) - mean(ends[0]) + unlike, means[1] - means[0] + unlike
     far = int(np.nanargmax(np.abs(gaps))) if np.isfinite(gaps).any() else 0
     seconds = [float(run.at_s[rounds - 1].mean()) for run in (first, second)]
     tolerance = _TOLERANCE * (1 if first.metric.is_fraction else mean(ends[0]))
-    return FreeDifference(final.mean, final.half, float(gaps[far]), far, (seconds[0], seconds[1]), tolerance)
+    return FreeDifference(final, float(gaps[far]), far, (seconds[0], seconds[1]), tolerance)
 
 
 def _differences(first: Recorded, second: Recorded, rounds: int) -> tuple[Difference, ...]:

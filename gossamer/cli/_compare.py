@@ -12,7 +12,7 @@ from gossamer._results.recorded import correction_warnings
 from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_run
-from gossamer.report import describe, figures_table, render, write_page
+from gossamer.report import comparison_text, describe, render, write_page
 from gossamer.runs._judging.junit import Case, write_junit
 from gossamer.track import Tracker
 
@@ -25,10 +25,7 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
         raise RunError("a comparison needs more than one run", str(folders[0]), "name two or more")
     runs = [read_run(folder) for folder in folders]
     comparisons = compare(runs)
-    print(figures_table(runs, comparisons, with_notes=False))  # `run` has printed them.
-    for comparison in comparisons:
-        print()
-        print("\n".join(describe(comparison)))
+    print(comparison_text(runs, comparisons, with_notes=False))  # `run` has printed the notes.
     for run in runs:
         warn_of_corrections(run)
     again = f"gossamer report {quoted(*folders)}"
@@ -47,8 +44,8 @@ def warn_of_corrections(run: Run) -> None:
 def _junit_case(comparison: Comparison) -> Case:
     first, second = comparison.first, comparison.second
     if comparison.agrees:
-        return Case(str(first.folder), str(second.folder), "passed", seconds=second.info["seconds"])
-    text = "\n".join(describe(comparison))
+        return Case(str(first.folder), str(second.folder), "passed", comparison.caveat or "", second.info["seconds"])
+    text = "\n".join(filter(None, [comparison.caveat, *describe(comparison)]))
     return Case(str(first.folder), str(second.folder), "failure", text, second.info["seconds"])
 
 

@@ -67,6 +67,7 @@ def _describe_cost(cost: Cost | None) -> dict[str, Any]:
 def describe_comparisons(comparisons: Sequence[Comparison]) -> dict[str, Any]:
     """Return what runs have in common with the first, for programs."""
     return {
+        "caveats": [found.caveat for found in comparisons if found.caveat],
         "agree": all(comparison.agrees for comparison in comparisons),
         "runs": [describe_run(run) for run in (comparisons[0].first, *(found.second for found in comparisons))],
         "comparisons": [
@@ -78,6 +79,8 @@ def describe_comparisons(comparisons: Sequence[Comparison]) -> dict[str, Any]:
                 "equal_rounds": found.equal_rounds,
                 "parting": None if found.parting is None else asdict(found.parting),
                 f"{found.first.metric.name}_difference": found.score_difference,
+                "scored_rounds": found.scored_rounds,
+                "final_difference": found.final_difference,
                 "bytes_difference": found.bytes_difference,
                 "options": {key: list(values) for key, values in found.keys.items()},
             }

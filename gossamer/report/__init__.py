@@ -47,7 +47,7 @@ from gossamer.report._paper import (
 from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
 from gossamer.report._scatter import Scatter
 from gossamer.report._spread import Spread, SpreadBoard
-from gossamer.report._words import accuracy_text, describe, event_words, figures_table
+from gossamer.report._words import accuracy_text, comparison_text, describe, event_words
 
 __all__ = [
     "ACCURACY_NOTE",
@@ -92,13 +92,13 @@ __all__ = [
     "chart",
     "check_matplotlib",
     "cost_charts",
+    "comparison_text",
     "cost_lines",
     "describe",
     "document",
     "draw_curves",
     "event_words",
     "extra_charts",
-    "figures_table",
     "framed",
     "framed_plot",
     "grid",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from html import escape
 from itertools import groupby
@@ -10,7 +9,7 @@ from itertools import groupby
 from gossamer._results.comparison import Comparison
 from gossamer._util.text import counted
 from gossamer.report._assets import COLORS
-from gossamer.report._numbers import option_text, score_change
+from gossamer.report._numbers import option_text, score_change, score_changes, tolerance_text
 
 
 def run_mark(name: str, number: int) -> str:
@@ -49,16 +48,16 @@ def _verdict(first: str, second: str, comparison: Comparison) -> tuple[str, str,
     apart = f"{second} cannot be compared with {first}: they have no round in common, or different nodes or layers."
     if (free := comparison.free) is not None:
         text = (
-            f"Free-running nodes are compared statistically. Relative to {first}, the final {metric.label} of {second} "
-            f"is {score_change(metric, free.accuracy, free.half)}. The largest gap is "
-            f"{score_change(metric, free.farthest)}, in round {free.farthest_round}."
+            f"Free-running nodes agree if their scores are within {tolerance_text(comparison, free)}. "
+            f"{second} relative to {first}: {score_changes(comparison)}. "
+            f"The largest gap is {score_change(metric, free.farthest)}, in round {free.farthest_round}."
         )
         return ("", "They agree", text) if free.agrees else (" parts", "They differ", text)
     if comparison.agrees:
         nodes = counted(comparison.second.nodes, "node")
         return "", "Identical", f"{second} and {first} have bit-identical weights on {nodes} over {rounds}."
     if comparison.keys:
-        text = f"{second} relative to {first} after {rounds}: {_changes(comparison)}." if comparison.rounds else apart
+        text = f"{second} relative to {first}: {_changes(comparison)}." if comparison.rounds else apart
         return " other", "Different settings", text
     if comparison.parting is None:
         return " parts", "They differ", apart
@@ -67,10 +66,11 @@ def _verdict(first: str, second: str, comparison: Comparison) -> tuple[str, str,
 
 
 def _changes(comparison: Comparison) -> str:
-    metric, change = comparison.first.metric, comparison.score_difference
-    words = [f"final {metric.label} {'not measured' if math.isnan(change) else score_change(metric, change)}"]
+    words = [score_changes(comparison)]
     if sent := comparison.first.columns["bytes_sent"][: comparison.rounds].sum():
-        words.append(f"bytes sent {100 * comparison.bytes_difference / sent:+.3g} %")
+        words.append(
+            f"bytes sent {100 * comparison.bytes_difference / sent:+.3g} % in {counted(comparison.rounds, 'round')}"
+        )
     return ", ".join(words)
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
+from gossamer._results.comparison import Comparison, FreeDifference
+from gossamer._util.text import counted
 from gossamer.spec._metric import Metric
 
 
@@ -30,10 +32,28 @@ def score_writer(metric: Metric) -> Callable[[float], str]:
     return percent if metric.is_fraction else amount
 
 
-def score_change(metric: Metric, difference: float, half: float = math.nan) -> str:
-    """Write a difference of scores, and how far its interval reaches; that of fractions in points."""
-    text = with_interval(metric.factor * difference, metric.factor * half, metric.decimals(difference, 2))
+def score_change(metric: Metric, difference: float) -> str:
+    """Write a difference of scores; that of fractions in points."""
+    text = f"{metric.factor * difference:+.{metric.decimals(difference, 2)}f}"
     return f"{text} points" if metric.is_fraction else text
+
+
+def score_changes(comparison: Comparison) -> str:
+    """Say how the scores differ. If the runs end at different points, give their last scores and a common round's."""
+    metric = comparison.first.metric
+    final, common = (
+        "not measured" if math.isnan(change) else score_change(metric, change)
+        for change in (comparison.final_difference, comparison.score_difference)
+    )
+    if comparison.caveat is None:
+        return f"final {metric.label} {common}"
+    last = f"last {metric.label} {final} after {comparison.first.rounds} and {comparison.second.rounds} rounds"
+    return f"{last}, and {common} after {counted(comparison.scored_rounds, 'round')} of both"
+
+
+def tolerance_text(comparison: Comparison, found: FreeDifference) -> str:
+    """Name the largest difference with which free-running runs agree."""
+    return f"the tolerance of {score_change(comparison.first.metric, found.tolerance).lstrip('+')}"
 
 
 def size(value: float) -> str:
@@ -64,8 +84,3 @@ def option_text(value: object) -> str:
 def clock_time(recorded: str) -> str:
     """Write a record's ISO 8601 time for people."""
     return recorded.replace("T", " ").replace("+00:00", " UTC")
-
-
-def with_interval(difference: float, half: float, digits: int) -> str:
-    """Write a difference, and how far its interval reaches; that of a single node has none."""
-    return f"{difference:+.{digits}f}" + ("" if math.isnan(half) else f" ± {half:.{digits}f}")

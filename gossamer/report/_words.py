@@ -14,7 +14,7 @@ from gossamer._results.recorded import Recorded, place_text
 from gossamer._util.quantities import significant
 from gossamer._util.text import aligned, counted
 from gossamer.experiment import ranges
-from gossamer.report._numbers import with_interval
+from gossamer.report._numbers import score_change, score_changes, tolerance_text
 from gossamer.report._stages import stage_lines
 
 _KEYS_SHOWN = 12
@@ -54,7 +54,7 @@ def event_words(event: Mapping[str, Any]) -> str:
     return f"{what}: {why}" if why else what
 
 
-def figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *, with_notes: bool = True) -> str:
+def _figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *, with_notes: bool) -> str:
     """Return the table of final figures, aligned for a terminal, and the notes on the runs' costs."""
     score = f"{score_heading(runs)} (min .. max)"
     rows = [["run", "place", "rounds", "equal", score, "bytes sent", seconds_heading(runs)]]
@@ -72,8 +72,15 @@ def figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *
     return "\n".join([*aligned(rows, left={0, 1, 4}), *(notes if with_notes else ())])
 
 
+def comparison_text(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *, with_notes: bool = True) -> str:
+    """Return the caveats, the table of final figures, and how each run relates to the first."""
+    caveats = "\n".join(filter(None, (comparison.caveat for comparison in comparisons)))
+    table = _figures_table(runs, comparisons, with_notes=with_notes)
+    return "\n\n".join(filter(None, [caveats, table, *("\n".join(describe(found)) for found in comparisons)]))
+
+
 def describe(comparison: Comparison) -> list[str]:
-    """Say in lines how a run relates to the first."""
+    """Say in lines how a run relates to the first. Its `caveat` must stand before them."""
     first, second = comparison.first.folder, comparison.second.folder
     lines = []
     if comparison.keys:
@@ -89,8 +96,6 @@ def describe(comparison: Comparison) -> list[str]:
             f"{first} = {second}: the same bits in every weight of all {comparison.second.nodes} nodes "
             f"after each of {comparison.rounds} rounds"
         )
-        if comparison.first.rounds != comparison.second.rounds:
-            lines.append(_longer(comparison))
     elif comparison.parting is None:
         lines.append(
             f"{first} and {second} cannot be compared: they have no round in common, or different nodes or layers"
@@ -99,9 +104,7 @@ def describe(comparison: Comparison) -> list[str]:
         if comparison.equal_rounds or not comparison.keys:  # with other settings, no equal round is no news
             who = "  their weights" if comparison.keys else f"{first} and {second}"
             lines.append(f"{who} differ after {comparison.equal_rounds} equal rounds: {comparison.parting}")
-        metric = comparison.first.metric
-        change = metric.show(comparison.score_difference, "+") if metric == comparison.second.metric else "-"
-        lines.append(f"  final {metric.label} {change}, bytes {comparison.bytes_difference:+,}")
+        lines.append(f"  {score_changes(comparison)}, {_bytes_change(comparison)}")
     if comparison.differences and comparison.free is None and not comparison.keys:
         more = len(comparison.differences) - _DIFFERENCES_SHOWN
         lines.append("  other figures differ, too:" if comparison.parting else "  other figures differ:")
@@ -117,28 +120,25 @@ def _describe_free(comparison: Comparison, found: FreeDifference) -> list[str]:
     if math.isnan(found.accuracy):
         why = f"no {metric.label} was measured in a round that both runs completed"
         return [f"{first} and {second} cannot be compared: {why}"]
-    verdict = "agree" if found.agrees else "differ"
+    verdict = f"{'agree within' if found.agrees else 'differ by more than'} {tolerance_text(comparison, found)}"
     nodes, rounds = comparison.second.nodes, counted(comparison.rounds, "round")
-    basis = "of one node" if math.isnan(found.half) else "95 %"
-    change = with_interval(found.accuracy, found.half, metric.decimals(found.accuracy, 4))
-    final = f"  final {metric.label} {change} ({basis})"
+    scores = f"  {score_changes(comparison)}"
     if comparison.first.is_fetched or comparison.second.is_fetched:
-        return [f"{first} and {second} {verdict} statistically over {nodes} nodes after their last rounds", final]
+        return [f"{first} and {second} {verdict}, over {nodes} nodes after their last rounds", scores]
     lines = [
-        f"{first} and {second} {verdict} statistically over {nodes} nodes and {rounds}",
-        final,
-        f"  largest difference in round {found.farthest_round}: {metric.show(found.farthest, '+')}",
-        f"  bytes {comparison.bytes_difference:+,}",
+        f"{first} and {second} {verdict}, over {nodes} nodes and {rounds}",
+        scores,
+        f"  largest difference in round {found.farthest_round}: {score_change(metric, found.farthest)}",
+        f"  {_bytes_change(comparison)}",
     ]
-    if comparison.first.rounds != comparison.second.rounds:
-        lines.append(_longer(comparison))
     if any(found.seconds):
         lines.append(f"  the mean node ended after {found.seconds[0]:.2f} s and {found.seconds[1]:.2f} s (0: lockstep)")
     return lines
 
 
-def _longer(comparison: Comparison) -> str:
-    return f"  the runs differ in length: {comparison.first.rounds} and {comparison.second.rounds} rounds"
+def _bytes_change(comparison: Comparison) -> str:
+    within = "" if comparison.caveat is None else f" in the first {counted(comparison.rounds, 'round')}"
+    return f"bytes {comparison.bytes_difference:+,}{within}"
 
 
 def _shown(value: object) -> str:

@@ -175,7 +175,7 @@ def test_both_stages_are_compared_and_a_slow_rule_shows(tmp_path: Path, capsys: 
     assert counted.at_s[-1].mean() > simulated.at_s[-1].mean() + 8 * 100_000 * 2 / 240e6
     capsys.readouterr()
     main(["compare", sim, str(counted.folder), "--report", str(tmp_path / "both.html")])
-    table = ("statistically", "accuracy at virtual time", "sim", "counted", "predicted, ms", "counted, ms", "share")
+    table = ("tolerance", "accuracy at virtual time", "sim", "counted", "predicted, ms", "counted, ms", "share")
     assert mentions(capsys.readouterr().out, *table)
     assert mentions((tmp_path / "both.html").read_text(), "against virtual time", "predicted, ms", "<td>share</td>")
 

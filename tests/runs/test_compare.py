@@ -69,7 +69,7 @@ def test_a_shorter_run_agrees_as_far_as_it_goes(tmp_path: Path, experiment: Expe
             recorder.append(place.round(r))
     (comparison,) = compare([record_run(tmp_path / "a", experiment), read_run(tmp_path / "b")])
     assert comparison.agrees and comparison.rounds == 2
-    assert "differ in length: 5 and 2 rounds" in describe(comparison)[1]
+    assert mentions(comparison.caveat, "interrupted after 2 of 5 rounds", "differ in length: 5 and 2 rounds")
 
 
 def test_other_figures_that_differ_are_named(tmp_path: Path, experiment: Experiment) -> None:
@@ -181,7 +181,7 @@ def test_free_runs_of_other_lengths_are_compared_where_both_have_rounds(tmp_path
     (comparison,) = compare([short, long])
     assert comparison.free is not None and comparison.free.accuracy == 0 and comparison.agrees
     assert comparison.accuracy_difference == 0  # both learn along the same curve
-    assert mentions(describe(comparison), "length", "5 and 20 rounds")
+    assert mentions(comparison.caveat, "length", "5 and 20 rounds")
 
 
 def test_free_runs_that_were_not_measured_do_not_agree(tmp_path: Path) -> None:

@@ -154,21 +154,20 @@ def _check_equal(other: Run, run: Run) -> Check:
         message = f"the same bits as the simulator with this run's secret noise, which --equal-to {other.folder} lacks"
         return Check("--equal-to", True, message)
     (found,) = compare([other, run])
-    same = "the same bits" if found.free is None else f"statistically the same final {run.metric.label}"
+    same = "the same bits" if found.free is None else f"the same final {run.metric.label}, within the tolerance,"
     message = f"{same} as --equal-to {other.folder}"
+    caveat = f"{found.caveat}: " if found.caveat else ""
     if found.agrees and other.rounds == run.rounds:
-        return Check("--equal-to", True, f"{message}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
+        return Check("--equal-to", True, f"{caveat}{message}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
     if found.free is not None and not found.agrees:
-        ours, theirs = (own.metric.show(mean(own.score_after(found.rounds))) for own in (run, other))
+        ours, theirs = (own.metric.show(mean(own.final_score)) for own in (run, other))
         message += f": {ours} instead of {theirs}"
         if run.in_real_time and run.place == "emu":
             message += '; with emu.clock = "modelled", an emulation has the bits of the simulation'
     elif found.parting and found.free is None:
         message += f": {found.parting}"
-    elif other.rounds != run.rounds:
-        message += f": {counted(run.rounds, 'round')} instead of {other.rounds}"
     for earlier, later in (other, run), (run, other):
         if gone := [one for one in corrections_of(earlier) if one not in corrections_of(later)]:
             message += f"; in the version that began {earlier.folder}, {named(gone)}"
             message += "; that correction can explain the difference, so repeat that run with this version"
-    return Check("--equal-to", False, f"not {message}")
+    return Check("--equal-to", False, f"{caveat}not {message}")

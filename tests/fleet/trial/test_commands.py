@@ -98,7 +98,7 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
     assert main(["fleet", "fetch", str(out), "-o", str(fetched)]) == 0
     assert read_run(fetched).tensor_crcs[0].tolist() == read_run(out).tensor_crcs[-1].tolist()
     assert main(["compare", str(out), str(fetched)]) == 0
-    assert mentions(capfd.readouterr().out, "last rounds", "final accuracy +0.0000")
+    assert mentions(capfd.readouterr().out, "last rounds", "final accuracy +0.00 points")
     for run in (out, fetched):
         assert main(["codegen", str(run), "-o", str(run / "int8")]) == 0
     assert (out / "int8/model.tflite").read_bytes() == (fetched / "int8/model.tflite").read_bytes()
