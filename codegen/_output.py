@@ -6,7 +6,6 @@ Each kind of output is recognized by what every release has written into it, so 
 from __future__ import annotations
 
 import hashlib
-import os
 import re
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -15,12 +14,11 @@ from typing import Final
 
 import tflite
 
-from gossamer._system import system
 from gossamer._util.files import whole_file
+from gossamer._util.outputs import check_outputs
 from gossamer.codegen._formats._schema import IDENTIFIER
 from gossamer.codegen._formats._vectors import DAMAGE
 from gossamer.codegen._formats.write import MARK
-from gossamer.errors import GossamerError
 
 WEIGHTS_MAGIC: Final = b"GSW1"
 WEIGHTS_SUFFIX: Final = "_weights.bin"
@@ -62,21 +60,12 @@ def refuse_foreign(files: Mapping[Path, bytes], option: str = "--out") -> None:
 
     `option` is what chooses their place. Raises OSError if an existing file cannot be read.
     """
-    for path in files:
-        system.refuse_name(path)  # before it is read, since Windows would read the keyboard for con.c
-    foreign = [str(path) for path, data in files.items() if os.path.lexists(path) and not _is_replaceable(path, data)]
-    if foreign:
-        them = "it" if len(foreign) == 1 else "them"
-        what = f"gossamer did not generate {them} and will not replace {them}, so nothing was written"
-        raise GossamerError(what, ", ".join(foreign), f"move {them} away, or choose another {option}")
+    check_outputs(files, lambda path: path.read_bytes() == files[path] or is_generated(path), option)
 
 
-def _is_replaceable(path: Path, new: bytes) -> bool:
-    if not path.is_file():
-        return False
+def is_generated(path: Path) -> bool:
+    """Tell whether a file is one that an export has written. Raises OSError."""
     old = path.read_bytes()
-    if old in (b"", new):  # nothing is lost
-        return True
     if path.name.endswith(WEIGHTS_SUFFIX):
         return old.startswith(WEIGHTS_MAGIC)
     if old[4:8] == IDENTIFIER:

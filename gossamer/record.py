@@ -21,6 +21,7 @@ import math
 import os
 import platform
 import re
+import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -41,6 +42,7 @@ from gossamer._reader import Run, RunReader, read_run
 from gossamer._results.classes import ClassScores
 from gossamer._results.corrections import REVISION
 from gossamer._results.longer import is_longer
+from gossamer._results.own_files import REPORT, has_record, is_free
 from gossamer._results.recorded import (
     EVENTS,
     EXPERIMENT,
@@ -66,11 +68,12 @@ from gossamer._results.recorded import (
 )
 from gossamer._results.references import stored_references
 from gossamer._system import system
-from gossamer._util.files import partial_files, whole_file, write_whole
-from gossamer.errors import GossamerError, RunError, close_it
+from gossamer._util.files import whole_file, write_whole
+from gossamer.errors import RunError, close_it
 from gossamer.experiment import Experiment
 from gossamer.experiment._kept_files import ORIGIN, with_kept_files
 from gossamer.place import Row
+from gossamer.report import check_page
 from gossamer.spec.constants import WIRE_VERSION
 from gossamer.timing._workload import Workload
 
@@ -87,6 +90,7 @@ __all__ = [
     "read_events",
     "read_run",
     "recorded_engine",
+    "reserved",
 ]
 
 
@@ -114,11 +118,7 @@ class Recorder:
 
         Raises: RunError if the folder holds anything else.
         """
-        check_free(folder)
-        try:
-            (folder / STATE).mkdir(parents=True, exist_ok=True)
-        except OSError as error:
-            raise RunError(f"cannot be written: {error.strerror}", str(folder), "choose another --out") from error
+        _reserve(folder)
         info: dict[str, Any] = {
             "format": FORMAT,
             "name": experiment.experiment.name,
@@ -182,6 +182,8 @@ class Recorder:
             raise RunError(what, str(folder), going_on or mend)
         if (info["place"], info["engine"]) != (place, engine):
             raise RunError(f"was recorded on {info['place']} ({info['engine']})", str(folder), "resume it there")
+        if place != FLEET:
+            check_page(folder / REPORT)
         with _locking(folder) as lock:
             ends = round_ends(folder / METRICS, recorded.experiment.nodes, check=True)
             recorder = cls(folder, resolved, info, len(ends) - 1, lock)
@@ -354,44 +356,48 @@ class Recorder:
 
 def check_free(folder: Path) -> None:
     """Raise RunError where no record can begin: the folder holds a run that has rounds, or something else."""
-    if _is_free(folder):
+    if is_free(folder):
         return
-    if is_run(folder):
+    if has_record(folder):
         raise RunError("already holds a run", str(folder), "continue it with --resume, or choose another --out")
     what = "is not empty, and does not hold a run" if folder.is_dir() else "is not a folder"
     raise RunError(what, str(folder), "choose another --out")
+
+
+@contextmanager
+def reserved(folder: Path) -> Iterator[None]:
+    """Reserve a folder, so that `given/` can be written before the record. If no record begins, undo both.
+
+    A folder that has a run is left as it is. Raises RunError as `check_free`.
+    """
+    if not is_run(folder):
+        _reserve(folder)
+    try:
+        yield
+    finally:
+        if not is_run(folder):
+            shutil.rmtree(folder / GIVEN, ignore_errors=True)
+            with suppress(OSError):
+                if {path.name for path in folder.iterdir()} == {STATE, LOCK}:
+                    (folder / LOCK).unlink()
+                    (folder / STATE).rmdir()
+                    folder.rmdir()
+
+
+def _reserve(folder: Path) -> None:
+    """Make the entries by which a later start knows that the files beside them are not the user's."""
+    check_free(folder)
+    try:
+        (folder / STATE).mkdir(parents=True, exist_ok=True)
+        (folder / LOCK).touch()
+    except OSError as error:
+        raise RunError(f"cannot be written: {error.strerror}", str(folder), "choose another --out") from error
 
 
 def keep_weights(folder: Path, weights: NDArray[np.float32]) -> None:
     """Write the weights [P, N] of a run's last round. Raises RecordWriteError."""
     with _writing(folder / WEIGHTS), whole_file(folder / WEIGHTS) as partial, partial.open("wb") as file:
         np.save(file, weights, allow_pickle=False)
-
-
-def _is_free(folder: Path) -> bool:
-    if not folder.exists():
-        return True
-    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, WORKLOAD, "nodes", GIVEN}
-    own |= _rule_copies(folder)
-    if (folder / RUN).exists():  # Users have files of this name, too.
-        own.add(MODEL)
-    own |= {path.name for path, name in partial_files(folder).items() if name in own}  # A killed start leaves these.
-    metrics = folder / METRICS
-    return (
-        folder.is_dir()
-        and {path.name for path in folder.iterdir()} <= own
-        and not (metrics.exists() and metrics.stat().st_size)
-    )
-
-
-def _rule_copies(folder: Path) -> set[str]:
-    """Name the copies of rule files in a run's folder."""
-    try:
-        recorded = read_recorded_experiment(folder, read_info(folder))
-    except GossamerError:
-        return set()
-    sources = (str(recorded.policy.name), str(recorded.schedule.policy))
-    return {Path(source.rpartition(":")[0]).name for source in sources if ":" in source}
 
 
 @contextmanager

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._system import quoted
+from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import GossamerError
 from gossamer.models._tensorflow import seed, tensorflow
 from gossamer.models.zoo import Entry, Samples, get
@@ -30,6 +31,10 @@ def quantize(name: str, out: Path) -> Path:
     if not trained.exists():
         command = f"gossamer models train {name} --out {quoted(out)}"
         raise GossamerError("the trained model is missing", str(trained), command)
+    path, inputs, facts_file = out / f"{name}_int8.tflite", out / f"{name}_inputs.npz", out / "facts.json"
+    check_outputs([facts_file], starting_with(rb'\{\s*"parameters": \d+,\s*"float_accuracy": '))
+    is_set = all(file.exists() for file in (path, inputs, facts_file))  # The first two have no mark of their own.
+    check_outputs([path, inputs], lambda _: is_set)
     tf = tensorflow()
     samples = entry.samples()
     seed(tf, entry.seed)
@@ -37,12 +42,11 @@ def quantize(name: str, out: Path) -> Path:
     single = build(tf.keras, name, entry.shape, entry.classes, 1)
     single.set_weights(float_model.get_weights())
     content = convert(tf, single, samples.train_x[:_CALIBRATION])
-    path = out / f"{name}_int8.tflite"
     path.write_bytes(content)
     x, y = samples.test_x[: entry.committed_inputs], samples.test_y[: entry.committed_inputs]
-    np.savez_compressed(out / f"{name}_inputs.npz", x=_as_input(tf, content, x), y=y)
+    np.savez_compressed(inputs, x=_as_input(tf, content, x), y=y)
     facts = json.dumps(_facts(tf, entry, float_model, samples), indent=2)
-    (out / "facts.json").write_text(facts + "\n", "utf-8", newline="\n")
+    facts_file.write_text(facts + "\n", "utf-8", newline="\n")
     return path
 
 

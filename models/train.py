@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
+import zipfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.outputs import check_outputs
 from gossamer.models._tensorflow import seed, tensorflow
 from gossamer.models.zoo import get
 from gossamer.models.zoo._layers import build
@@ -19,6 +23,8 @@ def train(name: str, out: Path) -> Path:
     Raises: GossamerError for another name, and where TensorFlow or the data are not installed.
     """
     entry = get(name)
+    path = out / f"{name}.keras"
+    check_outputs([path], _is_trained_here)
     tf = tensorflow()
     samples = entry.samples()
     seed(tf, entry.seed)
@@ -32,6 +38,13 @@ def train(name: str, out: Path) -> Path:
         for _ in range(_PASSES):  # so that batch normalization knows what comes in
             model(samples.train_x, training=True)
     out.mkdir(parents=True, exist_ok=True)
-    path = out / f"{name}.keras"
     model.save(path)
     return path
+
+
+def _is_trained_here(path: Path) -> bool:
+    """Tell whether a Keras file has a model of the zoo, which is sequential and is named like its file."""
+    with suppress(zipfile.BadZipFile, KeyError, ValueError, TypeError), zipfile.ZipFile(path) as archive:
+        model = json.loads(archive.read("config.json"))
+        return (model["class_name"], model["config"]["name"]) == ("Sequential", path.stem)
+    return False

@@ -92,7 +92,7 @@ def _is_inside(name: str) -> bool:
 
 
 def _is_as_written(path: Path, digest: str | None, new: bytes | None) -> bool:
-    if not path.is_file():
+    if not path.is_file() or path.is_symlink():
         return False
     data = path.read_bytes()
     forms = (data, data.replace(b"\r\n", b"\n"))  # git may have converted the line endings.

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import io
 import json
-import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -29,17 +28,29 @@ from gossamer._fitting.problem import Problem
 from gossamer._fitting.result import Found
 from gossamer._util.files import write_whole
 from gossamer._util.formats import check_format
+from gossamer._util.outputs import IsOwn, check_outputs, files_below, remove_outputs, starting_with
 from gossamer.codegen._conversions import conversions
 from gossamer.codegen._labels import find_classes
+from gossamer.codegen._output import is_generated
 from gossamer.codegen.export import program_files, write_all
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump
 from gossamer.fleet._image.weights_file import WEIGHTS_FILE
+from gossamer.report import is_page
 
 FORMAT: Final = 1
 CACHE: Final = "cache"
 _INFO: Final = "fit.json"
 _OPTIONAL: Final = (WEIGHTS_FILE, f"{NAME}_scaling.h", f"{NAME}_vector.S")
+_SUBFOLDERS: Final = ("finalists", "boards")
+_OWN_FILES: Final[dict[str, IsOwn]] = {
+    **{f"{NAME}{end}": is_generated for end in (".c", ".h", "_io.h", "_scaling.h", "_vector.S", ".tflite")},
+    f"{NAME}.toml": starting_with(rb'\[model\].*\nweights = "weights\.npy"'),
+    "weights.npy": lambda path: path.with_name(f"{NAME}.toml").exists(),  # It has no mark, but that file names it.
+    WEIGHTS_FILE: starting_with(rb"PK.{28}about\.npy"),
+    "candidates.jsonl": starting_with(rb'\{"number": '),
+    "report.html": is_page,
+}
 
 
 def claim(folder: Path) -> None:
@@ -57,6 +68,18 @@ def claim(folder: Path) -> None:
     except (OSError, ValueError, TypeError, KeyError):
         raise GossamerError("exists, and `gossamer fit` did not make it", str(folder), "choose another --out") from None
     check_format(number, FORMAT, folder / _INFO)
+    _check_files(folder)
+
+
+def _check_files(folder: Path) -> None:
+    """Raise RunError if a file that a search did not write has the place of one that it may write."""
+    below = [path for name in _SUBFOLDERS for path in files_below(folder / name)]
+    paths = [folder / name for name in _OWN_FILES] + [path for path in below if path.name in _OWN_FILES]
+    check_outputs(paths + [path for path in below if path.is_symlink() and path.is_dir()], _is_own)
+
+
+def _is_own(path: Path) -> bool:
+    return path.name in _OWN_FILES and _OWN_FILES[path.name](path)
 
 
 def write_found(found: Found) -> None:
@@ -67,9 +90,10 @@ def write_found(found: Found) -> None:
     files = {place: _files(found.problem, model) for place, model in models.items()}
     files["."]["candidates.jsonl"] = "".join(f"{json.dumps(row)}\n" for row in found.candidate_rows()).encode()
     files["."]["report.html"] = page(found).encode()
+    _check_files(folder)
     _write_info(folder, {"finished": False})
-    for name in ("finalists", "boards"):
-        shutil.rmtree(folder / name, ignore_errors=True)
+    for name in _SUBFOLDERS:
+        remove_outputs(folder / name, _is_own)
     for name in set(_OPTIONAL) - files["."].keys():
         (folder / name).unlink(missing_ok=True)
     for place, own in files.items():

@@ -6,7 +6,7 @@ import re
 import shutil
 import zlib
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,10 +18,12 @@ from gossamer._api._try import try_request
 from gossamer._testing.clock import Clock
 from gossamer._testing.real_time import ABOVE_DRIVER, RealClock, open_bench
 from gossamer._testing.running import RunningFleet
+from gossamer._util.outputs import remove_outputs
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._hardware.usb.installing import BenchOptions
 from gossamer.fleet._trial.judging import SYNTHETIC_VOICES
 from gossamer.fleet._trial.trial import open_try
+from gossamer.fleet._trial.try_folder import own_files_of
 from gossamer.fleet._twin.driver_audit import describe_driver
 from gossamer.record import Run
 
@@ -128,9 +130,12 @@ class Bench:
         try:
             self._stack.close()
         finally:
-            shutil.rmtree(self._kept, ignore_errors=True)
+            with suppress(OSError):
+                for folder in (*self._kept.glob("fleet-*/"), *self._kept.glob("run-*/")):
+                    remove_outputs(folder, own_files_of(folder))
+                self._kept.rmdir()  # It stays if the user has put files into it.
             if self._has_failed and any(self._scratch.iterdir()):
-                shutil.copytree(self._scratch, self._kept)
+                shutil.copytree(self._scratch, self._kept, dirs_exist_ok=True)
             shutil.rmtree(self._scratch, ignore_errors=True)
 
     @pytest.hookimpl(trylast=True)

@@ -10,6 +10,7 @@ from typing import Final
 
 from gossamer import __version__, toolchain
 from gossamer._util.files import whole_file
+from gossamer._util.outputs import check_outputs
 from gossamer.cli._check_board import board_at, run_program
 from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
@@ -55,11 +56,13 @@ def _check_out(out: Path) -> None:
     """Refuse now what could not be written after the measurement, or would replace another file."""
     if not out.parent.is_dir():
         raise GossamerError("its folder does not exist", str(out), "give another --out")
-    if out.exists():
-        with contextlib.suppress(ValueError, TypeError, KeyError, OSError):
-            if json.loads(out.read_bytes())["bench"] in ("emulator", "board"):
-                return
-        raise GossamerError("exists and is not a report of gossamer board bench", str(out), "give another --out")
+    check_outputs([out], _is_report)
+
+
+def _is_report(path: Path) -> bool:
+    with contextlib.suppress(ValueError, TypeError, KeyError):
+        return json.loads(path.read_bytes())["bench"] in ("emulator", "board")
+    return False
 
 
 def _on_board(image: Image, path: str) -> bytes:

@@ -26,7 +26,7 @@ def save_readings(paths: Sequence[str], time_s: float | None, file: Path) -> Non
     """Listen to one board until the time is up, Ctrl-C is pressed or the board is gone. Raises RunError, OSError."""
     if file.suffix.lower() != ".csv":
         raise RunError("is not the name of a CSV file", str(file), "name it after its class, such as punch.csv")
-    if file.exists():
+    if file.exists() or file.is_symlink():
         raise RunError("already exists", str(file), "remove it, or choose another name")
     with closing(UsbBench(paths)) as bench:
         if len(ports := bench.ports()) != 1:

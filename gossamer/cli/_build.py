@@ -8,11 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from gossamer._util.files import write_together
+from gossamer._util.outputs import check_outputs
 from gossamer.cli._check import prepare, print_groups
+from gossamer.codegen._output import is_generated
 from gossamer.native import rules_sources, rules_text
 from gossamer.runs._profiles import write_module_files
 from gossamer.runs.bench import check_ram, ram_parts
 from gossamer.spec.constants import LAYERS_MAX
+from gossamer.toolchain._built_files import is_built
+from gossamer.toolchain._modules import module_file_names
 
 
 def build_firmware(experiment: Path, overrides: Sequence[str], out: Path | None, measure: bool) -> dict[str, Any]:
@@ -22,6 +26,8 @@ def build_firmware(experiment: Path, overrides: Sequence[str], out: Path | None,
     """
     from gossamer.twin_emu._checks.sizes import sizes
 
+    if out is not None:
+        check_outputs([out / "gossamer-node.elf"], is_built)
     job = prepare(experiment, overrides)
     found = sizes(job, measure=measure)
     image = found.image
@@ -57,6 +63,7 @@ def build_board(experiment: Path, overrides: Sequence[str], out: Path) -> dict[s
     """Build the firmware for the ESP32-S3; write the program, its image and one of the flash, and print sizes."""
     from gossamer.toolchain import esp32s3
 
+    check_outputs([out / f"gossamer-s3{end}" for end in (".elf", ".bin", "-flash.bin")], is_built)
     job = prepare(experiment, overrides)
     image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
     parts = ram_parts(job, image)
@@ -88,13 +95,20 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
     from gossamer.toolchain import pack_identity
 
     job = prepare(experiment, overrides)
+    nodes = range(job.experiment.experiment.nodes)
+    rules = rules_text(job)
+    names = ["experiment.bin", *(f"identity-{node}.bin" for node in nodes)]
+    names += [name for placement in job.placements.values() for name in module_file_names(placement.profile)]
+    check_outputs([out / name for name in dict.fromkeys(names)], is_built)
+    if rules is not None:
+        check_outputs([out / "rules.c"], is_generated)
     key = given_key() if is_key_given() else new_key(job.image)
     out.mkdir(parents=True, exist_ok=True)
     path = out / "experiment.bin"
     path.write_bytes(job.image)
     files = [path]
     print(path)
-    if (rules := rules_text(job)) is not None:
+    if rules is not None:
         path = out / "rules.c"
         path.write_text(rules, "utf-8", newline="\n")
         files.append(path)
@@ -104,7 +118,6 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
     for written in write_module_files(job, out):
         print(written)
         files += [written] if isinstance(written, Path) else []
-    nodes = range(job.experiment.experiment.nodes)
     identities = {f"identity-{node}.bin": pack_identity(node, len(job.image), key) for node in nodes}
     with guarding(out, ["identity-*.bin"]):
         write_together(out, identities, private=identities)

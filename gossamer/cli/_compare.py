@@ -12,8 +12,8 @@ from gossamer._results.recorded import correction_warnings
 from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_run
-from gossamer.report import comparison_text, describe, render, write_page
-from gossamer.runs._judging.junit import Case, write_junit
+from gossamer.report import check_page, comparison_text, describe, render, write_page
+from gossamer.runs._judging.junit import Case, check_junit, write_junit
 from gossamer.track import Tracker
 
 _NAMED = 4  # runs in the name of a report
@@ -23,6 +23,10 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
     """Print a table and where each run differs from the first; return the comparisons."""
     if len(folders) < 2:
         raise RunError("a comparison needs more than one run", str(folders[0]), "name two or more")
+    if report is not None:
+        check_page(report, "--report")
+    if junit is not None:
+        check_junit(junit)
     runs = [read_run(folder) for folder in folders]
     comparisons = compare(runs)
     print(comparison_text(runs, comparisons, with_notes=False))  # `run` has printed the notes.
@@ -67,11 +71,9 @@ def _usual_place(folders: Sequence[Path]) -> Path:
 
 def save_report(runs: Sequence[Run], path: Path) -> str:
     """Write the report; return where it is, and whether another had to go. Raises RunError: the file is no report."""
-    text, before = render(runs), b""
-    if path.is_file():
-        before = path.read_bytes()
-        if before and not before[:20].lower().startswith(b"<!doctype html"):
-            raise RunError("already exists and is not a report", str(path), "name another file with --out")
+    check_page(path)
+    text = render(runs)
+    before = path.read_bytes() if path.exists() else b""
     write_page(text, path)
     return f"{path}, replacing an earlier report" if before and before != text.encode() else str(path)
 

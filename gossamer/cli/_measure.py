@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from gossamer import __version__
 from gossamer._util.files import write_whole
+from gossamer._util.outputs import check_outputs
 from gossamer._util.text import counted
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import GossamerError, RunError
@@ -92,16 +93,16 @@ def _check_out(out: Path, *, is_emulated: bool) -> None:
     """Refuse now what could not be written after the measurement, or would replace something of value."""
     if not out.parent.is_dir():
         raise GossamerError("its folder does not exist", str(out), "give another --out")
-    if not out.exists():
-        return
-    try:
-        table = tomllib.loads(out.read_text("utf-8"))
-    except (OSError, ValueError):
-        table = {}
-    if not table.keys() >= {"format", "chip", "source"}:
-        raise GossamerError("exists and is not a file of measurements", str(out), "give another --out, or delete it")
-    if is_emulated and table["source"] != "emulator":
+    check_outputs([out], lambda path: _read_table(path).keys() >= {"format", "chip", "source"})
+    if is_emulated and _read_table(out).get("source", "emulator") != "emulator":
         raise GossamerError("holds figures of real boards, which emulated ones would replace", str(out), "give --out")
+
+
+def _read_table(path: Path) -> dict[str, Any]:
+    try:
+        return tomllib.loads(path.read_text("utf-8"))
+    except (OSError, ValueError):
+        return {}
 
 
 def _measurements(figures: Mapping[str, float], survey: Survey, clock_mhz: int) -> Measurements:

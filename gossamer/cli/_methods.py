@@ -33,7 +33,7 @@ def copy_method(name: str, out: Path) -> None:
     """Copy a method's file to a new file, or into a folder. Raises GossamerError."""
     file, class_name = split(source_of(name))
     target = out if out.suffix == ".py" else out / file.name
-    if target.exists():
+    if target.exists() or target.is_symlink():
         raise GossamerError("exists already", str(target), "choose another --out")
     target.parent.mkdir(parents=True, exist_ok=True)
     target.write_bytes(file.read_bytes())

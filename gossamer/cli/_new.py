@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -212,7 +213,7 @@ def copy_examples(out: Path) -> None:
             for path in sorted((package / kind).rglob("*"))
             if path.is_file() and not {"results", "__pycache__"} & set(path.parts)
         ]
-        new = [path for path in files if not (out / path.relative_to(package)).exists()]
+        new = [path for path in files if not os.path.lexists(out / path.relative_to(package))]
         for path in new:
             target = out / path.relative_to(package)
             target.parent.mkdir(parents=True, exist_ok=True)

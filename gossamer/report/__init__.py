@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 from collections.abc import Sequence
 from html import escape
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 from gossamer._results.comparison import compare
 from gossamer._results.recorded import Recorded
 from gossamer._util.files import write_whole
+from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import RunError
 from gossamer.report._assets import COLORS, SCRIPT, asset
 from gossamer.report._boards import BOARDS, BOARDS_FORMAT, BUTTONS, REQUESTS, TRACE_ENDED, read_boards
@@ -92,6 +92,7 @@ __all__ = [
     "chart",
     "check_matplotlib",
     "cost_charts",
+    "check_page",
     "comparison_text",
     "cost_lines",
     "describe",
@@ -104,6 +105,7 @@ __all__ = [
     "grid",
     "heading",
     "holdings_page",
+    "is_page",
     "legend",
     "log_axes",
     "measured_chart",
@@ -126,6 +128,8 @@ __all__ = [
     "write_run_figures",
 ]
 
+is_page = starting_with(rb'<!doctype html><html lang="en"><head><meta charset="utf-8"><title>[^<]* - Gossamer</title>')
+
 
 def render(runs: Sequence[Recorded]) -> str:
     """Return the page; runs after the first are compared with it."""
@@ -143,11 +147,15 @@ def write_report(runs: Sequence[Recorded], path: Path) -> None:
     write_page(render(runs), path)
 
 
+def check_page(path: Path, option: str = "--out") -> None:
+    """Raise RunError if a page would replace anything but a page of Gossamer's. Raises OSError."""
+    check_outputs([path], is_page, option)
+
+
 def write_page(text: str, path: Path) -> None:
-    """Write a page, replacing an older one at once. Raises RunError."""
+    """Write a page, replacing an earlier page of Gossamer's at once. Raises RunError."""
     try:
-        if path.is_dir():
-            raise IsADirectoryError(errno.EISDIR, "it is a folder")
+        check_page(path, "file")
         path.parent.mkdir(parents=True, exist_ok=True)
         write_whole(path, text)
     except OSError as error:

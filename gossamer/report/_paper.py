@@ -18,6 +18,7 @@ from gossamer._results.moments import Course, History, courses
 from gossamer._results.recorded import Recorded, history_of
 from gossamer._results.references import as_shown, reference_kind, reference_label
 from gossamer._util.installing import install_extra
+from gossamer._util.outputs import check_outputs
 from gossamer.errors import GossamerError, RunError
 from gossamer.spec._metric import Metric
 
@@ -111,7 +112,9 @@ def write_figures(draw: Callable[[Axis], Figure], folder: Path, name: str, has_c
     """Write `name`-AXIS as PDF and SVG for each axis. The same results give the same files. Raises GossamerError."""
     from matplotlib import rc_context
 
-    for axis in get_args(Axis) if has_cost else ("rounds", "bytes"):
+    axes = get_args(Axis) if has_cost else ("rounds", "bytes")
+    check_outputs([folder / f"{name}-{axis}.{kind}" for axis in axes for kind in ("pdf", "svg")], _is_figure)
+    for axis in axes:
         figure = draw(axis)
         try:
             folder.mkdir(parents=True, exist_ok=True)
@@ -121,6 +124,12 @@ def write_figures(draw: Callable[[Axis], Figure], folder: Path, name: str, has_c
                 figure.savefig(folder / f"{name}-{axis}.svg", metadata={"Date": None})
         except OSError as error:
             raise RunError(f"cannot be written: {error.strerror or error}", str(folder), "make it writable") from error
+
+
+def _is_figure(path: Path) -> bool:
+    """Tell a figure of `write_figures` from others: matplotlib dates its files unless it is told not to."""
+    data = path.read_bytes()
+    return b"Matplotlib v" in data and b"/CreationDate" not in data and b"<dc:date>" not in data
 
 
 def draw_curves(curves: Sequence[Curve], axis: Axis, metric: Metric, references: Mapping[str, float]) -> Figure:

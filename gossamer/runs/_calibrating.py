@@ -12,6 +12,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import GossamerError, NodeLostError
 from gossamer.job import Job
 from gossamer.place import tell_nobody
@@ -94,6 +95,7 @@ def fit_table(out: Path, tell: Tell) -> tuple[Table, int]:
     """
     from gossamer.twin_emu._checks.counting import made_with
 
+    check_outputs([out], starting_with(rb'\{\s*"format": \d+,\s*"made_with": \{.*"instructions": '))
     facts = made_with()
     samples = [sample for job, counts in _measure(CASES, tell).values() for sample in _samples(job, counts)]
     text = fit(samples, facts).dumps()

@@ -86,7 +86,7 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
         raise GossamerError("is 'seconds', which counts the virtual time of free-running nodes", "--hurt", mend)
     limits = _limits(experiment, request)
     file = request.out or Path("runs") / f"{head.name}-worst.toml"
-    if file.exists():
+    if file.exists() or file.is_symlink():
         raise RunError("exists", str(file), "name another with --out, or delete it")
     if experiment.faults.event:
         watcher.say("note: the experiment's own [[faults.event]] are ignored; its liars are kept")

@@ -6,9 +6,9 @@ import struct
 from typing import Final
 
 _IDENTITY: Final = struct.Struct("<4sII32s")
-_MAGIC: Final = b"GSID"
+MAGIC: Final = b"GSID"
 
 
 def pack_identity(node: int, image_bytes: int, key: bytes) -> bytes:
     """Return a node's id, the bytes of its experiment image, and the run key [32], as its flash has them."""
-    return _IDENTITY.pack(_MAGIC, node, image_bytes, key)
+    return _IDENTITY.pack(MAGIC, node, image_bytes, key)

@@ -24,9 +24,15 @@ _KINDS: Final = {  # type and subtype; 0x40 is the first type that ESP-IDF leave
 _SYSTEM: Final = {"nvs": (0x9000, 0x6000), "phy_init": (0xF000, 0x1000)}
 
 
+def module_file_names(profile: Profile) -> tuple[str, str]:
+    """Return the names of a module's partition table and of its sdkconfig options."""
+    return f"partitions.{profile.hardware}.csv", f"sdkconfig.{profile.hardware}"
+
+
 def module_files(profile: Profile, partitions: Partitions) -> dict[str, bytes]:
     """Return `partitions.NAME.csv` and `sdkconfig.NAME` by file name, where NAME is the profile's hardware."""
     name = profile.hardware
+    table_file, options_file = module_file_names(profile)
     rows = [
         f"{label + ',':<13}{_KINDS[label] + ',':<15}{f'{at:#x},':<10}{size_bytes:#x},"
         for label, (at, size_bytes) in sorted((_SYSTEM | partitions).items(), key=lambda item: item[1])
@@ -34,7 +40,7 @@ def module_files(profile: Profile, partitions: Partitions) -> dict[str, bytes]:
     options = [
         f"# For {name}, on top of sdkconfig.defaults.",
         f"CONFIG_ESPTOOLPY_FLASHSIZE_{profile.flash_bytes // MIB}MB=y",
-        f'CONFIG_PARTITION_TABLE_CUSTOM_FILENAME="partitions.{name}.csv"',
+        f'CONFIG_PARTITION_TABLE_CUSTOM_FILENAME="{table_file}"',
     ]
     if profile.psram_bytes:
         options += [
@@ -45,8 +51,8 @@ def module_files(profile: Profile, partitions: Partitions) -> dict[str, bytes]:
             "CONFIG_SPIRAM_IGNORE_NOTFOUND=y",
         ]
     texts = {
-        f"partitions.{name}.csv": ["# Name,      Type, SubType,  Offset,   Size", *rows],
-        f"sdkconfig.{name}": options,
+        table_file: ["# Name,      Type, SubType,  Offset,   Size", *rows],
+        options_file: options,
     }
     return {file: "\n".join([*lines, ""]).encode() for file, lines in texts.items()}
 

@@ -50,7 +50,7 @@ def test_another_report_is_not_replaced_in_silence(run: Path, capsys: pytest.Cap
     assert mentions(capsys.readouterr().out, "report: a run/report.html", "replacing")
     Path("notes.txt").write_text("mine")
     assert main(["report", str(run), "-o", "notes.txt"]) == 2
-    assert mentions(capsys.readouterr().err, "notes.txt", "not a report")
+    assert mentions(capsys.readouterr().err, "notes.txt", "did not generate")
     assert Path("notes.txt").read_text() == "mine"
 
 

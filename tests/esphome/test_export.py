@@ -42,7 +42,7 @@ def test_the_text_encoder_of_another_model_is_refused(tmp_path, capsys):
     ("model", "out", "expected"),
     [
         ("digits", "model.bin", "does not end in .zip"),
-        ("digits", "mine.zip", "is not an exported model"),
+        ("digits", "mine.zip", "did not generate"),
         ("flags.tflite", "model.zip", "has a bool input"),
         ("mine.zip", "model.zip", "holds no model"),
         ("absent.tflite", "model.zip", "absent.tflite"),

@@ -85,7 +85,7 @@ def test_a_board_is_measured_and_gets_its_flash_back(model: Path, tmp_path: Path
 
 def test_refusals(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["board", "bench", "m.tflite", "-o", "m.tflite"]) == 2
-    assert "is not a report of gossamer board bench" in capsys.readouterr().err
+    assert "did not generate" in capsys.readouterr().err
     chain = Chain((1, 100, 100, 16))
     chain.pool()
     Path("large.tflite").write_bytes(write(chain.graph()))

@@ -155,8 +155,8 @@ def test_figures_of_emulated_boards_are_marked(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     ("options", "text"),
     [
-        (["-o", "mine.toml"], "is not a file of measurements"),
-        (["-o", "."], "is not a file of measurements"),
+        (["-o", "mine.toml"], "did not generate"),
+        (["-o", "."], "did not generate"),
         (["-o", "nowhere/measured.toml"], "its folder does not exist"),
         (["--clock-mhz", "80"], "160 or 240"),
         (["--set", "train.batch=2"], "need an experiment"),

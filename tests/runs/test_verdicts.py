@@ -24,6 +24,7 @@ STORED = Path(__file__).parents[1] / "stored"
 TINY = STORED / "tiny.toml"  # ends at 0.9440 and 6,492 bytes
 RUN = ["run", str(TINY), "--engine", "numpy"]
 REMOTE = ["emu.backend=remote", "emu.run=gone", "emu.broker=mqtt://127.0.0.1:1"]  # never contacted
+EARLIER_REPORT = '<?xml version="1.0"?>\n<testsuite name="gossamer run" tests="1"><testcase name="old"/></testsuite>'
 
 
 @pytest.fixture(autouse=True)
@@ -87,7 +88,7 @@ def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> 
 
 
 def test_an_error_replaces_the_report_of_an_earlier_success() -> None:
-    Path("junit.xml").write_text('<testsuite failures="0"><testcase name="old"/></testsuite>')
+    Path("junit.xml").write_text(EARLIER_REPORT)
     assert main([*RUN, "--set", "train.lr=\x1b", "--junit", "junit.xml"]) == 2
     assert list(outcomes()) == ["finished"] and "train.lr" in str(outcomes()["finished"])
 
@@ -95,7 +96,7 @@ def test_an_error_replaces_the_report_of_an_earlier_success() -> None:
 @pytest.mark.parametrize("junit", [["--junit", "junit.xml"], ["--junit=junit.xml"]])
 @pytest.mark.parametrize("mistake", ["--min-accuracy", "--min-acuracy"])
 def test_a_refused_command_line_replaces_the_report_too(junit: list[str], mistake: str) -> None:
-    Path("junit.xml").write_text('<testsuite failures="0"><testcase name="old"/></testsuite>')
+    Path("junit.xml").write_text(EARLIER_REPORT)
     assert main([*RUN, mistake, "90", *junit]) == 2
     assert list(outcomes()) == ["finished"] and mistake in str(outcomes()["finished"])
 

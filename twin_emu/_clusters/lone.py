@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.outputs import check_outputs
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link.processes import allow_files, die_with, memory_file
@@ -29,7 +30,7 @@ from gossamer.twin_emu._clusters.failures import report_failure
 from gossamer.twin_emu._clusters.gateway import FINISHED
 from gossamer.twin_emu._machines._ethernet import relay
 from gossamer.twin_emu._machines.boot import Boot, arguments
-from gossamer.twin_emu._machines.flash import SLOTS, address, save_slots, slot_address
+from gossamer.twin_emu._machines.flash import SLOTS, address, is_saved_slot, save_slots, slot_address
 from gossamer.twin_emu._machines.monitor import Monitor
 from gossamer.twin_emu.firmware import has_counted_clock, identity, node_image
 
@@ -72,6 +73,8 @@ def run_nodes(
             node: _Node(node, _last_round(job, node), images[node], kept, mtu, key, firmware, meter_at, is_lockstep)
             for node in nodes
         }
+        slots = [path for node in left.values() for path in node.slots]
+        check_outputs(slots, lambda path: is_saved_slot(path, firmware), "--keep")
         for node in left.values():
             stack.callback(node.stop)
         status = 0
@@ -132,7 +135,7 @@ class _Node:
         self._node, self._last, self._image, self._mtu, self._key = node, last, image, mtu, key
         self._firmware = firmware
         self._meter_at = meter_at
-        self._slots = [kept / f"node-{node:05}.{number}" for number in range(SLOTS)]
+        self.slots = [kept / f"node-{node:05}.{number}" for number in range(SLOTS)]
         self._emulator: _Emulator | None = None
         self._is_lockstep = is_lockstep
         self._next_s = 0.0
@@ -154,7 +157,7 @@ class _Node:
         except OSError:
             return
         files = [(self._image, address(self._firmware, "gs_experiment"))]
-        files += [(path, slot_address(self._firmware, at)) for at, path in enumerate(self._slots) if path.exists()]
+        files += [(path, slot_address(self._firmware, at)) for at, path in enumerate(self.slots) if path.exists()]
         secret = identity(self._node, self._image, self._key), address(self._firmware, "gs_identity")
         ethernet_at = address(self._firmware, "gs_ethernet")
         boot = Boot(
@@ -182,14 +185,14 @@ class _Node:
             return True
         if self._is_lockstep and not was_stopped:  # Only STOP shows that the last round was recorded.
             return False
-        return max(self._committed, _rounds(self._slots)) >= self._last
+        return max(self._committed, _rounds(self.slots)) >= self._last
 
     def save_if_due(self) -> None:
         """Copy the checkpoints of a running emulator now and then. One that is being written fails its CRC later."""
         if self._emulator is not None and time.monotonic() >= self._save_at_s:
             self._save_at_s = time.monotonic() + _SAVE_EVERY_S
             with _signals_deferred(), contextlib.suppress(RunError):  # An emulator that has ended is noticed next.
-                save_slots(self._emulator.monitor, self._firmware, self._slots)
+                save_slots(self._emulator.monitor, self._firmware, self.slots)
                 self._emulator.notice_end()
 
     def stop(self) -> None:
@@ -198,7 +201,7 @@ class _Node:
             with _signals_deferred(), contextlib.closing(self._emulator) as emulator:
                 self._emulator = None
                 try:
-                    save_slots(emulator.monitor, self._firmware, self._slots)
+                    save_slots(emulator.monitor, self._firmware, self.slots)
                     self._committed = _read_word(emulator.monitor, address(self._firmware, "gs_rounds_committed"))
                 except RunError:  # it ended by itself
                     self.status = emulator.wait()

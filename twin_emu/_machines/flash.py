@@ -31,6 +31,12 @@ def slot_address(firmware: Image, number: int) -> int:
     return address(firmware, "gs_checkpoints") + number * slot_bytes(firmware)
 
 
+def is_saved_slot(path: Path, firmware: Image) -> bool:
+    """Tell whether a file is as long as `save_slots` makes one with its first four bytes. Raises OSError."""
+    with path.open("rb") as file:
+        return path.stat().st_size == min(4 + int.from_bytes(file.read(4), "little"), slot_bytes(firmware))
+
+
 def save_slots(monitor: Monitor, firmware: Image, paths: Sequence[Path], timeout_s: float = TIMEOUT_S) -> None:
     """Write the checkpoints of a running emulator to files, each as long as it is. Raises OSError, RunError."""
     for number, path in enumerate(paths):

@@ -30,6 +30,7 @@ from gossamer.spec._fronts._tables import BANDS
 from gossamer.spec._fronts.words import LEVELS
 from gossamer.spec._learners.examples import SPREAD
 
+DESCRIPTION: Final = "By `gossamer models speech`."
 _NAME: Final = "the speech model"
 
 
@@ -51,7 +52,7 @@ def export(ear: Ear, windows: Values) -> bytes:
     step = float(ear.eval()(windows)[0].square().mean().sqrt()) / float(SPREAD)
     ranges[graph.inputs[0]], ranges[graph.outputs[0]] = LEVELS, (-128 * step, 127 * step)
     whole = to_int8(graph, {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()})
-    return write_marked(stream(fold.fold(shapes.infer(whole)), None, _NAME).graph, "By `gossamer models speech`.")
+    return write_marked(stream(fold.fold(shapes.infer(whole)), None, _NAME).graph, DESCRIPTION)
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from gossamer._extras.speech.corpora import Utterance, read_corpus, recordings, 
 from gossamer._extras.speech.cuts import Cuts, list_cuts
 from gossamer._extras.speech.encoder import fit_encoder, listen
 from gossamer._extras.speech.examples import Examples
-from gossamer._extras.speech.exporting import centre, embedder, export
+from gossamer._extras.speech.exporting import DESCRIPTION, centre, embedder, export
 from gossamer._extras.speech.lexicon import Spelled, covers, read_dictionary, spell
 from gossamer._extras.speech.progress import tracked
 from gossamer._extras.speech.request import SpeechRequest
@@ -26,7 +26,9 @@ from gossamer._extras.speech.spectra import FRAMES_PER_HOUR, Spectra, decoded, o
 from gossamer._extras.speech.training import Trainer
 from gossamer._extras.speech.validation import ALARMS_PER_HOUR, Validation
 from gossamer._extras.typed import SUFFIX
+from gossamer._extras.typed.encoding import MAGIC
 from gossamer._util.files import whole_file, write_together
+from gossamer._util.outputs import check_outputs, starting_with
 from gossamer._util.text import counted
 from gossamer.errors import GossamerError
 from gossamer.fleet._config.speech_entry import with_speech_entry
@@ -42,6 +44,8 @@ _METHOD: Final = 2  # counts the changes to training, so that a run does not con
 
 def train_speech(request: SpeechRequest, listener: Listener) -> Path:
     """Train and write a model, and return its path. Raises GossamerError, OSError."""
+    check_outputs([request.out / MODEL], lambda path: DESCRIPTION.encode() in path.read_bytes())
+    check_outputs([request.out / ENCODER], starting_with(MAGIC))
     torch.set_num_threads(1)  # the matrices are too small to share, and the bits would depend on the number
     validation = _validation(request, listener.warn)
     examples, cuts, key = prepare(request, listener)

@@ -76,11 +76,15 @@ def schema(
 
     With them, an editor completes, explains and checks the options of experiment, fleet and study files.
     """
+    from gossamer._util.outputs import check_outputs, starting_with
     from gossamer.cli._schemas import schema_files
 
+    files = schema_files()
+    is_schema = starting_with(rb'\{\s*"\$schema": "[^"]*",\s*"title": "Gossamer \w+"')
+    check_outputs([out / name for name in files], is_schema)
     out.mkdir(parents=True, exist_ok=True)
     print("Add the matching line at the top of your TOML file. The path is relative to that file.")
-    for name, text in schema_files().items():
+    for name, text in files.items():
         (out / name).write_text(text, "utf-8", newline="\n")
         print(f"#:schema {'' if out.is_absolute() else './'}{(out / name).as_posix()}")
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._util.files import named_from, write_whole
+from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.native import FIRMWARE
 
 OUT: Final = "out"  # the folder of `fleet build`, beside the fleet file
@@ -43,6 +44,7 @@ def link_project(fleet_file: Path, out: Path | None = None) -> None:
     ]
     text = "\n".join([*lines, ""])
     if not link.is_file() or link.read_text("utf-8", "replace") != text:  # a newer file makes CMake start over
+        check_outputs([link], starting_with(rb"# Where Gossamer is on this machine"), "folder")
         write_whole(link, text)
 
 

@@ -18,6 +18,7 @@ from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.board_files import board_files, board_variables
 from gossamer.fleet._esp_idf.cmake import OUT, PROGRAM_CMAKE, linked_folder, program_cmake
 from gossamer.fleet._firmware.cautions import cautions
+from gossamer.fleet._firmware.own_files import check_build
 from gossamer.fleet._firmware.receivers import check_receivers
 from gossamer.fleet._folder.changes import Cost, Harm, check_feature_order, compare
 from gossamer.fleet._folder.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
@@ -200,6 +201,7 @@ def _write(
         public = {REGISTER: EMPTY_REGISTER.encode()} | public
     if new_key or not (out / KEY).exists() or not recorded_in(out):
         public = {FINGERPRINT: fingerprint_file(key)} | public
+    check_build(out, before, secret | public)
     out.mkdir(parents=True, exist_ok=True)
     if ignore_samples(out, [image]) and before is not None:
         lines.append(tracking_warning(out))

@@ -2,17 +2,33 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._results.own_files import rule_copies
 from gossamer._system import system
+from gossamer._util.outputs import IsOwn, check_outputs, files_below, starting_with
 from gossamer.errors import RunError
 from gossamer.fleet._folder.folder import KEY
 
 _MARKER: Final = "board.txt"  # marks a folder that may be emptied
+_is_marker: Final = starting_with(rb"Boards of `gossamer ")
+_OWN_FILES: Final = re.compile(
+    r"""
+    board\.txt | lock | \.gitignore | \.gitattributes | \.DS_Store | Thumbs\.db | report\.html
+    | (experiment|fleet-file|measured)\.toml | (run|fleet|boards|bursts|guesses|review|workload)\.json
+    | (metrics|events)\.jsonl | experiment\.bin | backbone\.tflite | weights\.np[yz] | model\.npz
+    | (state|given|releases)/.+ | requests/\d+ | nodes/node-\d+\.log | figures/\w+-\w+\.(pdf|svg)
+    | \d+/(experiment|identity|journal|flash|nvs|device|frames|chip-flash|chip-efuses|trace|trace-\d+)\.bin
+    | \d+/(console|qemu)\.log
+    """,
+    re.VERBOSE,
+)
+_PARTIAL: Final = re.compile(r"(?<![^/])\.\d+-\d+-")  # `whole_file` puts this before the name of an unfinished file.
 _ELSEWHERE: Final = "choose another folder with --out"
 
 
@@ -29,8 +45,9 @@ def emptied(folder: Path) -> Iterator[None]:
         if key := next(folder.rglob(KEY), None):
             what = f"holds a fleet's key, {key.relative_to(folder)}, which `fleet try` would delete"
             raise RunError(what, str(folder), _ELSEWHERE)
-        if any(folder.iterdir()) and not (folder / _MARKER).exists():
+        if any(folder.iterdir()) and not ((folder / _MARKER).is_file() and _is_marker(folder / _MARKER)):
             raise RunError("has other files", str(folder), _ELSEWHERE)
+        check_outputs(files_below(folder.resolve()), own_files_of(folder.resolve()))
         _clear(folder)
         try:
             yield
@@ -38,6 +55,17 @@ def emptied(folder: Path) -> Iterator[None]:
             if not (folder / _MARKER).exists():  # the run did not begin; the next try would refuse what is left of it
                 with suppress(OSError):
                     _clear(folder)
+
+
+def own_files_of(folder: Path) -> IsOwn:
+    """Return the test of whether a file below the folder of a try or a run is one that these write."""
+    copies = rule_copies(folder)
+
+    def is_own(path: Path) -> bool:
+        name = _PARTIAL.sub("", path.relative_to(folder).as_posix())
+        return name in copies or _OWN_FILES.fullmatch(name) is not None
+
+    return is_own
 
 
 def mark(folder: Path) -> None:

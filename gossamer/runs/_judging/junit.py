@@ -9,10 +9,14 @@ from pathlib import Path
 from typing import Final, Literal
 from xml.etree import ElementTree
 
+from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import RunError
 
 # A board's log can contain escape sequences, which XML 1.0 does not allow even as character references.
 _NOT_XML: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+_is_report: Final = starting_with(
+    rb'<\?xml [^>]*>\s*<testsuite (name="gossamer[ "]|[^>]*><testcase classname="gossamer\.arguments")'
+)
 
 
 @dataclass(frozen=True)
@@ -24,6 +28,12 @@ class Case:
     outcome: Literal["passed", "failure", "error", "skipped"]
     text: str = ""
     seconds: float = 0.0
+
+
+def check_junit(path: Path) -> None:
+    """Raise RunError if a report would replace anything but a JUnit report of Gossamer's. Raises OSError."""
+    if not (path.is_char_device() or path.is_fifo()):  # such as /dev/stdout
+        check_outputs([path], _is_report, "--junit")
 
 
 def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
@@ -41,6 +51,7 @@ def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
         elif text:
             ElementTree.SubElement(element, "system-out").text = text
     try:
+        check_junit(path)
         path.parent.mkdir(parents=True, exist_ok=True)
         ElementTree.ElementTree(suite).write(path, "utf-8", xml_declaration=True)
     except OSError as error:

@@ -14,6 +14,7 @@ from typing import Final
 from gossamer._system import system
 from gossamer._util.files import sorted_paths
 from gossamer._util.git import LINE_ENDS
+from gossamer._util.outputs import files_below
 from gossamer.errors import RunError
 
 MANIFEST: Final = ".imported.json"
@@ -36,12 +37,14 @@ def check_output(folder: Path) -> None:
         written = dict(json.loads((folder / MANIFEST).read_bytes()))
     except (FileNotFoundError, ValueError, TypeError):
         written = {}
-    for path in sorted(folder.rglob("*")):
-        name = path.relative_to(folder).as_posix()
-        if not path.is_dir() and path.name not in _LITTER:
-            if name not in written or all(written[name] != zlib.crc32(form(path.read_bytes())) for form in LINE_ENDS):
-                how = "was changed after the import" if name in written else "was not imported"
-                raise RunError(f"has {name}, which {how} and would be lost", str(folder), fix)
+    for path in files_below(folder.resolve()):
+        name = path.relative_to(folder.resolve()).as_posix()
+        if path.name in _LITTER:
+            continue
+        is_known = name in written and not path.is_symlink()
+        if not is_known or all(written[name] != zlib.crc32(form(path.read_bytes())) for form in LINE_ENDS):
+            how = "was changed after the import" if name in written else "was not imported"
+            raise RunError(f"has {name}, which {how} and would be lost", str(folder), fix)
 
 
 @contextmanager
