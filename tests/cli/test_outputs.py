@@ -16,6 +16,7 @@ import gossamer as gs
 from gossamer._fitting.folder import claim
 from gossamer._util.outputs import remove_outputs
 from gossamer.cli import app, main
+from gossamer.fleet._traces.importing.output import check_output
 from gossamer.fleet._trial.try_folder import emptied
 from gossamer.models import zoo
 from gossamer.record import Recorder, check_free, reserved
@@ -282,6 +283,12 @@ def test_a_search_does_not_take_added_files_for_its_own(name, here):
     mine(name)
     with pytest.raises(gs.GossamerError, match=Path(name).name):
         claim(here)
+
+
+def test_an_import_of_traces_does_not_delete_a_link_to_a_folder(here):
+    Path("recordings").symlink_to(here.parent / "fleet")
+    with pytest.raises(gs.GossamerError, match="has recordings, which was not imported"):
+        check_output(here)
 
 
 def test_cleaning_a_folder_leaves_other_files_and_does_not_follow_links(here):

@@ -166,6 +166,11 @@ def test_a_failure_shows_the_last_lines_and_keeps_the_folder_until_the_test_pass
     assert "lamp: starts" in (kept / "fleet-1/nodes/node-00001.log").read_text()
     (tmp_path / "tests/test_lamp.py").write_text(test.format("4, high=False"))
     assert run_pytest(tmp_path).returncode == 0 and not kept.exists()
+    (kept / "fleet-1").mkdir(parents=True)
+    for name in "notes.txt", "fleet-1/notes.txt", "fleet-1/metrics.jsonl":
+        (kept / name).write_text("x")
+    assert run_pytest(tmp_path).returncode == 0
+    assert [path.name for path in kept.rglob("*.*")] == ["notes.txt"] * 2
 
 
 @pytest.mark.long
