@@ -259,6 +259,15 @@ def test_a_try_empties_an_earlier_releases_folder_unless_a_file_was_added(name, 
         assert not contents()
 
 
+def test_a_first_build_that_was_killed_can_be_repeated(here):
+    command = GUARDED["fleet build --out"][0].split()
+    assert main(command) == 0
+    for path in here.iterdir():
+        if path.name != "identity-0.bin":
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+    assert main(command) == 0
+
+
 def test_a_later_build_spares_a_file_that_the_earlier_did_not_write(here, capsys):
     command = GUARDED["fleet build --out"][0].split()
     assert main(command) == 0

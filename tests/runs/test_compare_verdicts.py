@@ -10,6 +10,7 @@ from gossamer._results.comparison import compare
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.record import Recorder, read_run
+from gossamer.report import render
 from tests.fakes import FakePlace
 from tests.messages import mentions
 
@@ -76,6 +77,13 @@ def test_runs_that_were_interrupted_after_the_same_round_say_so():
     runs = [record(name, [(500, 500)], planned=3) for name in "ab"]
     assert mentions(compare(runs)[0].caveat, "a was interrupted after 1 of 3", "b was interrupted after 1 of 3")
     assert compare([record(name, [(500, 500)]) for name in "cd"])[0].caveat is None
+
+
+def test_a_shorter_run_with_the_same_bits_does_not_stand_for_the_longer():
+    whole = record("whole", [(500, 500), (700, 700)])
+    cut = record("cut", [(500, 500)], planned=2)
+    assert "accuracy, mean" in render([whole, whole]) and "accuracy, mean" not in render([whole, cut])
+    assert mentions(gs.judge(whole, equal_to=cut).failures, "cut was interrupted", "not as many rounds")
 
 
 def test_a_score_is_not_compared_with_an_older_one_of_the_longer_run():

@@ -159,12 +159,14 @@ def _check_equal(other: Run, run: Run) -> Check:
     caveat = f"{found.caveat}: " if found.caveat else ""
     if found.agrees and other.rounds == run.rounds:
         return Check("--equal-to", True, f"{caveat}{message}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
-    if found.free is not None and not found.agrees:
+    if found.agrees:
+        message = f"as many rounds as --equal-to {other.folder}"
+    elif found.free is not None:
         ours, theirs = (own.metric.show(mean(own.final_score)) for own in (run, other))
         message += f": {ours} instead of {theirs}"
         if run.in_real_time and run.place == "emu":
             message += '; with emu.clock = "modelled", an emulation has the bits of the simulation'
-    elif found.parting and found.free is None:
+    elif found.parting:
         message += f": {found.parting}"
     for earlier, later in (other, run), (run, other):
         if gone := [one for one in corrections_of(earlier) if one not in corrections_of(later)]:
