@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import io
 import math
-import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
@@ -35,7 +34,7 @@ from gossamer.experiment import (
     names_rules,
 )
 from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
-from gossamer.record import GIVEN, check_free, different_keys, is_run
+from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
 from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs.running import RunRequest, folder_of
 from gossamer.runs.watching import Terminal
@@ -126,17 +125,11 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         else:
             check_free(folder)
     own = folder / GIVEN
-    with _without_places(own):
-        try:
-            file = files.write(own)
-            # A run's folder runs no rule file by itself; these are the caller's own, so they are named again.
-            named = _rule_files(files) if is_run(folder) else {}
-            yield replace(request, experiment=file, overrides=overrides({**named, **(options or {})}, own), out=folder)
-        finally:
-            if not is_run(folder):
-                shutil.rmtree(own, ignore_errors=True)
-                with suppress(OSError):
-                    folder.rmdir()
+    with _without_places(own), reserved(folder):
+        file = files.write(own)
+        # A run's folder runs no rule file by itself; these are the caller's own, so they are named again.
+        named = _rule_files(files) if is_run(folder) else {}
+        yield replace(request, experiment=file, overrides=overrides({**named, **(options or {})}, own), out=folder)
 
 
 def from_here(files: Files, options: Options) -> Options:

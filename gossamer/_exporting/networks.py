@@ -12,6 +12,7 @@ from gossamer._exporting.common import Listener, PlanPage, Written, number_of_by
 from gossamer._exporting.packaging import Packaging
 from gossamer._exporting.rewriting import Part, Rewrite, rewrite
 from gossamer._exporting.trained import Trained
+from gossamer._util.outputs import check_outputs
 from gossamer.codegen._camera.text import Camera, camera_of
 from gossamer.codegen._conversions import conversions
 from gossamer.codegen._esp32s3.cores import Split
@@ -24,7 +25,7 @@ from gossamer.codegen._inspection.check import Outcome, check
 from gossamer.codegen._inspection.oracle import find_judge
 from gossamer.codegen._label_files import read_labels
 from gossamer.codegen._labels import Classes, detected_classes, find_classes
-from gossamer.codegen._output import WEIGHTS_SUFFIX
+from gossamer.codegen._output import WEIGHTS_SUFFIX, is_generated
 from gossamer.codegen._package.kinds import Package, title_of
 from gossamer.codegen._package.sample import has_values
 from gossamer.codegen._quantization._calibration import Precision
@@ -124,6 +125,9 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     if request.data is not None and request.weight_bits != 8:
         read_samples(request.data)  # say what is wrong with it before anything is written
     board = _board(request)
+    if request.quantize is not None and packaging is None and not request.split:  # Quantizing can take minutes.
+        paths = [request.out / f"{request.name}{suffix}" for suffix in (".c", ".h", ".tflite")]
+        check_outputs([path for path in paths if path.resolve() != request.model.resolve()], is_generated)
     parts = _compile(request, settings, listener)
     camera = None if request.camera is None else camera_of(parts[0].program, request.camera, request.boxes)
     verdict = parts[0].rewritten.verdict if parts[0].rewritten else None

@@ -16,6 +16,7 @@ import math
 import tempfile
 import zipfile
 import zlib
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
@@ -23,6 +24,7 @@ from typing import Any, Final
 from gossamer._extras.backbones.picture_scaling import picture_scaling
 from gossamer._extras.typed import SUFFIX, EncoderError, beside
 from gossamer._util.files import whole_file
+from gossamer._util.outputs import check_outputs
 from gossamer.codegen._formats._downloads import refuse_download
 from gossamer.codegen._formats.read import parse_model
 from gossamer.codegen._labels import last_operator
@@ -53,15 +55,13 @@ def refuse_output(out: Path) -> None:
     """Raise GossamerError unless `out` is a free name for a zip file, or an earlier export."""
     if out.suffix != ".zip":
         raise GossamerError("does not end in .zip", str(out), "give --out a name such as model.zip")
-    if out.exists() and not _is_export(out):
-        raise GossamerError("exists, and is not an exported model", str(out), "give --out another name")
+    check_outputs([out], _is_export)
 
 
 def _is_export(path: Path) -> bool:
-    if not zipfile.is_zipfile(path):
-        return False
-    with zipfile.ZipFile(path) as archive:
-        return _MANIFEST in archive.namelist()
+    with suppress(zipfile.BadZipFile, KeyError, ValueError, TypeError), zipfile.ZipFile(path) as archive:
+        return {"format", "targets"} <= set(json.loads(archive.read(_MANIFEST)))
+    return False
 
 
 def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
