@@ -34,7 +34,7 @@ pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]
 def short(policy: str, bits: int, **sections: object) -> dict[str, object]:
     tables = combination(policy, bits, "adaloss")
     tables["experiment"] |= {"nodes": 4, "rounds": 3}
-    tables["topology"] = {"kind": "full"}
+    tables |= {"topology": {"kind": "full"}, "time": {"checkpoint_every": 1}}
     return tables | sections
 
 
