@@ -83,9 +83,6 @@ class Head(Section):
     """Compare the cases with training on the union of the nodes' samples, and with nodes that share nothing. This
     takes up to two further runs per situation and seed, and eight short ones that choose their settings. A study of a
     fleet has no references."""
-    published_defaults: bool = False
-    """A case that sets `policy.name` gets that policy's defaults for all options that change the method, such as
-    `merge_momentum`, instead of the experiment file's values. Those of the transport, such as `bits`, are kept."""
 
 
 class Case(Section):
@@ -98,7 +95,8 @@ class Case(Section):
     place: Literal["sim", "host", "emu"] = "sim"
     """Where the nodes run, as with `gossamer run --on`."""
     set: dict[str, Any] = {}
-    """Experiment options to override in this case."""
+    """Experiment options to override in this case. With `policy.name`, the case gets that policy's defaults instead of
+    the experiment file's values, except for the options of the transport, such as `bits`."""
     grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
     """Experiment options with a list of candidates each. All combinations are run with `data.score_on = "validation"`,
     and only the best one in each situation is tested and reported."""
@@ -208,7 +206,7 @@ def load_study(path: Path) -> Study:
         where = f"{path}:{line_of(lines, ('study', 'rank_by'))}"
         fix = 'choose "common_test" or "local_test"'
         raise ExperimentError([Problem(where, "study.rank_by", "applies only to fleets", fix)])
-    load = partial(load_experiment, inherit=not file.study.published_defaults)
+    load = partial(load_experiment, inherit=False)
     loaded = load_trials(path, file, "experiment.seed", load)
     trials = [replace(drawn, experiment=experiment) for drawn, experiment in loaded]
     sources = {trial.source for trial in trials if replaces_radio(trial.experiment)}
@@ -246,6 +244,8 @@ def read_study_file(path: Path) -> tuple[StudyFile, dict[tuple[str | int, ...], 
     if "study" not in tables and tables.keys() & {"experiment", "fleet"}:
         mend = "`gossamer run` or `fleet try` runs this file; `gossamer live` takes the folder that they write"
         raise ExperimentError([Problem(str(path), "", "has no [study]", mend)])
+    if isinstance(head := tables.get("study"), dict):
+        head.pop("published_defaults", None)  # Stored studies have this former option, which now always applies.
     file = _validate(path, tables, lines)
     problems = _check(path, file, lines)
     if problems:

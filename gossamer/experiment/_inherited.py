@@ -1,4 +1,4 @@
-"""Find the options that a file chose for its own policy, and that an override hands on to another one."""
+"""Find the options that a file chose for its own policy, and that a study does not hand on to another one."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._policies import RulesPolicy
 from gossamer.experiment._section import Section
 
@@ -33,14 +32,3 @@ def inherited_options(policy: Mapping[str, Any], overridden: Collection[str], ki
         for key, value in policy.items()
         if key not in _NEUTRAL and key not in overridden and key in fields and value != fields[key].default
     ]
-
-
-def inheritance(before: object, policy: Mapping[str, Any], options: Collection[str]) -> Inheritance:
-    """Warn if the `options` were meant for a policy with another name, which the file had `before`."""
-    old, new = (str(name).rpartition(":")[2] for name in (before, policy.get("name")))
-    if not options or new in (old, "local"):
-        return Inheritance()
-    listed = ", ".join(f"{key} = {as_toml_line(policy[key])}" for key in options)
-    what = f"policy.name: {new} inherits {listed} from the file's {old}, so it is not the plain method"
-    fix = "override such an option too, to keep or to reset it; in a study, set published_defaults = true"
-    return Inheritance((f"{what}; {fix}",))

@@ -37,28 +37,25 @@ def experiment_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("e.toml").write_text(dump(TABLES))
 
 
-def inherited(warnings: list[str]) -> list[str]:
-    return [text for text in warnings if "inherits" in text]
+def test_an_override_of_a_run_changes_only_what_it_names() -> None:
+    experiment = load_experiment("e.toml", ["policy.name=segmented_gossip"])
+    assert (experiment.policy.merge_momentum, experiment.policy.segments, experiment.warnings()) == (0.4, 3, [])
 
 
-def test_another_policy_warns_of_the_options_that_change_its_method() -> None:
-    (warning,) = inherited(load_experiment("e.toml", ["policy.name=segmented_gossip"]).warnings())
-    assert mentions(warning, "merge_momentum = 0.4", "segments = 3") and "bits" not in warning
-    for chosen in (["policy.name=gist"], ["policy.name=local"], ["policy.name=dpsgd", "policy.merge_momentum=0.4"]):
-        assert not inherited(load_experiment("e.toml", chosen).warnings())
-
-
-def test_a_run_of_a_mapping_keeps_that_warning() -> None:
-    assert inherited(gs.run(TABLES, set={"policy.name": "dpsgd"}, show=False).warnings)
-
-
-def test_a_study_can_give_each_case_its_published_defaults() -> None:
+@pytest.mark.parametrize("stored", ["", "published_defaults = true", "published_defaults = false"])
+def test_a_case_that_names_a_policy_gets_its_defaults(stored: str) -> None:
     cases = [f'[[case]]\nname = "{name}"\nset = {{ "policy.name" = "{name}" }}\n' for name in ("dpsgd", "steady")]
-    head = '[study]\nname = "s"\nexperiment = "e.toml"\nseeds = 1\npublished_defaults = true\n'
+    head = f'[study]\nname = "s"\nexperiment = "e.toml"\nseeds = 1\n{stored}\n'
     Path("s.toml").write_text(head + '[[case]]\nname = "ours"\n' + "".join(cases))
     experiments = [trial.experiment for trial in load_study(Path("s.toml")).trials]
     assert [(one.policy.merge_momentum, one.policy.bits) for one in experiments] == [(0.4, 8), (0, 8), (0, 8)]
-    assert not any(inherited(one.warnings()) for one in experiments)
+
+
+@pytest.mark.parametrize(("shared", "momentum"), [("", 0), ('set = { "policy.merge_momentum" = 0.2 }', 0.2)])
+def test_a_grid_of_policies_has_only_the_options_that_the_study_sets(shared: str, momentum: float) -> None:
+    head = f'[study]\nname = "s"\nexperiment = "e.toml"\nseeds = 1\n{shared}\n'
+    Path("s.toml").write_text(head + '[grid]\n"policy.name" = ["gist", "dpsgd"]')
+    assert [trial.experiment.policy.merge_momentum for trial in load_study(Path("s.toml")).trials] == [momentum] * 2
 
 
 def with_events(*events: tuple[int, str, list[int]]) -> gs.Experiment:

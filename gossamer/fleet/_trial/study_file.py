@@ -111,8 +111,6 @@ def _misplaced(file: StudyFile) -> Iterator[tuple[tuple[str | int, ...], str]]:
         yield ("study", "target"), "remove it; --min-accuracy judges the final scores"
     if file.study.rank_by not in (None, *FLEET_FIGURES):
         yield ("study", "rank_by"), f"choose one of {', '.join(FLEET_FIGURES)}"
-    if file.study.published_defaults:
-        yield ("study", "published_defaults"), "remove it, and set each case's options"
     for number, case in enumerate(file.case):
         if case.grid:
             yield ("case", number, "grid"), "make a case of each setting"
