@@ -13,7 +13,17 @@ from gossamer._results.references import REFERENCES
 from gossamer._study._file import Study, Trial
 from gossamer._study._privacy import has_privacy, weakest_guarantee
 from gossamer._study._references import References, reference_intervals
-from gossamer._study._report import Found, grouped, ranking, setting_lines, warnings_of, write_p, write_score
+from gossamer._study._report import (
+    ONE_SEED,
+    Found,
+    grouped,
+    has_several_seeds,
+    ranking,
+    setting_lines,
+    warnings_of,
+    write_p,
+    write_score,
+)
 from gossamer._study._results import Outcome
 from gossamer._study._text import in_line
 from gossamer._util.quantities import significant
@@ -46,8 +56,10 @@ def latex_table(study: Study, found: Found, references: References = ()) -> str:
     notes = [
         f"{study.name}: means with 95 % confidence intervals over {seeds} seeds.",
         "Bold: not significantly worse than the best at 5 % (paired t-test with Holm's correction).",
-        *(f"Warning: {text}" for text in warnings_of(found, references)),
     ]
+    if not has_several_seeds(found):
+        notes = [f"{study.name}: {ONE_SEED}"]
+    notes += (f"Warning: {text}" for text in warnings_of(found, references))
     heading = f"{study.metric.title} (%)" if study.metric.is_fraction else study.metric.title
     headings = ["Case", _text(heading), "$p$", "MB/node"]
     if is_private := has_privacy(found):

@@ -51,6 +51,8 @@ from gossamer.spec._metric import ACCURACY, Metric
 Found = Sequence[tuple[Trial, Outcome]]
 Groups = dict[str, dict[str, list[tuple[Trial, Outcome]]]]  # situation -> case -> what its seeds found
 
+ONE_SEED = "The best case is in bold. With one seed, the differences cannot be tested and may be due to chance."
+
 _NAMED = 4  # The most cases that a note names.
 _POINTS = 120  # of a line
 _BLOWN_UP = 10  # times the greatest error of the steadiest case: beyond it, a line would flatten all others
@@ -92,10 +94,12 @@ def body(study: Study, found: Found, *, ended: bool, references: References = ()
             *(f'<p class="card note">{escape(line)}.</p>' for line in (setting_lines(cases) if ended else ())),
             _extra(cases),
         ]
+    statistics = (
+        "Intervals are 95 % confidence intervals of the mean over seeds (Student&#8217;s t). Each p-value is "
+        "from a paired t-test against the best case, with Holm&#8217;s correction. "
+    )
     parts.append(
-        "<footer>Intervals are 95 % confidence intervals of the mean over seeds (Student&#8217;s t). Each p-value is "
-        "from a paired t-test against the best case, with Holm&#8217;s correction. Fairness is Jain&#8217;s index of "
-        "the nodes&#8217; "
+        f"<footer>{statistics if has_several_seeds(found) else ''}Fairness is Jain&#8217;s index of the nodes&#8217; "
         f"{'accuracies' if study.metric == ACCURACY else study.metric.label}.</footer>"
     )
     return "".join(parts)
@@ -138,7 +142,7 @@ def setting_lines(cases: Mapping[str, Found]) -> list[str]:
 
 def ranking(cases: dict[str, list[tuple[Trial, Outcome]]]) -> list[Rank]:
     """Rank the cases of a situation by final score, over the seeds that all of them have."""
-    common = set.intersection(*({trial.seed for trial, _ in own} for own in cases.values()))
+    common = _common_seeds(cases)
     metric = next(iter(cases.values()))[0][1].metric
     scores: dict[str, Sequence[float]] = {
         name: [outcome.figures(None)[metric.name] for trial, outcome in own if trial.seed in common]
@@ -146,6 +150,20 @@ def ranking(cases: dict[str, list[tuple[Trial, Outcome]]]) -> list[Rank]:
     }
     with np.errstate(invalid="ignore"):  # errors may be infinite
         return rank(scores, most_is_best=metric.higher_is_better)
+
+
+def _common_seeds(cases: Mapping[str, Found]) -> set[int]:
+    return set.intersection(*({trial.seed for trial, _ in own} for own in cases.values()))
+
+
+def has_several_seeds(found: Found) -> bool:
+    """Tell whether the cases of any situation have enough seeds in common for intervals and tests."""
+    return any(len(_common_seeds(cases)) > 1 for cases in grouped(found).values())
+
+
+def level_with_best(place: Rank) -> bool | None:
+    """Return `Rank.level` for programs, or None if no test has decided it."""
+    return place.level if place.is_best or place.is_tested or not math.isfinite(place.value.mean) else None
 
 
 def write_interval(value: Interval, scale: float = 1.0, digits: int = 2) -> str:
@@ -319,6 +337,8 @@ def _ranking(
         spent = modelled_costs(cases[place.name], target)
         modelled_rows.append(html_row(mark, [write_cost(value) for value in spent.values()], place.level))
     note = "Ranking. Cases in bold are the best one and those not significantly worse at the 5 % level."
+    if len(_common_seeds(cases)) < 2:
+        note = f"Ranking. {ONE_SEED}"
     modelled = ["case", "modelled seconds", "J per node"]
     if target is not None:
         modelled += [f"seconds to {score_writer(metric)(target)}", "J per node until then"]

@@ -14,9 +14,11 @@ from gossamer._study._file import Study, Trial
 from gossamer._study._privacy import has_privacy, weakest_guarantee
 from gossamer._study._references import REFERENCES_NOTE, References, reference_intervals, reference_means
 from gossamer._study._report import (
+    ONE_SEED,
     Found,
     checkpoint_note,
     grouped,
+    has_several_seeds,
     modelled_costs,
     network_note,
     origin_notes,
@@ -45,7 +47,11 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
     seeds = ", ".join(map(str, sorted({trial.seed for trial, _ in found})))
     note = "Means with 95 % intervals over seeds; "
     note += "bold: not significantly worse than the best at 5 % (paired t-test, Holm)."
-    lines = [f"# {study.name}", "", f"{len(found)} runs, seeds {seeds}. {note}"]
+    lines = [
+        f"# {study.name}",
+        "",
+        f"{len(found)} runs, seeds {seeds}. {note if has_several_seeds(found) else ONE_SEED}",
+    ]
     for text in warnings_of(found, references):
         lines += ["", f"**Warning:** {in_markdown(text)}"]
     names = ["case", study.metric.heading, "p", worst_heading(study.metric), "kB per node and round"]

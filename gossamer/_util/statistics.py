@@ -27,11 +27,17 @@ class Rank:
     value: Interval
     behind: Interval  # the best case's value minus its own, seed by seed
     p: float  # of that difference, adjusted for all comparisons with the best; NaN for the best itself
+    is_best: bool = False
+
+    @property
+    def is_tested(self) -> bool:
+        """Whether it was tested against the best, which takes two seeds."""
+        return not np.isnan(self.p)
 
     @property
     def level(self) -> bool:
-        """Whether it cannot be told from the best at 5 %; an infinite error can, without a test."""
-        return not (self.p < 1 - CONFIDENCE or np.isinf(self.value.mean))
+        """Whether it is the best, or a test cannot tell it from the best at 5 %. Its mean must be finite."""
+        return bool((self.is_best or self.p >= 1 - CONFIDENCE) and np.isfinite(self.value.mean))
 
 
 def interval(values: NDArray[np.float64], axis: int = 0) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
@@ -72,7 +78,8 @@ def rank(cases: dict[str, Sequence[float]], *, most_is_best: bool = True) -> lis
     ps = [paired_p(best, values[name]) for name in ordered[1:]]
     adjusted = [float("nan"), *holm(ps)]
     behind = [one_interval((sign * (best - values[name])).tolist()) for name in ordered]
-    return [Rank(name, means[name], gap, p) for name, gap, p in zip(ordered, behind, adjusted, strict=True)]
+    places = zip(ordered, behind, adjusted, strict=True)
+    return [Rank(name, means[name], gap, p, is_best=name == ordered[0]) for name, gap, p in places]
 
 
 def paired_p(a: NDArray[np.float64], b: NDArray[np.float64]) -> float:

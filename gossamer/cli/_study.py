@@ -27,7 +27,7 @@ from gossamer._study import (
     write_p,
     write_score,
 )
-from gossamer._study._report import origin_notes
+from gossamer._study._report import level_with_best, origin_notes
 from gossamer._util.quantities import significant
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
@@ -163,7 +163,7 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
             **({"setting": dict(setting)} if (setting := cases[place.name][0][0].setting) else {}),
             **(guarantee._asdict() if (guarantee := weakest_guarantee(cases[place.name])) else {}),
             "p": place.p,
-            "level_with_best": place.level,
+            "level_with_best": level_with_best(place),
             "bytes_node": _node_bytes(cases[place.name]),
             **_costs(cases[place.name], study.target),
             **({"figures": own.values()} if (own := origins_of(cases[place.name][0][0].experiment)) else {}),

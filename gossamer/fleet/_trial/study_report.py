@@ -11,7 +11,7 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any, Final
 
-from gossamer._study._report import html_row, html_table, write_interval, write_p
+from gossamer._study._report import ONE_SEED, html_row, html_table, level_with_best, write_interval, write_p
 from gossamer._study._results import as_csv
 from gossamer._study._text import in_line, in_markdown
 from gossamer._util.statistics import Interval, Rank, one_interval, rank
@@ -79,7 +79,7 @@ class FleetEnding:
     def winners(self) -> list[Winner]:
         """Return the best case of each situation in which any was measured."""
         trials = {(trial.where, trial.case): trial for trial in self.study.trials}
-        best = [trials[where, first.name] for where, (first, *_) in self.ranking.items() if _is_among_best(first)]
+        best = [trials[where, first.name] for where, (first, *_) in self.ranking.items() if first.level]
         return [Winner(trial.case, trial.where, trial.source, trial.changed) for trial in best]
 
     @cached_property
@@ -156,7 +156,7 @@ class FleetEnding:
         def describe(where: str, place: Rank) -> dict[str, Any]:
             means = {name: self.mean(where, place.name, name).mean for name in _COLUMNS}
             half = {f"{self.study.rank_by}_half": place.value.half}
-            verdict = {"p": place.p, "level_with_best": _is_among_best(place)}
+            verdict = {"p": place.p, "level_with_best": level_with_best(place)}
             terms = dict(zip(_TERMS, self._terms(where, place.name), strict=True))
             origins = next(iter(self._outcomes[where][place.name].values())).origins
             figures = {"figures": {key: own for key, own in origins.items() if key != "text"}} if origins else {}
@@ -187,8 +187,11 @@ class FleetEnding:
 
     @property
     def _note(self) -> str:
+        figure = self.study.rank_by.replace("_", " ")
+        if len({trial.seed for trial in self.study.trials}) == 1:
+            return f"Ranked by {figure}. {ONE_SEED}"
         return (
-            f"Means over the seeds with 95 % intervals, ranked by {self.study.rank_by.replace('_', ' ')}. Cases in "
+            f"Means over the seeds with 95 % intervals, ranked by {figure}. Cases in "
             "bold are not significantly worse than the best at 5 % (paired t-test, Holm)."
         )
 
@@ -209,7 +212,7 @@ class FleetEnding:
                 "|---" * len(names) + "|",
             ]
             for place, (case, *cells) in zip(ranks, rows, strict=True):
-                name = f"**{in_markdown(case)}**" if _is_among_best(place) else in_markdown(case)
+                name = f"**{in_markdown(case)}**" if place.level else in_markdown(case)
                 lines.append(f"| {name} | {' | '.join(cells)} |")
         return "\n".join(lines) + "\n"
 
@@ -220,16 +223,12 @@ class FleetEnding:
         for where, ranks in self.ranking.items():
             names, *rows = self.cells(where)
             body = [
-                html_row(escape(case), list(map(escape, cells)), _is_among_best(place))
+                html_row(escape(case), list(map(escape, cells)), place.level)
                 for place, (case, *cells) in zip(ranks, rows, strict=True)
             ]
             parts += [f"<h2>{escape(where)}</h2>" if where else "", html_table(self._note, names, body)]
         parts += (f'<p class="card note">{escape(text)}</p>' for text in self.origin_notes)
         return document(self.study.name, "".join(parts))
-
-
-def _is_among_best(place: Rank) -> bool:
-    return place.level and not math.isnan(place.value.mean)
 
 
 def _write_mean(mean: Interval, figure: str) -> str:
