@@ -1,73 +1,139 @@
-"""Write a study that was made in Python as files, which then run as any other study."""
+"""Write a study that was made in Python as files, which then run as any other study.
+
+Files are named by a hash of their contents, so that studies in one folder never replace each other's inputs.
+"""
 
 from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._api._given import Files, as_files, from_here, plain_options
+from gossamer._study._outputs import check_outputs
+from gossamer._util.files import write_changed
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import as_toml_line
+from gossamer.record import GIVEN
+from gossamer.runs.cores import shared_folder
 
 _NAME: Final = "notebook"
+_PRIVATE_OPTIONS: Final = ("dp_epsilon", "dp_noise")  # Either one in [train] makes the training private.
 
 
-def study_name(tables: Mapping[str, Any]) -> str:
-    """Return the name for a study's folder. One that is not valid is reported when the study is loaded."""
-    head = tables.get("study")
-    name = head.get("name") if isinstance(head, Mapping) else None
-    return name if isinstance(name, str) and re.fullmatch(r"[\w.-]+", name) else _NAME
+@contextmanager
+def written_study(tables: Mapping[str, Any], out: Path | None) -> Iterator[tuple[Path, Path]]:
+    """Write the study with its experiments and classes; yield its file and the folder of its results.
 
-
-def write_study(tables: Mapping[str, Any], folder: Path) -> Path:
-    """Write the study with its experiments and classes. Return its file. Raises GossamerError."""
+    With private training, the samples and the study's file exist only during the block. Raises GossamerError.
+    """
     head, cases = tables.get("study"), tables.get("case", [])
     if not isinstance(head, Mapping) or "experiment" not in head:
         raise ExperimentError([Problem("", "study.experiment", "is missing", 'give {"study": {"experiment": ...}}')])
     if not isinstance(cases, list | tuple) or not all(isinstance(case, Mapping) for case in cases):
         raise ExperimentError([Problem("", "case", "is not a list of mappings", 'give [{"name": "a", "set": ...}]')])
-    writer = _Writer(folder.resolve())
-    try:
-        base = writer.experiment(head["experiment"], "base")
-        written = {**tables, "study": writer.table({"name": _NAME, **head}, base)}
-        if "grid" in tables:
-            written["grid"] = writer.options(tables["grid"], base)
-        written["case"] = []
-        for number, case in enumerate(cases, 1):
-            own = writer.experiment(case["experiment"], f"case-{number}") if "experiment" in case else base
-            written["case"].append(writer.table(case, own))
-        folder.mkdir(parents=True, exist_ok=True)
-        text = "".join(f"{name} = {as_toml_line(table)}\n" for name, table in plain_options(written).items())
-        (folder / "study.toml").write_text(text, "utf-8", newline="\n")
-    except OSError as error:
-        raise RunError(f"cannot be written: {error.strerror or error}", str(folder), "choose another out") from error
-    return folder / "study.toml"
+    with shared_folder() as (name, _):
+        scratch = Path(name).resolve()
+        try:
+            base = _Draft.of(head["experiment"], scratch / "base")
+            drafts = [
+                _Draft.of(case["experiment"], scratch / f"case-{number}") if "experiment" in case else base
+                for number, case in enumerate(cases, 1)
+            ]
+            out = out or _default_folder(head, base)
+            given = out.resolve() / GIVEN
+            writer = _Writer(given, _is_private(tables, [base, *drafts]))
+            check_outputs([given / "study.toml"])
+            written = {**tables, "study": writer.table({"name": _NAME, **head}, base)}
+            if "grid" in tables:
+                written["grid"] = writer.options(tables["grid"], base)
+            written["case"] = [writer.table(case, draft) for case, draft in zip(cases, drafts, strict=True)]
+            text = "".join(f"{key} = {as_toml_line(table)}\n" for key, table in plain_options(written).items()).encode()
+            # Another process may replace study.toml before this one has read it.
+            file = (scratch if writer.is_private else given) / f"study-{_hash({'': text})}.toml"
+            write_changed(file.parent, {file.name: text, "study.toml": text})
+        except OSError as error:
+            where = str(error.filename or out)
+            raise RunError(f"cannot be written: {error.strerror or error}", where, "choose another out") from error
+        yield file, out
 
 
+@dataclass(frozen=True)
+class _Draft:
+    """An experiment in a temporary folder, unless it is a file already."""
+
+    files: Files
+    path: Path
+    contents: dict[str, bytes]
+
+    @classmethod
+    def of(cls, experiment: Any, folder: Path) -> _Draft:
+        files = as_files(experiment)
+        path = files.write(folder).resolve()
+        files.name_outputs(folder)
+        return cls(files, path, {file.name: file.read_bytes() for file in folder.glob("*")})
+
+
+def _default_folder(head: Mapping[str, Any], base: _Draft) -> Path:
+    """Name the folder after the study, or else after what all its trials share, whatever its seeds and cases are."""
+    if isinstance(name := head.get("name"), str) and re.fullmatch(r"[\w.-]+", name):
+        return Path("runs") / f"{name}-study"
+    contents = dict(base.contents)
+    with suppress(OSError):  # Loading the study reports a missing file, and an invalid name.
+        contents = contents or {base.path.name: base.path.read_bytes()}
+    if isinstance(shared := head.get("set"), Mapping):
+        for key, value in shared.items():
+            is_class = isinstance(value, type)
+            contents[f"set {key}"] = (value.__name__ if is_class else repr(plain_options({key: value}))).encode()
+    return Path("runs") / f"{_NAME}-{_hash(contents)}-study"
+
+
+def _is_private(tables: Mapping[str, Any], drafts: list[_Draft]) -> bool:
+    """Tell whether any trial may train privately on samples that were given in Python."""
+    parts = [tables, tables["study"], *tables.get("case", [])]
+    options = [part[name] for part in parts for name in ("set", "grid") if isinstance(part.get(name), Mapping)]
+    keys = {key for own in options for key in own}
+    keys |= {f"train.{key}" for draft in drafts for key in draft.files.sections.get("train", {})}
+    return any(f"train.{key}" in keys for key in _PRIVATE_OPTIONS)
+
+
+def _hash(contents: Mapping[str, bytes]) -> str:
+    digests = sorted((name, hashlib.sha256(content).hexdigest()) for name, content in contents.items())
+    return hashlib.sha256(repr(digests).encode()).hexdigest()[:12]
+
+
+@dataclass(frozen=True)
 class _Writer:
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    folder: Path
+    is_private: bool
 
-    def experiment(self, given: Any, name: str) -> tuple[Files, Path]:
-        files = as_files(given)
-        path = files.write(self._folder / name).resolve()
-        files.name_outputs(self._folder / name)
-        return files, path
-
-    def table(self, table: Mapping[str, Any], experiment: tuple[Files, Path]) -> dict[str, Any]:
+    def table(self, table: Mapping[str, Any], draft: _Draft) -> dict[str, Any]:
         """Return [study] or a case with paths in the place of its experiment and its classes."""
-        found = {key: self.options(own, experiment) if key in ("set", "grid") else own for key, own in table.items()}
+        found = {key: self.options(own, draft) if key in ("set", "grid") else own for key, own in table.items()}
         if isinstance(seeds := table.get("seeds"), range):
             found["seeds"] = list(seeds)
-        return found | ({"experiment": experiment[1]} if "experiment" in table else {})
+        return found | ({"experiment": self._experiment(draft)} if "experiment" in table else {})
 
-    def options(self, options: Any, experiment: tuple[Files, Path]) -> Any:
+    def options(self, options: Any, draft: _Draft) -> Any:
         if not isinstance(options, Mapping):
             return options  # Loading the study says what is wrong.
-        return {key: self._value(key, value, experiment[0]) for key, value in options.items()}
+        return {key: self._value(key, value, draft.files) for key, value in options.items()}
+
+    def _experiment(self, draft: _Draft) -> Path:
+        if not draft.contents:
+            return draft.path
+        folder = self.folder / f"{draft.path.parent.name}-{_hash(draft.contents)}"
+        left_out = ("data.npz",) if self.is_private else ()
+        write_changed(folder, {name: content for name, content in draft.contents.items() if name not in left_out})
+        if not self.is_private:
+            return folder / draft.path.name
+        if "weights.npy" in draft.contents:  # Their path is part of a trial's digest, so it must not be temporary.
+            draft.files.sections["model"]["weights"] = str(folder / "weights.npy")
+        return draft.files.write(draft.path.parent)
 
     def _value(self, key: str, value: Any, files: Files) -> Any:
         if isinstance(value, list | tuple | range):
@@ -76,7 +142,6 @@ class _Writer:
             return (from_here(files, {key: value}) or {})[key]
         ((name, content),) = as_files(Path(), {key: value}).others.items()
         # Two classes may have the same name, as those that a function makes.
-        path = self._folder / "rules" / hashlib.sha256(content).hexdigest()[:8] / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(content)
-        return f"{path}:{value.__name__}"
+        folder = self.folder / "rules" / hashlib.sha256(content).hexdigest()[:8]
+        write_changed(folder, {name: content})
+        return f"{folder / name}:{value.__name__}"

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from gossamer._api._given_study import study_name, write_study
+from gossamer._api._given_study import written_study
 from gossamer._api._watch import choose
 from gossamer._study import (
     Rank,
@@ -26,7 +26,6 @@ from gossamer._study import (
 from gossamer._util.table import Table
 from gossamer.errors import GossamerError
 from gossamer.fleet._trial.study_report import FleetEnding
-from gossamer.record import GIVEN
 from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
 
 if TYPE_CHECKING:
@@ -137,15 +136,21 @@ def study(
     """Run a study as `gossamer study` does, skipping the trials that already have a result.
 
     `file` can also be a mapping of the study's tables. Its experiments may then be all that `run` takes, and its
-    options may be rule classes. They are written to the folder `given` among the results.
+    options may be rule classes. They are written to the folder `given` among the results, but without the samples if
+    any case trains privately. A study without a name gets a folder that is named after its experiment and its `set`.
 
     `jobs` is the number of parallel trials; the default is one per core. Trials run in separate processes, so a script
     must call this under `if __name__ == "__main__":`. Raises GossamerError.
     """
     folders = [None if path is None else Path(path) for path in (out, cache)]
-    if isinstance(file, Mapping):
-        file = write_study(file, (folders[0] or Path("runs") / f"{study_name(file)}-study") / GIVEN)
-    request = StudyRequest(Path(file), folders[0], folders[1], jobs, engine, ray_address, track)
+    request = StudyRequest(Path(), folders[0], folders[1], jobs, engine, ray_address, track)
+    if not isinstance(file, Mapping):
+        return _run(replace(request, study=Path(file)), show)
+    with written_study(file, request.out) as (path, folder):
+        return _run(replace(request, study=path, out=folder), show)
+
+
+def _run(request: StudyRequest, show: bool) -> StudyResult:
     if is_fleet_study(request.study):
         from gossamer.fleet._trial.study import run_fleet_study
 

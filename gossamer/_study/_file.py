@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import itertools
 import math
+import re
 import tomllib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,8 +15,9 @@ from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import BeforeValidator, Field, ValidationError
 
+from gossamer._study._copies import copy_files, in_mirror, with_copied_code
 from gossamer._study._text import in_line
-from gossamer.errors import ExperimentError, Problem
+from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import (
     Experiment,
     NonNegative,
@@ -31,9 +33,11 @@ from gossamer.experiment import (
     locate,
     names_rules,
 )
+from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
 from gossamer.experiment._model import has_virtual_time
+from gossamer.experiment._named_files import SCALINGS_FILE, beside_weights
 from gossamer.experiment._unstated import full_names
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
@@ -44,6 +48,8 @@ Name = Annotated[str, Field(min_length=1, max_length=64)]
 
 # data.sha256 says what is in the files.
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
+# The hash in the name of a folder with inputs from Python also covers what a case overrides, so it must not count.
+_GIVEN_HASH = re.compile(r"(given[/\\](?:base|case-\d+))-[0-9a-f]{12}")
 _T = TypeVar("_T")
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
 _VALIDATED = "data.score_on=validation"
@@ -126,6 +132,12 @@ class Trial:
     is_local: bool = False  # scored on each node's own test samples
     setting: Options = field(default_factory=dict)  # of its case's own grid
     tuned_case: str = ""  # the case of which it is a candidate, as long as no setting has been chosen
+    mirror: Path | None = None  # While the study runs, this folder has the copies of its data and weights.
+
+    @property
+    def on_copies(self) -> Experiment:
+        """The experiment to run, which reads the copies of its files."""
+        return self.experiment if self.mirror is None else in_mirror(self.experiment, self.mirror)
 
     @property
     def label(self) -> str:
@@ -154,15 +166,33 @@ class Trial:
         written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
         return (self.digest, self._digest(written)) if written else (self.digest,)
 
-    def _digest(self, kept: Collection[str] = ()) -> str:
+    @cached_property
+    def callback_files(self) -> dict[str, str]:
+        """The SHA-256 of what its callback imports and opens, by path."""
+        metrics = self.experiment.metrics
+        return metrics.code().further_files if metrics.may_run else {}
+
+    def digests_without_callback_files(self) -> tuple[str, ...]:
+        """Return the names that its result had up to 0.27.0, when those files did not count."""
+        written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
+        return tuple(self._digest(kept, with_callback_files=False) for kept in (set(), written))
+
+    def _digest(self, kept: Collection[str] = (), *, with_callback_files: bool = True) -> str:
+        copies = self.on_copies
         values = {
             name: {key: value for key, value in options.items() if (name, key) not in _BITLESS}
-            for name, options in self.experiment.resolved().identity(kept).items()
+            for name, options in copies.resolved().identity(kept).items()
         }
+        if self.experiment.model.weights is not None:  # Stored trials are named with this path.
+            values["model"]["weights"] = _GIVEN_HASH.sub(r"\1", self.experiment.model.weights)
         cycles = CYCLE_TABLES[self.experiment.time.cycle_table_number]
         text = hashlib.sha256(f"spec {self.experiment.spec_version}\n{as_toml(values)}".encode())
-        if (weights := self.experiment.model.weights) is not None:
+        if (weights := copies.model.weights) is not None:
             text.update(Path(weights).read_bytes())
+        for scalings in beside_weights(copies, [SCALINGS_FILE]):
+            text.update(scalings.read_bytes())
+        if with_callback_files:
+            text.update("".join(self.callback_files.values()).encode())
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(b"reading 3")  # Stored trials are named with these two strings.
@@ -194,12 +224,13 @@ def options_line(options: Options) -> str:
     return ", ".join(f"{key}={as_toml_line(value)}" for key, value in options.items())
 
 
-def load_study(path: Path) -> Study:
-    """Read a study file.
+def load_study(path: Path, mirror: Path | None = None) -> Study:
+    """Read a study file. Its trials carry copies of their code, and those of their other files go into a `mirror`.
 
     Without [[case]], the combinations of the grid are the cases, and compared with each other.
 
-    Raises: ExperimentError, which names every problem of the file and of every experiment in it, once.
+    Raises: ExperimentError, which names every problem of the file and of every experiment in it, once. RunError if
+    the files cannot be copied.
     """
     file, lines = read_study_file(path)
     if file.study.rank_by in FLEET_FIGURES:
@@ -226,7 +257,30 @@ def load_study(path: Path) -> Study:
     head = file.study
     study = Study(head.name, head.target, tuple(trials), trials[0].metric, head.references, validation)
     _check_metric(study, path, lines)
-    return study
+    copied = _with_copies(study, mirror)
+    if mirror is not None:
+        _check_unchanged(study, load)
+    return copied
+
+
+def _with_copies(study: Study, mirror: Path | None) -> Study:
+    code: dict[Path, CodeCopy] = {}
+    trials, validation = (
+        tuple(replace(trial, experiment=with_copied_code(trial.experiment, code), mirror=mirror) for trial in part)
+        for part in (study.trials, study.validation)
+    )
+    if mirror is not None:
+        copy_files((trial.experiment for trial in trials), mirror)
+    return replace(study, trials=trials, validation=validation)
+
+
+def _check_unchanged(study: Study, load: Callable[[Path, Sequence[str]], Experiment]) -> None:
+    """Raise RunError if a file was edited between loading the trials, one after the other, and copying their files."""
+    for trial in study.trials:
+        is_first = trial.seed == study.trials[0].seed  # The other seeds were loaded later, from the same files.
+        if is_first and load(trial.source, trial.overrides).values() != trial.experiment.values():
+            what = "has changed while the study was starting, or a file that it names has"
+            raise RunError(what, str(trial.source), "repeat the command")
 
 
 def _without_radio_kind(trial: Trial, load: Callable[[Path, Sequence[str]], Experiment]) -> Trial:

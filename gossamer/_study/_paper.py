@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, get_args
 
 import numpy as np
 
 from gossamer._results.extra_columns import node_means
 from gossamer._results.references import as_shown
 from gossamer._study._file import Study
+from gossamer._study._outputs import check_outputs
 from gossamer._study._privacy import has_privacy
 from gossamer._study._references import References, reference_means
 from gossamer._study._report import Found, grouped
@@ -19,6 +21,7 @@ from gossamer._study._text import in_line
 from gossamer._util.statistics import interval
 from gossamer.errors import GossamerError
 from gossamer.report import Axis, Curve, along, draw_curves, write_figures
+from gossamer.spec._metric import Metric
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -41,13 +44,24 @@ def study_figure(study: Study, found: Found, references: References, where: str 
 def write_study_figures(study: Study, found: Found, references: References, folder: Path) -> None:
     """Write the figures of each situation. With several, each has a subfolder. Raises GossamerError."""
     groups = grouped(found)
-    for number, (where, cases) in enumerate(groups.items(), 1):
-        # LaTeX would take a dot in a path for the beginning of its extension.
-        name = f"{number}-{re.sub(r'[^A-Za-z0-9]+', '-', where)[:_NAME_LETTERS].strip('-')}" if len(groups) > 1 else ""
+    check_outputs(figure_files(list(groups), study.metric, folder))
+    for (where, cases), own in zip(groups.items(), _folders(list(groups), folder), strict=True):
         has_cost = all(outcome.cost for own in cases.values() for _, outcome in own)
-        write_figures(
-            partial(study_figure, study, found, references, where), folder / name, study.metric.name, has_cost
-        )
+        write_figures(partial(study_figure, study, found, references, where), own, study.metric.name, has_cost)
+
+
+def figure_files(situations: Sequence[str], metric: Metric, folder: Path) -> list[Path]:
+    """List the files that `write_study_figures` may write."""
+    names = [f"{metric.name}-{axis}.{kind}" for axis in get_args(Axis) for kind in ("pdf", "svg")]
+    return [own / name for own in _folders(situations, folder) for name in names]
+
+
+def _folders(situations: Sequence[str], folder: Path) -> list[Path]:
+    if len(situations) == 1:
+        return [folder]
+    # LaTeX would take a dot in a path for the beginning of its extension.
+    names = (re.sub(r"[^A-Za-z0-9]+", "-", where)[:_NAME_LETTERS].strip("-") for where in situations)
+    return [folder / f"{number}-{name}" for number, name in enumerate(names, 1)]
 
 
 def _curve(name: str, own: Found, axis: Axis) -> Curve:

@@ -6,7 +6,8 @@ import csv
 import io
 import math
 import zlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from operator import itemgetter
@@ -276,7 +277,7 @@ class Cache:
 
         Raises: RunError for a newer format.
         """
-        paths = (self._folder / f"{digest}.npz" for digest in trial.digests)
+        paths = [*(self._folder / f"{digest}.npz" for digest in trial.digests), *self._earlier_paths(trial)]
         path = next(filter(Path.exists, paths), self._path(trial))
         try:
             with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
@@ -324,6 +325,14 @@ class Cache:
         except OSError as error:
             mend = "free some disk space and repeat the command; finished runs are kept"
             raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
+
+    def _earlier_paths(self, trial: Trial) -> Iterator[Path]:
+        """Yield the files of releases that did not count the callback's modules, if they are newer than those."""
+        for digest in trial.digests_without_callback_files() if trial.callback_files else ():
+            with suppress(OSError):
+                path = self._folder / f"{digest}.npz"
+                if all(Path(file).stat().st_mtime <= path.stat().st_mtime for file in trial.callback_files):
+                    yield path
 
     def _path(self, trial: Trial) -> Path:
         return self._folder / f"{trial.digest}.npz"

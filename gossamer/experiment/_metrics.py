@@ -9,6 +9,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, PrivateAttr
 
+from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._editors import IN_FILE
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._own_rules import names_rules, split
@@ -31,6 +32,18 @@ class MetricsSection(Section):
     callback: Annotated[str, AfterValidator(_function), IN_FILE] | None = None
     """Your own metric, as `FILE.py:FUNCTION` relative to the experiment file. Its Python runs on this machine."""
     _may_run: bool = PrivateAttr(True)
+    _copy: CodeCopy | None = PrivateAttr(None)
+
+    def with_copy(self, copy: CodeCopy) -> MetricsSection:
+        """Return the same section, which reads a copy instead of the callback's file."""
+        section = self.model_copy()
+        section._copy = copy
+        return section
+
+    def code(self) -> CodeCopy:
+        """Return the copy of the callback's file, or else its present contents without its modules. Raises OSError."""
+        copy: CodeCopy | None = (self.__pydantic_private__ or {}).get("_copy")
+        return copy or CodeCopy(b"" if self.callback is None else split(self.callback)[0].read_bytes(), ())
 
     @property
     def on(self) -> bool:
@@ -60,7 +73,7 @@ class MetricsSection(Section):
         """Return what tells a callback from others: its name and its file's bytes, wherever the file is."""
         if self.callback is None:
             return {}
-        file, name = split(self.callback)
+        name = split(self.callback)[1]
         with suppress(OSError):
-            return {"callback": f"{name}, {hashlib.sha256(file.read_bytes()).hexdigest()}"}
+            return {"callback": f"{name}, {hashlib.sha256(self.code().content).hexdigest()}"}
         return {"callback": name}

@@ -9,12 +9,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from difflib import get_close_matches
+from importlib.util import decode_source
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, Self
 
 from pydantic import AfterValidator, ConfigDict, Field, PrivateAttr
 
-from gossamer.errors import GossamerError
+from gossamer.errors import GossamerError, RunError
+from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._editors import IN_FILE
 from gossamer.experiment._explain import Finding, explain_unknown
 from gossamer.experiment._section import Section
@@ -22,6 +24,7 @@ from gossamer.spec.constants import RULES_OPTIONS_MAX
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
+    from gossamer.rules.program import Role
 
 TAGS: Final[dict[str, str]] = {"policy": "name", "schedule": "policy"}  # the key that names the class, by section
 WORKED_OUT: Final = ("hash", "everybody", "asks")  # what a class says itself, written out
@@ -84,6 +87,13 @@ class OwnRules(Section):
     _only_read_in: Path | None = PrivateAttr(None)  # the folder that named the file, if the file must not run
     # The parents and constants that the class had when the experiment was read; other processes and copies get these.
     _addition: str = PrivateAttr("")
+    _copy: CodeCopy | None = PrivateAttr(None)
+
+    def with_copy(self, copy: CodeCopy) -> Self:
+        """Return the same section, which reads a copy instead of its file."""
+        section = self.model_copy()
+        section._copy = copy
+        return section
 
     def only_read(self, folder: Path) -> Self:
         """Return the same section, whose file is found from a folder and never run."""
@@ -96,9 +106,18 @@ class OwnRules(Section):
         from gossamer.rules.program import load_with  # here, as most experiments need no compiler
 
         may_run, recorded = self._only_read_in is None, int(self.hash or "0", 16)
-        return load_with(
-            self._added(), source, self.folder, "policy" if name == "policy" else "schedule", may_run, recorded
-        )
+        role: Role = "policy" if name == "policy" else "schedule"
+        copy: CodeCopy | None = (self.__pydantic_private__ or {}).get("_copy")
+        if copy is None:
+            return load_with(self._added(), source, self.folder, role, may_run, recorded)
+        with copy.imported():
+            program = load_with(
+                self._added(), source, self.folder, role, may_run, recorded, decode_source(copy.content)
+            )
+        if program.hash != recorded:
+            fix = "save the modules that it imports, restart Python, and repeat the study"
+            raise RunError("is another class in a new process than in the one that began the study", source, fix)
+        return program
 
     def _added(self) -> str:
         return str((self.__pydantic_private__ or {}).get("_addition", ""))  # The pickles of 0.24.0 have none.

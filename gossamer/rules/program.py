@@ -332,24 +332,29 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
     return load_with("", source, folder, role, run)
 
 
-def load_with(addition: str, source: str, folder: Path | str, role: Role, run: bool, recorded: int = 0) -> Program:
+def load_with(
+    addition: str, source: str, folder: Path | str, role: Role, run: bool, recorded: int = 0, text: str | None = None
+) -> Program:
     """Load a class with the parents and constants of an earlier `addition_of`, unless its file was edited since.
 
-    A schedule is read without its `see_gradient` if that gives the hash with which a run `recorded` it.
+    A schedule is read without its `see_gradient` if that gives the hash with which a run `recorded` it. A `text`
+    stands for the file's contents.
     """
     for read_as in (role, EARLIER_SCHEDULE) if role == "schedule" and recorded else ():
         with suppress(RulesError):
-            if (found := _load(addition, source, folder, role, run, read_as)).hash == recorded:
+            if (found := _load(addition, source, folder, role, run, read_as, text)).hash == recorded:
                 return found
-    return _load(addition, source, folder, role, run, role)
+    return _load(addition, source, folder, role, run, role, text)
 
 
-def _load(addition: str, source: str, folder: Path | str, role: Role, run: bool, read_as: str) -> Program:
+def _load(
+    addition: str, source: str, folder: Path | str, role: Role, run: bool, read_as: str, text: str | None
+) -> Program:
     file, _, name = source.rpartition(":")
     if not file:
         raise RulesError([RulesProblem(source, 0, 0, 0, "", "names no class", f"write {source}:OnePeer")])
     path = (Path(folder) / file).resolve()
-    text, run = read_text(path, source), run or is_trusted(path)
+    text, run = read_text(path, source) if text is None else text, run or is_trusted(path)
     known = _FILES.get((path, text, run), [])
     opened = next((one for one in reversed(known) if one.fits(addition)), None) or RuleFile(path, text, run, addition)
     if (key := (opened, name, read_as)) not in _LOADED:

@@ -1,4 +1,4 @@
-"""Bring the files of experiments to the machines of a cluster.
+"""Bring the data and weights of experiments to the machines of a cluster. A study's trials carry their code along.
 
 The files that an experiment is the first to name form a parcel, which is put into the cluster's store once. A machine
 that has the same files at the same paths reads them there. Any other fetches the parcel once, and unpacks it into a
@@ -14,7 +14,7 @@ import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields, is_dataclass, replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from gossamer._system import system
 from gossamer.errors import RunError
@@ -55,9 +55,10 @@ class Delivery:
         except OSError as error:
             mend = "make room on that machine, or start Ray there with another TMPDIR"
             raise RunError(f"cannot keep the study's files: {error.strerror}", str(mirror), mend) from error
-        here = with_files(experiment, lambda path: f"{mirror}{path}" if os.path.exists(f"{mirror}{path}") else path)
-        result: T = _without(str(mirror), function(here, *more))
-        return result
+        here = with_files(
+            experiment, lambda path: f"{mirror}{path}" if os.path.exists(f"{mirror}{path}") else path, with_code=False
+        )
+        return with_original_paths(function(here, *more), mirror)
 
     def _is_in_place(self, parcel: _Parcel, fetch: Fetch) -> bool:
         if (key := (self.study, parcel.number)) not in _IS_IN_PLACE:
@@ -116,6 +117,11 @@ def _unpack(parcel: _Parcel, mirror: Path, fetch: Fetch) -> None:
                 copy.parent.mkdir(parents=True, exist_ok=True)
                 copy.write_bytes(content)
         mark.write(b"unpacked\n")
+
+
+def with_original_paths(result: T, mirror: Path | None) -> T:
+    """Let the messages in a result name the user's files instead of their copies in a mirror."""
+    return result if mirror is None else cast("T", _without(str(mirror), result))
 
 
 def _without(prefix: str, value: Any) -> Any:

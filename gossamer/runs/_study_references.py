@@ -14,6 +14,7 @@ from gossamer.experiment._references import Training, trained_with
 from gossamer.runs._findings import Found
 from gossamer.runs._metrics.reference_training import CANDIDATES, choose_training
 from gossamer.runs._metrics.references import missing_references, train_references
+from gossamer.runs._parcels import with_original_paths
 from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
 
@@ -28,7 +29,7 @@ def find_references(found: Found, cache: ReferenceCache, workers: Workers | None
     finder = _Finder(cache, workers, watcher)
     references = finder.scored(finder.tuned(list(_best_cases(found))))
     for note in filter(None, dict.fromkeys(finder.notes)):
-        watcher.say(note)
+        watcher.say(with_original_paths(note, found[0][0].mirror))
     return references
 
 
@@ -44,7 +45,7 @@ class _Finder:
         """Give the trials of each case the settings that its first seed chooses, whatever the case's own are."""
         keys = [reference_key(_with_training(trials[0], CANDIDATES[0])) for trials in cases]
         chosen = {key: self.cache.load_training(key) for key in keys}
-        missing = {key: (own[0].experiment,) for key, own in zip(keys, cases, strict=True) if chosen[key] is None}
+        missing = {key: (own[0].on_copies,) for key, own in zip(keys, cases, strict=True) if chosen[key] is None}
         for key, training in self._results(choose_training, missing):
             chosen[key] = training
             self.cache.save_training(key, training)
@@ -58,7 +59,7 @@ class _Finder:
     def scored(self, trials: Sequence[Trial]) -> References:
         keyed = [(trial, reference_key(trial)) for trial in trials]
         scores = {key: self.cache.load(key) for _, key in keyed}
-        missing = {key: (trial.experiment, trial.is_local) for trial, key in keyed if not scores[key]}
+        missing = {key: (trial.on_copies, trial.is_local) for trial, key in keyed if not scores[key]}
         train = train_references if self.workers else partial(train_references, threads=None)
         for key, result in self._results(train, missing):
             self.notes.append(missing_references(result))

@@ -34,7 +34,7 @@ class Workers(Protocol):
 def on_cores(jobs: int) -> Iterator[Workers]:
     """Work in so many processes on this machine; they end with this one, however it ends."""
     others = set(multiprocessing.active_children())
-    with _shared_folder() as (folder, lease):
+    with shared_folder() as (folder, lease):
         jobs = min(jobs, _WINDOWS_JOBS_MAX) if IS_WINDOWS else jobs
         context = multiprocessing.get_context("spawn")
         pool = ProcessPoolExecutor(jobs, mp_context=context, initializer=_begin_worker, initargs=(folder, lease))
@@ -73,8 +73,8 @@ class _Cores:
 
 
 @contextlib.contextmanager
-def _shared_folder() -> Iterator[tuple[str, Connection]]:
-    """Yield a temporary folder, and a lease: the folder is removed once no process holds the lease any longer."""
+def shared_folder() -> Iterator[tuple[str, Connection]]:
+    """Yield a temporary folder for this user alone, and a lease: it is removed once no process holds the lease."""
     released, lease = multiprocessing.Pipe(duplex=False)
     with released, lease, tempfile.TemporaryDirectory(prefix="gossamer-", ignore_cleanup_errors=True) as folder:
         with system.removed_if_killed(folder, released.fileno()):

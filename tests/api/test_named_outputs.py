@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api._given_study import write_study
+from gossamer._api._given_study import written_study
 from tests.messages import mentions
 
 OUTPUTS = ("open", "pointer", "close")  # Sorting moves all three, and is not its own inverse.
@@ -50,8 +50,9 @@ def test_a_run_matches_the_outputs_says_so_and_resumes(capfd: pytest.CaptureFixt
 def test_the_labels_of_a_file_and_of_a_study_are_matched_too() -> None:
     np.savetxt("t.csv", np.column_stack([X, np.array(OUTPUTS)[Y]]), "%s", ",", header="a,b,c,label", comments="")
     assert gs.check(experiment(file="t.csv")).data.classes == OUTPUTS
-    write_study({"study": {"experiment": experiment()}}, Path("study"))
-    assert gs.check("study/base/experiment.toml").data.classes == OUTPUTS
+    with written_study({"study": {"experiment": experiment()}}, Path("study")):
+        (written,) = Path("study/given").glob("*/experiment.toml")
+    assert gs.check(written).data.classes == OUTPUTS
 
 
 def test_a_model_that_confuses_two_classes_is_refused_until_they_are_stated() -> None:

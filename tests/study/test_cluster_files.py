@@ -7,7 +7,7 @@ import json
 import struct
 import tempfile
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -16,6 +16,7 @@ import numpy as np
 import pytest
 
 from gossamer import models
+from gossamer._study._copies import with_copied_code
 from gossamer.cli import main
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.runs._parcels import Sender, remove_copies
@@ -97,6 +98,10 @@ class Store:
         return self.objects[reference]
 
 
+def loaded(head: Path, changes: Sequence[str] = ()) -> Experiment:
+    return with_copied_code(load_experiment(head / "experiment.toml", changes), {})
+
+
 def inputs_of(experiment: Experiment) -> tuple[bytes, list[bytes], tuple[str, ...]]:
     job = models.prepare(experiment)
     return job.image, [x.tobytes() for x, _ in job.shards], job.warnings
@@ -104,12 +109,12 @@ def inputs_of(experiment: Experiment) -> tuple[bytes, list[bytes], tuple[str, ..
 
 def test_each_file_is_sent_and_fetched_once_for_all_trials(head: Path) -> None:
     store, changes = Store(), ([], ["experiment.seed=2"], ["policy.name=fedprox"])
-    sender, experiments = Sender(store.put), [load_experiment(head / "experiment.toml", own) for own in changes]
+    sender, experiments = Sender(store.put), [loaded(head, own) for own in changes]
     deliveries, expected = [sender.send(one) for one in experiments], [inputs_of(one) for one in experiments]
     with out_of_sight(head):
         pairs = zip(deliveries, experiments, strict=True)
         assert [delivery.call(inputs_of, one, (), store.get) for delivery, one in pairs] == expected
-    assert list(store.sent.values()) == [1] * 6 and store.fetched == store.sent
+    assert list(store.sent.values()) == [1] * 2 and store.fetched == store.sent
     remove_copies(sender.study)
     assert not list((head.parent / "worker").iterdir())
 
@@ -139,7 +144,7 @@ def test_further_files_are_sent(changes: list[str], head: Path) -> None:
         own = {"x": np.random.default_rng(number).random((60, 4)).tolist(), "y": [0, 1] * 30}
         (head / name).write_text(json.dumps({"users": ["a"], "num_samples": [60], "user_data": {"a": own}}))
     np.save(head / "starts.npy", np.arange(30, dtype=np.float32).reshape(10, 3))
-    store, experiment = Store(), load_experiment(head / "experiment.toml", changes)
+    store, experiment = Store(), loaded(head, changes)
     delivery, expected = Sender(store.put).send(experiment), inputs_of(experiment)
     with out_of_sight(head):
         assert delivery.call(inputs_of, experiment, (), store.get) == expected
@@ -147,7 +152,7 @@ def test_further_files_are_sent(changes: list[str], head: Path) -> None:
 
 def test_a_problem_names_the_original_file(head: Path) -> None:
     (head / "data" / "train.npz").write_text("no arrays")
-    store, experiment = Store(), load_experiment(head / "experiment.toml")
+    store, experiment = Store(), loaded(head)
     delivery, expected = Sender(store.put).send(experiment), find_problems(experiment)
     assert str(head / "data" / "train.npz") in str(expected[0][0])
     with out_of_sight(head):

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, TypeVar
 from gossamer.errors import Problem
 
 T = TypeVar("T")
-MIRROR = "gossamer-mirror"  # a folder that holds copies of another machine's files, each under its whole path
+MIRROR = "gossamer-mirror"  # a folder that holds copies of files, each under its whole path
 _KINDS: dict[type, str] = {list: "a list", dict: "an object", str: "a string"}
 
 
@@ -148,5 +148,6 @@ def beside(folder: Path, name: str) -> Path:
     """
     name = name.replace("\\", "/")
     if name.startswith("/") and MIRROR in folder.parts:
-        return Path(*folder.parts[: folder.parts.index(MIRROR) + 1], name.lstrip("/"))
+        mirror = next(one for one in (folder, *folder.parents) if one.name == MIRROR)  # A mirror may hold another.
+        return mirror / name.lstrip("/")
     return folder / name

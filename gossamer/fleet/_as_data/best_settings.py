@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from gossamer._study._outputs import best_files, check_outputs
 from gossamer._study._report import Found, grouped, ranking
 from gossamer._study._text import in_line
 from gossamer.errors import ExperimentError, RunError
@@ -68,12 +69,13 @@ def best_of_experiments(found: Found, warn: Callable[[str], None]) -> list[Winne
 def write_winners(winners: Sequence[Winner], folder: Path) -> list[str]:
     """Replace best.toml, or the numbered files of several situations. Return what to say of them. Raises RunError."""
     lines = []
+    paths = best_files(folder, len(winners))[-len(winners) :] if winners else []
+    check_outputs(paths)
     try:
         for earlier in (*folder.glob("best.toml"), *folder.glob("best-[0-9]*.toml")):
             if earlier.read_bytes().startswith(_HEADING.encode()):
                 earlier.unlink()
-        for number, winner in enumerate(winners, 1):
-            path = folder / ("best.toml" if len(winners) == 1 else f"best-{number}.toml")
+        for path, winner in zip(paths, winners, strict=True):
             path.write_text(winner.dumps(), "utf-8", newline="\n")
             lines.append(in_line(f"tables of {', '.join(filter(None, (winner.case, winner.where)))}: {path}"))
             if winner.caution:

@@ -8,9 +8,10 @@ from pathlib import Path
 from statistics import fmean
 
 from gossamer._study import Cache, in_line
+from gossamer._study._outputs import best_files, check_outputs, write_outputs
 from gossamer._util.processors import processors
 from gossamer._util.text import aligned, counted
-from gossamer.errors import GossamerError, RunError, close_it
+from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import ranges
 from gossamer.fleet._as_data.best_settings import write_winners
 from gossamer.fleet._as_data.samples import app_of
@@ -41,6 +42,8 @@ def run_fleet_study(request: StudyRequest, watcher: Watcher) -> FleetEnding:
     study = load_fleet_study(request.study)
     out = request.out or Path("runs") / f"{study.name}-study"
     cache = request.cache or out / "trials"
+    results_files = [out / name for name in ("table.csv", "summary.md", "report.html")]
+    check_outputs([*results_files, *best_files(out, len({trial.where for trial in study.trials}))])
     Cache(cache).make()
     results: dict[str, FleetOutcome | str] = {
         trial.digest: outcome for trial in study.trials if (outcome := FleetOutcome.read(_file_of(trial, cache)))
@@ -78,7 +81,9 @@ def _run(
 def _try_and_keep(trial: FleetTrial, cache: Path) -> FleetOutcome | str:
     """Run a trial in a worker, and return its outcome or its error."""
     try:
+        trial.check_unchanged()
         outcome = _try(trial)
+        trial.check_unchanged()
         outcome.write(_file_of(trial, cache))
     except (GossamerError, OSError) as error:
         return str(error)
@@ -132,13 +137,7 @@ def _how_scored(fleet: Fleet, scores: Sequence[Score]) -> str:
 
 def _conclude(ending: FleetEnding, watcher: Watcher) -> None:
     out = ending.folder
-    try:
-        out.mkdir(parents=True, exist_ok=True)
-        for name, text in ending.files().items():
-            (out / name).write_text(text, "utf-8", newline="\n")
-    except OSError as error:
-        fix = f"{close_it(error)}choose another --out; finished runs are kept"
-        raise RunError(f"cannot be written: {error.strerror}", str(error.filename or out), fix) from error
+    write_outputs(out, ending.files())
     for where in ending.ranking:
         rows = ending.cells(where)
         rows[0][0] = in_line(where) or rows[0][0]

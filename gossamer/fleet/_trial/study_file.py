@@ -15,7 +15,7 @@ from gossamer import __version__
 from gossamer._study._file import FLEET_FIGURES, Options, StudyFile, load_trials, read_study_file
 from gossamer._util.files import whole_file
 from gossamer._util.formats import check_format
-from gossamer.errors import ExperimentError, Problem
+from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import Tables, line_of
 from gossamer.fleet._config.fleet import FleetLoader, load_fleet
 from gossamer.fleet._config.inputs import inputs_digest
@@ -36,6 +36,14 @@ class FleetTrial:
     overrides: tuple[str, ...]
     digest: str
     changed: Tables  # The tables of the fleet file that the study changes, apart from the seed.
+    inputs: str  # The digest of the fleet's tables and files when the study began.
+
+    def check_unchanged(self) -> None:
+        """Raise GossamerError if the fleet's files differ from those that `digest` stands for."""
+        tables = FleetLoader(self.source).written(self.overrides[:-1])
+        if inputs_digest(load_fleet(self.source, self.overrides), tables) != self.inputs:
+            fix = "restore the files, or repeat the command to run all trials with the new ones"
+            raise RunError("has changed since the study began, or a file that it names has", str(self.source), fix)
 
 
 @dataclass(frozen=True)
@@ -100,7 +108,7 @@ def load_fleet_study(path: Path) -> FleetStudy:
         for drawn, _ in loaded[first : first + len(file.study.seeds)]:
             digest = hashlib.sha256(f"{__version__} {inputs} {drawn.seed}".encode()).hexdigest()[:24]
             names = drawn.case, drawn.situation, drawn.where, drawn.label
-            trials.append(FleetTrial(*names, drawn.seed, drawn.source, drawn.overrides, digest, changed))
+            trials.append(FleetTrial(*names, drawn.seed, drawn.source, drawn.overrides, digest, changed, inputs))
     usual = "rmse" if loaded[0][1].own.target else "found" if loaded[0][1].learner.learns_normal else "accuracy"
     return FleetStudy(file.study.name, file.study.rank_by or usual, tuple(trials))
 

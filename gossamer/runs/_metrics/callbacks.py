@@ -35,11 +35,16 @@ def load_callback(section: MetricsSection) -> Callback | None:
     module.__file__ = str(file)
     sys.modules[module.__name__] = module  # dataclasses look for their module there
     try:
-        exec(compile(file.read_bytes(), file, "exec", dont_inherit=True), vars(module))
+        code = section.code()
+        with code.imported():
+            exec(compile(code.content, file, "exec", dont_inherit=True), vars(module))
     except SyntaxError as error:
         raise RunError(f"SyntaxError: {error.msg}", f"{error.filename}:{error.lineno}", "correct it") from error
     except (Exception, SystemExit) as error:
         raise RunError(_in_words(error), _line_in(str(file), error) or str(file), "correct it") from error
+    if changed := code.changed_files():
+        what = f"has changed since the study began, and {file.name} reads it"
+        raise RunError(what, changed[0], "restore it, or repeat the command to run all trials with its new contents")
     function: Callback | None = getattr(module, name, None)
     if not callable(function):
         raise RunError(f"there is no function {name!r}", str(file), f"define it: def {name}(view): ...")
