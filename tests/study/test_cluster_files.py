@@ -16,10 +16,10 @@ import numpy as np
 import pytest
 
 from gossamer import models
-from gossamer._study._copies import with_copied_code
+from gossamer._study._copies import copy_files, in_mirror, with_copied_code
 from gossamer.cli import main
-from gossamer.experiment import Experiment, load_experiment
-from gossamer.runs._parcels import Sender, remove_copies
+from gossamer.experiment import MIRROR, Experiment, load_experiment
+from gossamer.runs._parcels import Sender, remove_copies, with_original_paths
 from gossamer.runs._ray import RayWorkers
 from gossamer.runs.studying import find_problems
 from tests.local_ray import local_ray
@@ -168,10 +168,14 @@ def test_images_are_sent_with_the_file_that_names_them(kind: str, head: Path) ->
         boxes.draw(head / part / "0.jpg", boxes.SCENES[0])
     yaml = f"train: {head / 'images'}\nval: [val]\ntest: test\nnames: [cat, dog]"  # `val` is left out, with a warning
     files = boxes.yolo(yaml=yaml) | {"labels/9.txt": ""} if kind == "yolo" else getattr(boxes, kind)()
-    store, experiment = Store(), load_experiment(boxes.write(head, files))
-    delivery, expected = Sender(store.put).send(experiment), inputs_of(experiment)
+    store, experiment, mirror = Store(), load_experiment(boxes.write(head, files)), head.parent / "study" / MIRROR
+    copy_files([experiment], mirror)
+    copied, expected = in_mirror(experiment, mirror), inputs_of(experiment)
     with out_of_sight(head):
-        assert delivery.call(inputs_of, experiment, (), store.get) == expected
+        assert with_original_paths(inputs_of(copied), mirror) == expected
+        delivery = Sender(store.put).send(copied)
+    with out_of_sight(head), out_of_sight(mirror):
+        assert with_original_paths(delivery.call(inputs_of, copied, (), store.get), mirror) == expected
 
 
 @pytest.mark.long
@@ -187,9 +191,10 @@ def test_two_nodes_without_a_shared_folder_give_the_table_of_one_machine(
     map_, copies = RayWorkers.map, set()
 
     def map_unseen(self: RayWorkers, function: Any, calls: Any) -> Any:
-        """Hide the study's folder from before the first call is made until the last has ended."""
+        """Hide the study's folder and its copies from before the first call is made until the last has ended."""
         deliveries = {id(call): self._delivery(call) for call in calls}
-        with monkeypatch.context() as patch, out_of_sight(head):
+        (mirror,) = (folder for folder in Path(calls[0][0].data.file[0]).parents if folder.name == MIRROR)
+        with monkeypatch.context() as patch, out_of_sight(head), out_of_sight(mirror):
             patch.setattr(self, "_delivery", lambda call: deliveries[id(call)])
             results = list(map_(self, function, calls))
         copies.update((tmp_path / "worker").rglob("train.npz"))
