@@ -37,7 +37,7 @@ from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
 from gossamer.experiment._model import has_virtual_time
-from gossamer.experiment._named_files import SCALINGS_FILE, beside_weights
+from gossamer.experiment._named_files import scaling_files
 from gossamer.experiment._unstated import full_names
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
@@ -172,12 +172,22 @@ class Trial:
         metrics = self.experiment.metrics
         return metrics.code().further_files if metrics.may_run else {}
 
-    def digests_without_callback_files(self) -> tuple[str, ...]:
-        """Return the names that its result had up to 0.27.0, when those files did not count."""
-        written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
-        return tuple(self._digest(kept, with_callback_files=False) for kept in (set(), written))
+    @cached_property
+    def _further_contents(self) -> bytes:
+        """What stands for the scaling of its first weights and for `callback_files` in its digest."""
+        scalings = [file.read_bytes() for file in scaling_files(self.on_copies)]
+        return (
+            b"".join(hashlib.sha256(one).digest() for one in scalings) + "".join(self.callback_files.values()).encode()
+        )
 
-    def _digest(self, kept: Collection[str] = (), *, with_callback_files: bool = True) -> str:
+    def earlier_digests(self) -> tuple[str, ...]:
+        """Return the other names that its result had up to 0.27.0, when scalings and `callback_files` did not count."""
+        if not self._further_contents:
+            return ()
+        written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
+        return tuple(self._digest(kept, with_further_files=False) for kept in (set(), written))
+
+    def _digest(self, kept: Collection[str] = (), *, with_further_files: bool = True) -> str:
         copies = self.on_copies
         values = {
             name: {key: value for key, value in options.items() if (name, key) not in _BITLESS}
@@ -189,10 +199,8 @@ class Trial:
         text = hashlib.sha256(f"spec {self.experiment.spec_version}\n{as_toml(values)}".encode())
         if (weights := copies.model.weights) is not None:
             text.update(Path(weights).read_bytes())
-        for scalings in beside_weights(copies, [SCALINGS_FILE]):
-            text.update(scalings.read_bytes())
-        if with_callback_files:
-            text.update("".join(self.callback_files.values()).encode())
+        if with_further_files:
+            text.update(self._further_contents)
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(b"reading 3")  # Stored trials are named with these two strings.

@@ -40,6 +40,7 @@ from gossamer.timing import Cost
 from gossamer.timing._cost import cost_of
 
 _FORMAT: Final = 1  # of a trial's file
+_ALL_FILES_COUNT: Final = 15  # From this revision on, a digest covers scalings and the files of a callback.
 _ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
 _OPTIONAL: Final = ("traffic", "scores", "diverged", "last_scores")
 _COUNTS: Final = (6, 8, len(COUNTED))  # how many columns of `COUNTED` a file can have
@@ -295,7 +296,8 @@ class Cache:
                     outcome = TimedOutcome(**vars(outcome), at_s=arrays["at_s"].reshape(outcome.tested.shape))
         except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
             return None
-        if not outcome.fits(trial.experiment):
+        is_of_other_files = path.stem not in trial.digests and revision >= _ALL_FILES_COUNT
+        if is_of_other_files or not outcome.fits(trial.experiment):
             return None
         experiment = trial.experiment
         faults = [one.fault for one in corrections_since(revision, Computed(experiment, trial.place))]
@@ -327,10 +329,10 @@ class Cache:
             raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
 
     def _earlier_paths(self, trial: Trial) -> Iterator[Path]:
-        """Yield the files of releases that did not count the callback's modules, if they are newer than those."""
-        for digest in trial.digests_without_callback_files() if trial.callback_files else ():
+        """Yield the files that earlier releases stored under other names, unless the callback's files are newer."""
+        for digest in trial.earlier_digests():
+            path = self._folder / f"{digest}.npz"
             with suppress(OSError):
-                path = self._folder / f"{digest}.npz"
                 if all(Path(file).stat().st_mtime <= path.stat().st_mtime for file in trial.callback_files):
                     yield path
 

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._study import _file, load_study
+from gossamer._study import Cache, _file, load_study
 from gossamer.runs import studying
 from tests.messages import mentions
 from tests.study.small_study import Here
@@ -159,29 +159,39 @@ def digest():
     return load_study(Path("s.toml")).trials[0].digest
 
 
+def save_scaling(factor):
+    run = gs.run(TABLES | {"data": TABLES["data"] | {"x": X * factor}, "model": [4, 2]}, engine="numpy", show=False)
+    shutil.copy(run.folder / "model.npz", "start")
+
+
 def test_the_digest_counts_what_changes_the_result():
     digests = [digest()]
     Path("start/run.json").write_text("{}")
     Path("lib/own_tools/unused.py").write_text("VALUE = 1")
     assert digest() == digests[0]
-    for name in ("lib/own_tools/deep.py", "lib/own_tools/inner/late.py", "start/model.npz", "start/model.npz"):
+    for name in ("lib/own_tools/deep.py", "lib/own_tools/inner/late.py"):
         Path(name).write_text(f"VALUE = {len(digests)}")
+        digests.append(digest())
+    for factor in (1.0, 2.0):
+        save_scaling(factor)
         digests.append(digest())
     assert len(set(digests)) == 5
 
 
 def test_the_files_beside_the_weights_are_copied_with_them(tmp_path):
-    for name in ("model.npz", "run.json"):
-        Path("start", name).write_text(name)
+    save_scaling(1.0)
+    Path("start/run.json").write_text("{}")
     copy = Path(load_study(Path("s.toml"), tmp_path / "mirror").trials[0].on_copies.model.weights)
     assert copy.is_relative_to(tmp_path / "mirror")
     assert sorted(os.listdir(copy.parent)) == ["model.npz", "run.json", "weights.npy"]
 
 
-def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(capsys):
+def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(capsys, monkeypatch):
+    monkeypatch.setattr("gossamer._study._results.REVISION", 14)
+    monkeypatch.setattr("gossamer._study._results.corrections_since", lambda *_: [])
     gs.study("s.toml", out="out", show=False)
     for trial in load_study(Path("s.toml")).trials:
-        earlier = trial.digests_without_callback_files()[0]
+        earlier = trial.earlier_digests()[0]
         assert earlier != trial.digest
         Path(f"out/trials/{trial.digest}.npz").rename(f"out/trials/{earlier}.npz")
     gs.study("s.toml", out="out")
@@ -189,6 +199,16 @@ def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(cap
     Path("lib/own_tools/deep.py").write_text("VALUE = 7")
     os.utime("lib/own_tools/deep.py", (2**32, 2**32))
     assert list(gs.study("s.toml", out="out", show=False).table["first"]) == [7, 7]
+
+
+def test_trials_without_a_scaling_do_not_stand_for_those_with_one(monkeypatch):
+    monkeypatch.setattr("gossamer._study._results.REVISION", 15)
+    Path("measure.py").write_text("def measure(view): pass")
+    gs.study("s.toml", out="out", show=False)
+    cache = Cache(Path("out/trials"))
+    assert cache.load(load_study(Path("s.toml")).trials[0])
+    save_scaling(1.0)
+    assert not cache.load(load_study(Path("s.toml")).trials[0])
 
 
 def test_a_file_that_the_callback_reads_counts_and_must_not_change(monkeypatch):
