@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import tomllib
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -12,10 +13,13 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
+from gossamer._study import load_study
+from gossamer._study._outputs import write_outputs
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, dump, load_experiment
 from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet._trial import study as fleet_study
 from gossamer.fleet._trial.study_file import FleetOutcome, load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
@@ -290,6 +294,51 @@ def test_a_study_runs_again_after_an_edit_of_the_application_or_a_trace(name: st
     before = digests_after_adding_a_line(Path(name))
     assert digests_after_adding_a_line(Path("notes.txt")) == before
     assert digests_after_adding_a_line(Path(name)).isdisjoint(before)
+
+
+def test_a_trial_of_a_fleet_is_not_kept_if_a_trace_changes_while_it_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    write_study("levels.toml", "")
+    first, second = load_fleet_study(Path("study.toml")).trials
+    outcome, cache = FleetOutcome.read(STORED / "fleet-trial-1.json"), Path("cache")
+    cache.mkdir()
+    monkeypatch.setattr(fleet_study, "_try", lambda trial: outcome)
+    assert fleet_study._try_and_keep(first, cache) == outcome
+    monkeypatch.setattr(fleet_study, "_try", lambda trial: write_traces(Path(), (8, 18)) or outcome)
+    assert "has changed" in fleet_study._try_and_keep(second, cache)
+    assert [path.stem for path in cache.iterdir()] == [first.digest]
+
+
+def test_an_experiment_of_a_study_reads_copies_of_the_fleet_and_its_traces(tmp_path: Path) -> None:
+    write_study("sim.toml", "")
+    trial = load_study(Path("study.toml"), tmp_path / "mirror").trials[0]
+    before = models.prepare(trial.experiment).test_x
+    write_traces(Path(), (8, 18))
+    Path("levels.toml").unlink()
+    assert np.array_equal(models.prepare(trial.on_copies).test_x, before)
+
+
+@pytest.mark.parametrize(
+    ("file", "name"), [("levels.toml", "summary.md"), ("levels.toml", "best.toml"), ("sim.toml", "best.toml")]
+)
+def test_a_file_of_the_user_stops_a_study_before_its_trials(file: str, name: str) -> None:
+    write_study(file, "")
+    Path("out").mkdir()
+    Path("out", name).write_text("# Mine")
+    with pytest.raises(gs.GossamerError, match=name):
+        gs.study("study.toml", out="out", show=False)
+    assert [path.read_text() for path in Path("out").iterdir()] == ["# Mine"]
+
+
+def test_one_seed_of_a_fleet_gives_no_ties() -> None:
+    write_study("levels.toml", '[grid]\n"train.batch" = [1, 2]')
+    study = load_fleet_study(Path("study.toml"))
+    for trials, bold in (study.trials, 2), (study.trials[::2], 1):
+        found = [(trial, FleetOutcome.read(STORED / "fleet-trial-1.json")) for trial in trials]
+        ending = FleetEnding(replace(study, trials=trials), found, (), Path())
+        assert ending.summary().count("| **") == ending.page().count('class="level"') == bold
+        assert ("significantly" in ending.summary() + ending.page()) == (bold == 2)
+        for _ in range(2):  # The second time replaces the first one's files.
+            write_outputs(Path("out"), ending.files())
 
 
 def test_false_alarms_break_a_tie_and_a_case_without_all_seeds_comes_last() -> None:
