@@ -44,7 +44,7 @@ def measure(view):
     "line.txt": "0 1\n1 2\n",
     "e.toml": """
 experiment = { nodes = 3, rounds = 2 }
-data = { file = "rows.npz" }
+data = { file = "rows.npz", scaling = "none" }
 model = { layers = [4, 2], weights = "start/weights.npy" }
 train = { batch = 4, local_steps = 2, lr = 0.1 }
 policy = { name = "mine.py:Mine" }
@@ -56,7 +56,7 @@ metrics = { callback = "measure.py:measure" }
 X = np.random.default_rng(0).normal(size=(90, 4)).astype(np.float32)
 TABLES = {
     "experiment": {"nodes": 3, "rounds": 2},
-    "data": {"x": X, "y": X[:, 0] > 0, "test_fraction": 0.2},
+    "data": {"x": X, "y": X[:, 0] > 0, "test_fraction": 0.2, "scaling": "none"},
     "model": {"layers": [4, 2], "weights": np.linspace(-1, 1, 10)},
     "train": {"batch": 4, "local_steps": 2, "lr": 0.1},
     "policy": {"name": "dpsgd"},
@@ -160,7 +160,8 @@ def digest():
 
 
 def save_scaling(factor):
-    run = gs.run(TABLES | {"data": TABLES["data"] | {"x": X * factor}, "model": [4, 2]}, engine="numpy", show=False)
+    data = TABLES["data"] | {"x": X * factor, "scaling": "standard"}
+    run = gs.run(TABLES | {"data": data, "model": [4, 2]}, engine="numpy", show=False)
     shutil.copy(run.folder / "model.npz", "start")
 
 
