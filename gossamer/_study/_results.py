@@ -41,6 +41,7 @@ from gossamer.timing._cost import cost_of
 
 _FORMAT: Final = 1  # of a trial's file
 _ALL_FILES_COUNT: Final = 15  # From this revision on, a digest covers scalings and the files of a callback.
+_UNREADABLE: Final = (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error)
 _ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
 _OPTIONAL: Final = ("traffic", "scores", "diverged", "last_scores")
 _COUNTS: Final = (6, 8, len(COUNTED))  # how many columns of `COUNTED` a file can have
@@ -273,6 +274,15 @@ class Cache:
         """Return the digests of the trials that have a file."""
         return {path.stem for path in self._folder.glob("*.npz")}
 
+    def digests_before(self, revision: int) -> set[str]:
+        """Return the digests of the trials that an earlier revision computed."""
+        found = set()
+        for path in self._folder.glob("*.npz"):
+            with suppress(*_UNREADABLE), path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
+                if revision_of(arrays) < revision:
+                    found.add(path.stem)
+        return found
+
     def load(self, trial: Trial) -> Outcome | None:
         """Return what was found before; None if nothing was, or it cannot be it, or it was corrected since.
 
@@ -294,7 +304,7 @@ class Cache:
                 outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
                 if "at_s" in arrays:
                     outcome = TimedOutcome(**vars(outcome), at_s=arrays["at_s"].reshape(outcome.tested.shape))
-        except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
+        except _UNREADABLE:
             return None
         is_of_other_files = path.stem not in trial.digests and revision >= _ALL_FILES_COUNT
         if is_of_other_files or not outcome.fits(trial.experiment):

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from gossamer._extras.browser.server import serve_fleet
 from gossamer._study import is_fleet_study, load_study
+from gossamer._study._begun import as_begun
 from gossamer._system import IS_LINUX, WAIT_S
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import load_fleet
@@ -67,7 +68,8 @@ def _subject(path: Path, out: Path | None, cache: Path | None) -> Subject:
         if is_fleet_study(path):
             raise RunError("is a study of a fleet, which has no live page", str(path), "open its report.html")
         study = load_study(path)
-        return LiveStudy(study, kept_in(study, out, cache)[1])
+        kept = kept_in(study, out, cache)[1]
+        return LiveStudy(as_begun(study, kept)[0], kept)
     if (path / "trials").is_dir():
         raise RunError("holds a study", str(path), "give the study's file, and this folder as --out")
     if out or cache:

@@ -20,6 +20,7 @@ from gossamer.experiment._unstated import unstated
 from gossamer.record import different_keys
 from tests.compatibility.releases import run_released
 from tests.compatibility.test_stored import folder, needs, unpack  # noqa: F401
+from tests.messages import mentions
 
 # The first release wrote these options of its sections wherever they applied, so they need no row.
 ALWAYS_RECORDED = {
@@ -199,8 +200,14 @@ def test_runs_and_studies_of_recent_releases_go_on(release, capsys):
     before = [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()]
     capsys.readouterr()
     assert main(study) == 0
-    assert "4 runs, 4 of them cached" in capsys.readouterr().err
+    assert mentions(
+        capsys.readouterr().err, "keeps that release's defaults", "max_norm=1000", "4 runs, 4 of them cached"
+    )
     assert [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()] == before
+    Path("s.toml").write_text(Path("s.toml").read_text().replace("seeds = 1", "seeds = 2"))
+    for out, limit in ("s", 1000), ("new", None):
+        ended = gs.study("s.toml", out=out, jobs=1, show=False)
+        assert {trial.experiment.policy.max_norm for trial in ended.ending.study.trials} == {limit}
 
 
 def _as_toml(override: str) -> str:
