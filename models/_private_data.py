@@ -14,6 +14,7 @@ import numpy as np
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment
+from gossamer.experiment._public_rows import public_rows_problem
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, Scaling
 from gossamer.models.partition import Indices
@@ -45,6 +46,13 @@ def split_held_out(experiment: Experiment, dataset: Dataset, held_out: Indices) 
     # The strata of other tasks, such as the deciles of a target, are computed from all samples.
     classes = dataset.y if experiment.network.objective.has_classes else np.zeros_like(dataset.y)
     return partition.split_common(experiment.experiment.seed, classes, held_out, count)
+
+
+def check_public_rows(experiment: Experiment, dataset: Dataset) -> None:
+    """Refuse a private run whose held-out rows nobody has declared public. Raises ExperimentError."""
+    has_own_test = dataset.test is not None and dataset.before_test is None
+    if problem := public_rows_problem(experiment, has_own_test=has_own_test):
+        raise ExperimentError([problem])
 
 
 def check_classes(experiment: Experiment, dataset: Dataset, held_out: Indices) -> None:
@@ -81,9 +89,4 @@ def private_notes(experiment: Experiment, dataset: Dataset, held_out: Indices) -
         yield (
             f"the partition {data.partition!r} reads the labels without noise, so epsilon holds only for the shards "
             "as dealt; to protect the labels fully, choose 'iid', 'quantity', 'groups' or 'nodes'"
-        )
-    if data.score_on == "validation":
-        yield (
-            f"data.score_on holds out {counted(len(held_out), 'training sample')}, which epsilon does not cover; "
-            "choose settings on public data to protect them"
         )

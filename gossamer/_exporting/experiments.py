@@ -7,12 +7,14 @@ from pathlib import Path
 
 from gossamer._exporting.common import Listener, Written
 from gossamer.codegen import experiment
+from gossamer.runs._private import check_recorded_default
 from gossamer.runs.jobs import prepare
 
 
 def export_experiment(path: Path, overrides: Sequence[str], out: Path, listener: Listener) -> Written:
     """Write an experiment as C. Raises GossamerError."""
     job = prepare(path, overrides, listener.warn)
+    check_recorded_default(job, path, overrides)
     files = experiment.export_experiment(job, out)
     for file in files:
         listener.say(f"wrote {file}")

@@ -145,7 +145,7 @@ class DataSection(Section):
     fill: bool = True
     """If a node gets fewer than two samples, move samples to it from the largest nodes. If false, this is an error."""
     test_fraction: Annotated[float, Field(gt=0, lt=1)] = 0.2
-    """Fraction of the samples that is held out for testing."""
+    """Fraction of the samples that is held out for testing. In a private run, writing it declares them public."""
     hold_out: Literal["random", "last"] | None = None
     """Whether the test samples are drawn at random, which is the default, or are the last part of each file and group.
     Choose `last` for a log in the order of time. If its end misrepresents a class, each class gives its last part."""

@@ -1,7 +1,7 @@
 """Let the experiment in a run's folder find its files after the folder has moved.
 
-Small files are copied into `given/`. Large ones stay where they are, and are named relative to the folder; `run.json`
-then says where the folder was, so that they are also found if it moves without them.
+Small files are copied into `given/`. Large ones and the data of a private run stay where they are, and are named
+relative to the folder; `run.json` then says where the folder was, so that they are also found if it moves without them.
 """
 
 from __future__ import annotations
@@ -32,8 +32,9 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
     """
     folder = folder.resolve()
     copies: dict[Path, Path] = {}
+    names_further_files = experiment.data.kind in (*BOX_FORMATS, "fleet")
     for section in PATHS:
-        if section != "data" or experiment.data.kind not in (*BOX_FORMATS, "fleet"):  # These name further files.
+        if section != "data" or not (names_further_files or experiment.train.is_private):
             outside = [path for path in _paths(experiment, section) if not path.is_relative_to(folder)]
             copies |= _copy_if_small(outside, folder / GIVEN / section)
     places = []

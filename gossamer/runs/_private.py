@@ -1,14 +1,16 @@
-"""Keep the epsilon that a private run reports true when runs are resumed, or start from each other's weights."""
+"""Keep the guarantee of a private run true when runs are resumed, or start from each other's records or weights."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._results.recorded import read_info
-from gossamer.errors import GossamerError, RunError
+from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.experiment._kept_files import record_info
+from gossamer.experiment._public_rows import PUBLIC_ROWS, public_rows_problem, records_public_rows
 from gossamer.job import Job
 
 NOT_RESUMABLE: Final = "a private run cannot be resumed, because repeating a round with a new secret would spend more"
@@ -33,11 +35,24 @@ def check_resuming(job: Job, folder: Path, is_done: bool) -> None:
         raise RunError(what, str(folder), mend)
 
 
-def guarantee_of(job: Job) -> dict[str, Any]:
+def check_recorded_default(job: Job, file: Path, overrides: Sequence[str]) -> None:
+    """Raise ExperimentError if only the default `test_fraction` in another run's record names public rows."""
+    info = record_info(file)
+    is_overridden = any(text.partition("=")[0].strip() == "data.test_fraction" for text in overrides)
+    is_record = info is not None and not records_public_rows(info) and not is_overridden
+    if is_record and (problem := public_rows_problem(job.experiment, is_record=True)):
+        raise ExperimentError([problem])
+
+
+def guarantee_of(job: Job, *, is_new: bool) -> dict[str, Any]:
     """Return what the record of a private run says of its guarantee."""
     assert job.privacy is not None
-    total = _total(job)
-    return job.privacy.stored() if total is None else {**job.privacy.stored(), "total": total}
+    guarantee = job.privacy.stored()
+    if is_new:  # A resumed run may have begun before its public rows had to be named.
+        guarantee[PUBLIC_ROWS] = True
+    if (total := _total(job)) is not None:
+        guarantee["total"] = total
+    return guarantee
 
 
 def privacy_warnings(job: Job) -> Iterator[str]:

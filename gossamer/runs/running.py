@@ -33,7 +33,14 @@ from gossamer.runs._metrics.last_scores import common_scores, last_weights
 from gossamer.runs._metrics.place import callbacks_of, measured
 from gossamer.runs._metrics.reference_training import choose_training
 from gossamer.runs._metrics.references import missing_references, train_references
-from gossamer.runs._private import NOT_RESUMABLE, check_resuming, guarantee_of, has_secret_noise, privacy_warnings
+from gossamer.runs._private import (
+    NOT_RESUMABLE,
+    check_recorded_default,
+    check_resuming,
+    guarantee_of,
+    has_secret_noise,
+    privacy_warnings,
+)
 from gossamer.runs._profiles import check_profiles, place_misfits
 from gossamer.runs._recovering import OtherWeightsError, recover_weights
 from gossamer.runs._stopping import has_reached
@@ -109,7 +116,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
     job = prepare(request.experiment, request.overrides, watcher.warn, resumed)
     check_profiles(job, request.on)
-    if resumed is not None and job.privacy is not None:
+    if resumed is None:
+        check_recorded_default(job, request.experiment, request.overrides)
+    elif job.privacy is not None:
         check_resuming(job, folder, RunReader(folder).read().rounds == job.experiment.experiment.rounds)
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
@@ -130,7 +139,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             if recorder.is_extended:
                 _carry_over(job, folder, request.on, watcher)
             if job.privacy is not None:
-                recorder.note_privacy(guarantee_of(job))
+                recorder.note_privacy(guarantee_of(job, is_new=resumed is None))
                 watcher.say(job.privacy.describe())
             for warning in (untold := [*request.untold, *privacy_warnings(job)]):
                 watcher.warn(warning)

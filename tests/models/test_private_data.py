@@ -97,7 +97,7 @@ def experiment(data: dict[str, Any], task: str = "classification", **more: Any) 
     train = {"batch": BATCH, "local_steps": 1, "lr": RATE, "dp_noise": 1.0, "dp_clip": CLIP, "dp_repeatable": True}
     tables = {
         "experiment": {"name": "record", "seed": 1, "nodes": 3, "rounds": 1},
-        "data": data,
+        "data": data if data.keys() & {"set", "split", "test_file"} else {"test_fraction": 0.2} | data,
         "train": train | {"task": task},
         "policy": {"name": "local"},
         "topology": {"kind": "full"},
@@ -130,7 +130,7 @@ def assert_one_bounded_change(first: gs.Run, second: gs.Run) -> None:
         *(("classification", "idx", np.uint8, {"scaling": name}) for name in ("auto", "global", "standard")),
         ("classification", "npz", float, {"partition": "nodes", "group": "owner", "split": "part"}),
         ("classification", "npz", float, {"partition": "quantity", "alpha": 3.0, "test_max": 5}),
-        ("classification", "csv", float, {"hold_out": "last", "score_on": "validation"}),
+        ("classification", "csv", float, {"hold_out": "last"}),
         ("classification", "json", float, {"partition": "groups"}),
         ("regression", "csv", float, {"test_seed": 5}),
         ("regression", "parquet", float, {}),
@@ -144,7 +144,6 @@ def test_a_wild_record_moves_only_its_node(task: str, form: str, kind: type, opt
         file = experiment(write(form, *samples(task, kind, is_changed)) | options, task)
         runs.append(gs.run(file, out=f"run-{is_changed}", engine="numpy", show=False))
     assert_one_bounded_change(*runs)
-    assert any("score_on" in text for text in runs[0].warnings) == ("score_on" in options)
     assert not any("as dealt" in text for text in runs[0].warnings)
 
 
@@ -174,7 +173,7 @@ def test_validation_and_calibration_use_only_held_out_samples() -> None:
     assert sorted([*common, *job.test_x[:, 0]]) == list(range(90, 120))
     assert sorted(row for x, _ in job.shards for row in x[12:, 0]) == list(range(90))
     assert sorted(row for x, _ in job.local_tests() for row in x[:, 0]) == sorted(job.test_x[:, 0])
-    assert calibration_samples(job, 0)[0][:, 0].min() >= 90
+    assert calibration_samples(job)[0][:, 0].min() >= 90
     with pytest.raises(ExperimentError, match=r"data\.common_validation.* 30 held-out"):
         job_of(data | {"common_validation": 30})
 
