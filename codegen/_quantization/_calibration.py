@@ -10,7 +10,7 @@ A remedy is kept only if the simulated int8 model follows the float model better
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
@@ -18,6 +18,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer.codegen._inspection.host import HostModel
 from gossamer.codegen._quantization._delicate import Delicate, find_delicate
 from gossamer.codegen._quantization._diagnosis import measure_layers
 from gossamer.codegen._quantization._equalization import corrected_layers, equalize, has_windows
@@ -31,7 +32,7 @@ from gossamer.codegen._quantization._ranges import Seen, choose_ranges, extremes
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator
 from gossamer.codegen._quantization._tasks.finding import Tasks, find_tasks
-from gossamer.codegen._quantization._tasks.task import Answers
+from gossamer.codegen._quantization._tasks.task import Answers, TaskLoss
 from gossamer.codegen._quantization.quantize_model import Ranges
 from gossamer.codegen.ir import DType, Graph, Operator, Quantization, Tensor
 from gossamer.codegen.program import Settings
@@ -65,10 +66,17 @@ class Wanted:
     precision: Precision = Precision.INT8
     pins: tuple[Pin, ...] = ()
     limits: Settings | None = None  # whose limits of memory `auto` keeps
+    own_task: Callable[[HostModel], TaskLoss] | None = None  # judges the whole model, where its task is known
+
+    @property
+    def accepts_loss(self) -> bool:
+        """Tell whether the user has chosen a coarse type, so that a model is written whatever it loses."""
+        has_coarse_pin = any(pin.dtype is not DType.FLOAT32 for pin in self.pins)
+        return self.precision is not Precision.AUTO or self.weight_bits != 8 or has_coarse_pin
 
     @property
     def least_db(self) -> float:
-        """Return the signal-to-noise ratio below which the result gets a warning."""
+        """Return the signal-to-noise ratio below which the accuracy counts as lost."""
         return max(SOUND_DB, self.min_snr_db or 0)
 
     @property

@@ -84,6 +84,10 @@ def compare(
     lines = [loss.text for loss in losses] or [_differences(answers, min(judged_outputs(exact, samples.states)), count)]
     if samples.labels is None and not wanted.is_cut and (not losses or isinstance(tasks.found[0], Decisions)):
         lines[0] += " (add the true answers as y for the accuracy)"
+    if wanted.own_task is not None and not wanted.is_cut:
+        own = wanted.own_task(model)
+        lines.append(own.text)
+        symptoms.insert(0, own.symptom)
     doubts = tasks.doubts or tuple(f"{samples.file}: {check.doubt}" for check in checks if check.doubt)
     gaps = [] if doubts else [check.gap for check in checks if check.gap]
     return Comparison(

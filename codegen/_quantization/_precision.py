@@ -20,6 +20,7 @@ from gossamer.codegen._quantization._pins import neighbours, pinned
 from gossamer.codegen._quantization._quantizer import LAYERS, Mix, finer, type_of
 from gossamer.codegen._quantization._ranges import read_by_layers
 from gossamer.codegen._quantization._search import REAL, Found, Levels, Search
+from gossamer.codegen._quantization._verdict import LostAccuracyError
 from gossamer.codegen.ir import SCAN, Array, DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
 from gossamer.codegen.lower._calls import lower
 from gossamer.codegen.lower._quantized import EXTREME
@@ -39,6 +40,13 @@ class Candidate(NamedTuple):
     lines: tuple[str, ...] = ()
 
 
+def plain_candidate(calibrated: Calibrated) -> Candidate:
+    """Return the graph of `--precision int8`."""
+    graph = calibrated.to_int8()
+    parts = " and ".join(calibrated.delicate.parts)
+    return Candidate(graph, lines=(f"{parts} are finer than int8", *_finer_ends(graph)) if parts else ())
+
+
 def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Candidate]:
     """Yield the quantized graph. For `auto`, finer ones follow, in case its C does worse than its simulation.
 
@@ -46,9 +54,7 @@ def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Ca
     the whole model. Raises ModelError.
     """
     if wanted.precision is Precision.INT8 and not wanted.pins:
-        graph = calibrated.to_int8()
-        parts = " and ".join(calibrated.delicate.parts)
-        yield Candidate(graph, lines=(f"{parts} are finer than int8", *_finer_ends(graph)) if parts else ())
+        yield plain_candidate(calibrated)
         return
     mixes = _Mixes(calibrated, wanted)
     if wanted.precision is not Precision.AUTO:
@@ -64,8 +70,7 @@ def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Ca
         goal_db = found.fidelity.score_db + more_db
     levels = found.levels
     is_stateful = _depend_on_states(calibrated.graph)
-    whole = REAL if is_stateful.any() or calibrated.tasks.found else 0
-    for least in (is_stateful * (REAL - 1), is_stateful * REAL, whole):
+    for least in (is_stateful * (REAL - 1), is_stateful * REAL, REAL):
         coarser, levels = levels, np.maximum(levels, np.minimum(least, mixes.most))
         if (levels != coarser).any() and not mixes.excess(levels, wanted.limits, file):
             yield mixes.candidate(levels)
@@ -225,7 +230,7 @@ def _within_limits(mixes: _Mixes, search: Search, goal_db: float, wanted: Wanted
         if first.fits_slowly:
             return free, []
         what = f"no mix of types keeps the accuracy within {first.option}: {nearest}, below {wanted.least_db:g} dB"
-        raise ModelError(what, file, first.remedy(free))
+        raise LostAccuracyError(what, file, first.remedy(free))
     return found, [f"  a finer mix exceeds {first.option}: {nearest}; {first.remedy(free)}"]
 
 

@@ -20,7 +20,7 @@ from gossamer.codegen._quantization._long_runs import FRAMES, LongRun, long_run,
 from gossamer.codegen._quantization._samples import Samples, doubts_about, evenly
 from gossamer.codegen._quantization._simulator import Batch, Simulator
 from gossamer.codegen._quantization._states import describe_states
-from gossamer.codegen.ir import Array, DType, Graph
+from gossamer.codegen.ir import Array, DType, Graph, ModelError
 from gossamer.codegen.program import Program, compile_graph
 
 Origin = tuple[Calibrated, Graph]  # a calibration, and the quantized graph that was made of it
@@ -29,12 +29,16 @@ _STEPS_MOST: Final = 2.0**31  # tflite-micro's QUANTIZE casts to int32 before it
 _TRACED: Final = 4  # times as many samples as variants are tried on
 
 
+class LostAccuracyError(ModelError):
+    """Refuse a quantized model that has lost its task. The command exits with 1, as after a failed check."""
+
+
 class Grade(IntEnum):
     """How well a model has survived, from best to worst. `--precision auto` tries finer types unless it is sound."""
 
     SOUND = 0
     IMPERFECT = 1  # Its task is near the limit, or tflite-micro's result is undefined.
-    LOST_LATER = 2  # Only in a run that is longer than the samples. The verdict has the fidelity of that run.
+    LOST_LATER = 2  # Only in a run that is longer than the samples, or once they have filled a memory.
     LOST = 3
 
 
@@ -51,6 +55,7 @@ class Verdict:
     layers: tuple[LayerFidelity, ...] = ()
     grade: Grade = Grade.SOUND
     tasks: tuple[Mapping[str, str | float], ...] = ()  # The figures of each task.
+    loss: str | None = None  # The first of the warnings that tell of lost accuracy.
 
     @property
     def snr_db(self) -> float | None:
@@ -93,11 +98,17 @@ def judge(exact: Graph, program: Program, samples: Samples, wanted: Wanted, orig
     if origin is not None:
         return _judge_calibrated(exact, comparison, samples, wanted, origin, notes)
     warnings = [*comparison.doubts, *_undefined(exact, [comparison.answers.exact], samples.file)]
+    grade = Grade.SOUND if comparison.is_close else Grade.IMPERFECT
+    loss = None
     if comparison.symptom:
-        warnings.append(_loss_warning(comparison.symptom, None, wanted))
+        grade = Grade.LOST
+        loss = _loss_warning(comparison.symptom, None, wanted)
+        warnings.append(loss)
     lines = (*comparison.lines, _ratio_line(comparison.fidelity, ()), *notes)
     held_out = len(comparison.answers.rows)
-    return Verdict(lines, tuple(warnings), comparison.fidelity, held_out, tasks=comparison.figures)
+    return Verdict(
+        lines, tuple(warnings), comparison.fidelity, held_out, grade=grade, tasks=comparison.figures, loss=loss
+    )
 
 
 def _judge_calibrated(
@@ -125,25 +136,30 @@ def _judge_calibrated(
 
     grade = Grade.SOUND if comparison.is_close else Grade.IMPERFECT
     culprit = None
+    losses = []
     if comparison.symptom:
         grade = Grade.LOST
         culprit = _culprit(origin, answers.rows, comparison.reference, answers.found, wanted)
-        warnings.append(_loss_warning(comparison.symptom, culprit, wanted))
+        losses.append(_loss_warning(comparison.symptom, culprit, wanted))
 
     fidelity = comparison.fidelity
     if later := long_run(exact, comparison.model, samples, answers.exact, is_cut=wanted.is_cut):
         notes = [f"after {FRAMES:,} frames without a reset, about {later.fidelity.snr_db:.0f} dB", *notes]
         if later.fidelity.snr_db < wanted.least_db and (later.growing or grade is not Grade.LOST):
-            warnings.append(_drift(later, len(samples.inputs[0]), wanted))
+            losses.append(_drift(later, len(samples.inputs[0]), wanted))
             if grade is not Grade.LOST:
                 fidelity = later.fidelity
                 grade = Grade.LOST_LATER
 
+    if in_filters := list(_lost_in_filters(exact, comparison.model, samples, wanted)):
+        losses += in_filters
+        grade = max(grade, Grade.LOST_LATER)
+
+    warnings += losses
     warnings += [outliers.warning(file) for outliers in samples.outliers if comparison.symptom or outliers.are_apart]
     if unbounded := _unbounded(origin, wanted):
         warnings.append(unbounded)
         grade = max(grade, Grade.IMPERFECT)
-    warnings += _lost_in_filters(exact, comparison.model, samples, wanted)
     return Verdict(
         lines=(*comparison.lines, _ratio_line(comparison.fidelity, calibrated.remedies), *notes),
         warnings=tuple(warnings),
@@ -154,6 +170,7 @@ def _judge_calibrated(
         layers=layers,
         grade=grade,
         tasks=comparison.figures,
+        loss=next(iter(losses), None),
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,45 +16,71 @@ from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen._inspection.source import real
 from gossamer.codegen._passes import shapes
-from gossamer.codegen._quantization._calibration import Precision, Wanted, calibrate
+from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted, calibrate
 from gossamer.codegen._quantization._input_scales import with_normalizations
-from gossamer.codegen._quantization._precision import candidates
-from gossamer.codegen._quantization._samples import read_calibration
+from gossamer.codegen._quantization._precision import Candidate, candidates, plain_candidate
+from gossamer.codegen._quantization._samples import Samples, doubts_about, read_calibration
 from gossamer.codegen._quantization._unsigned import is_unsigned, to_reals, to_signed
-from gossamer.codegen._quantization._verdict import Grade, Verdict, judge
+from gossamer.codegen._quantization._verdict import Grade, LostAccuracyError, Verdict, judge
 from gossamer.codegen._quantization.quantize_model import check_reals, with_real_weights
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
 from gossamer.codegen.program import Program, Settings, compile_graph
 
 Array = NDArray[Any]
+_ACCEPTING: Final = "--precision int8 writes the model regardless"
 
 
 def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:
     """Return the int8 form of a float32 or uint8 graph, and what it costs. Raises ModelError.
 
     `data` has the inputs that set the ranges. It is an .npz with x [n, ...], as the model takes them (x0, x1, ... for
-    several inputs), and perhaps labels y [n]: classes, or real numbers.
+    several inputs), and perhaps labels y [n]: classes, or real numbers. A model that loses its task raises
+    LostAccuracyError, unless the user has chosen its types.
     """
-    if is_unsigned(graph):
-        return _signed(graph, data, file, wanted)
+    quantized, verdict = (_signed if is_unsigned(graph) else _of_reals)(graph, data, file, wanted)
+    if verdict.loss and not wanted.accepts_loss:
+        raise LostAccuracyError(verdict.loss, file, f"nothing was written, and {_ACCEPTING}")
+    return quantized, verdict
+
+
+def judge_ranged(graph: Graph, quantized: Graph, samples: dict[str, Array], wanted: Wanted) -> Verdict:
+    """Compare a float32 graph of one input with an int8 form that has its ranges already. Raises ModelError."""
+    whole = compile_graph(graph, Settings(name="whole"), graph.name).graph
+    judging = Samples.of([samples["x"].reshape(-1, *whole.inputs[0].shape)], samples.get("y"))
+    return judge(whole, _as_written(quantized, graph.name), judging, wanted, None)
+
+
+def _of_reals(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:
     check_reals(graph, file)
     whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
     samples = read_calibration(data, whole.graph)
+    if not len(samples.held_out) and not wanted.accepts_loss:
+        raise LostAccuracyError(next(doubts_about(samples, str(data))), None, _ACCEPTING)
     calibrated, tried = calibrate(whole.graph, samples, wanted), []
-    for inner, kind, types in candidates(calibrated, wanted, file):
-        quantized = with_normalizations(inner, calibrated.normalizations)
-        small = _as_written(quantized, file)
-        verdict = judge(whole.graph, small, samples, wanted, (calibrated, inner))
-        sizes = f"float32 -> {kind}: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants;"
-        verdict = replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:], *types))
+    if wanted.precision is Precision.AUTO and not wanted.pins:  # A sound model needs no search.
+        quantized, verdict = _judged(whole, samples, calibrated, plain_candidate(calibrated), wanted)
+        if verdict.grade is Grade.SOUND:
+            return quantized, verdict
+    for candidate in candidates(calibrated, wanted, file):
+        quantized, verdict = _judged(whole, samples, calibrated, candidate, wanted)
         if verdict.grade is Grade.SOUND:
             return quantized, verdict
         tried.append((quantized, verdict))
     return min(tried, key=lambda one: one[1].grade)  # Of those that fail alike, the first is the fastest.
 
 
+def _judged(
+    whole: Program, samples: Samples, calibrated: Calibrated, candidate: Candidate, wanted: Wanted
+) -> tuple[Graph, Verdict]:
+    quantized = with_normalizations(candidate.graph, calibrated.normalizations)
+    small = _as_written(quantized, whole.file)
+    verdict = judge(whole.graph, small, samples, wanted, (calibrated, candidate.graph))
+    sizes = f"float32 -> {candidate.kind}: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants;"
+    return quantized, replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:], *candidate.lines))
+
+
 def _signed(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:
-    if wanted.precision is not Precision.INT8 or wanted.pins:
+    if wanted.precision is Precision.INT16 or wanted.pins:
         what = "a uint8 model has already lost what a finer type could keep"
         raise ModelError(what, file, "leave out --precision and --pin, or quantize the float32 model")
     try:

@@ -84,7 +84,7 @@ class Export:
     snr_db: float | None = None
     """Signal-to-noise ratio of the worst output channel after `quantize`, on held-out samples or in a long run."""
     warnings: tuple[str, ...] = ()
-    """The warnings that were printed, such as that `quantize` lost accuracy."""
+    """The warnings that were printed, such as that the chosen `precision` lost accuracy."""
 
     def __str__(self) -> str:
         return self.report
@@ -109,7 +109,8 @@ def export(
     of its arrays, or the array x alone. `constant` and `shape` map the names of inputs to values and to shapes,
     and `pin` maps layers to types. `labels` is a file, or the names of the classes.
 
-    Raises: GossamerError, also if `check` finds a difference or `min_snr` is missed; TypeError for an unknown option.
+    Raises: GossamerError, also if `check` finds a difference, `min_snr` is missed, or the default `precision` cannot
+    keep the accuracy; TypeError for an unknown option.
     """
     from gossamer._exporting.common import Listener
     from gossamer._exporting.options import checked

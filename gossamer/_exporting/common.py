@@ -36,7 +36,7 @@ class Written:
     timings: tuple[Mapping[str, Any], ...] = ()  # the details of each model, for JSON
     warnings: tuple[str, ...] = ()
     quantization: Mapping[str, Any] | None = None  # what --quantize measured, for JSON
-    shortfall: str | None = None  # says how the model misses --min-snr
+    shortfall: str | None = None  # says how the model misses --min-snr, or why none was written
 
 
 def number_of_bytes(text: str | None, option: str) -> int | None:

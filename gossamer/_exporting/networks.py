@@ -180,7 +180,7 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     warnings += verdict.warnings if verdict else ()
     for part in parts:
         warnings += usage_warnings(part.program, request.camera, was_quantized=request.quantize is not None)
-    warnings += _scaling_warnings(request) if request.trained is None else request.trained.warnings
+    warnings += _scaling_warnings(request) if request.trained is None else ()
     for warning in warnings:  # last, where they are seen
         listener.warn(warning)
     return Written(
@@ -246,14 +246,17 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
 
 
 def _quantizing(request: ModelRequest, settings: Settings) -> Quantizing:
+    # Only int8 layers have packed weights, so a search would undo --weights.
+    default = Precision.AUTO if request.weight_bits == 8 else Precision.INT8
     return Quantizing(
         needs_plain_inputs=request.camera is not None or request.weights_file or request.stream,
         lists_layers=request.plan is not None,
         min_snr_db=request.min_snr,
         weight_bits=request.weight_bits,
-        precision=Precision(request.precision or Precision.INT8),
+        precision=Precision(request.precision or default),
         pins=tuple(map(Pin.parse, request.pin)),
         limits=None if request.split or request.stream else settings,  # those limit other graphs than the quantized one
+        own_task=request.trained.own_task if request.trained else None,
     )
 
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, Literal
+from typing import Any, Literal
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,12 +24,16 @@ from gossamer._util.interface import Interface
 from gossamer._util.text import counted
 from gossamer.codegen._formats.write import write as write_tflite
 from gossamer.codegen._inspection.accuracy import read_arrays
-from gossamer.codegen._quantization._calibration import Precision
-from gossamer.codegen._quantization.from_job import accuracies, calibration_samples, graph_of
+from gossamer.codegen._inspection.host import HostModel
+from gossamer.codegen._quantization._calibration import Precision, Wanted
+from gossamer.codegen._quantization._tasks.task import TaskLoss
+from gossamer.codegen._quantization._verdict import Grade
+from gossamer.codegen._quantization.from_job import RunMetric, calibration_samples, graph_of, judging_samples, labelled
 from gossamer.codegen._quantization.quantize import float_graph, quantize_by_ranges
-from gossamer.codegen.ir import Graph
-from gossamer.codegen.program import Settings, compile_graph
+from gossamer.codegen._quantization.quantize_file import judge_ranged
+from gossamer.codegen.ir import DType, Graph
 from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.experiment._public_rows import public_rows_problem, records_public_rows
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet._image.frozen import network_with
 from gossamer.fleet._image.image import scaling_of
@@ -49,61 +53,71 @@ from gossamer.spec.nn import F32, Network
 
 Node = int | Literal["mean"] | None
 _Samples = dict[str, NDArray[Any]]  # x as the model reads it, [n, d], and perhaps y
-_LOSS_NOTICED: Final = 0.02  # An export warns if int8 loses more accuracy.
-_JUDGED_MOST: Final = 1000
 
 
 @dataclass(frozen=True, eq=False)
 class _Learned:
-    """A trained model. A fleet has no samples."""
+    """A trained model. A fleet has no samples, nor has a private run without public rows."""
 
     network: Network
     flat: F32
-    quantized: Graph  # It is in float32 for a fleet that answers with a number, whose `target` this names.
+    quantized: Graph  # It is float32 without public rows, and for a fleet that answers with the number `target`.
     interface: Interface | None
     classes: tuple[str, ...]
     job: Job | None = None
     training: _Samples | None = None
     test: _Samples | None = None
     target: str = ""
+    metric: RunMetric | None = None
 
 
 def export_run(request: ModelRequest, node: Node, listener: Listener) -> Written:
-    """Write the model of the run in the folder `request.model` as int8 .tflite and C. Raises GossamerError.
+    """Write the model of the run in the folder `request.model` as .tflite and C. Raises GossamerError.
 
     The files of `request.data` and `request.quantize` hold samples in the form and units of the training data.
     """
     folder = request.model
-    is_tuned = bool(request.quantize or request.precision or request.pin) or request.min_snr is not None
-    check_request(replace(request, quantize=folder if is_tuned else None))
+    asks_quantizer = bool(request.quantize or request.pin or request.precision == Precision.INT16)
+    asks_quantizer |= request.min_snr is not None
+    check_request(replace(request, quantize=folder if asks_quantizer or request.precision else None))
     run = read_run(folder)
     learned = (_of_board if run.of_fleet else _of_node)(run, node, request.name, listener)
     if request.camera is not None and learned.interface is not None:
         _check_camera(learned.interface)
-    if not is_tuned and request.package is not None and request.weight_bits == 8 and _needs_more_bits(learned):
-        listener.note("int8 loses accuracy, so this is --precision auto; give --precision int8 to keep it")
-        request, is_tuned = replace(request, precision=Precision.AUTO), True
+    is_real = learned.quantized.inputs[0].dtype is DType.FLOAT32
+    scores = None
+    if asks_quantizer or (is_real and request.precision == Precision.INT8):
+        is_tuned = True
+    elif learned.metric is None:
+        is_tuned = False
+    else:
+        is_sound, scores = _judge_int8(learned, learned.metric)
+        is_tuned = not is_sound and (request.weight_bits == 8 or request.precision is not None)
     graph = float_graph(learned.network, learned.flat, request.name) if is_tuned else learned.quantized
     with _model_file(graph, folder) as model:
-        request = _with_samples(replace(request, model=model), learned, is_tuned)
-        return export_model(_with_labels(request, learned), listener)
+        request = replace(request, model=model, precision=request.precision if is_tuned else None)
+        request = _with_samples(request, learned, is_tuned, _report(learned, None if is_tuned else scores))
+
+        def named(text: str) -> str:
+            return _naming_run(text, model, folder)
+
+        naming = replace(listener, warn=lambda text: listener.warn(named(text)))
+        written = export_model(_with_labels(request, learned), naming)
+        return replace(written, warnings=tuple(map(named, written.warnings)))
 
 
-def _needs_more_bits(learned: _Learned) -> bool:
-    """Tell whether int8 costs a classifier accuracy on its training samples. A package hides the types of its ends."""
-    job = learned.job
-    if job is None or not job.task.has_classes:
-        return False
-    x, y = calibration_samples(job, None)
-    step = -(-len(y) // _JUDGED_MOST)
-    before, after = _scores(learned, replace(job, test_x=x[::step], test_y=y[::step]))
-    return before - after > _LOSS_NOTICED / 2
+def _judge_int8(learned: _Learned, metric: RunMetric) -> tuple[bool, str]:
+    """Tell whether the plain int8 model keeps its task on all shards and on the test, and give its test scores."""
+    scores = []
 
+    def own_task(model: HostModel) -> TaskLoss:
+        scores.append(metric.loss(model, "int8"))
+        return scores[-1]
 
-def _scores(learned: _Learned, job: Job) -> tuple[float, float]:
-    """Return the metric of the float model, and of the int8 model's portable C, whose bits all targets have."""
-    name = learned.quantized.name
-    return accuracies(job, learned.flat, compile_graph(learned.quantized, Settings(name=name), name))
+    exact = float_graph(learned.network, learned.flat, learned.quantized.name)
+    samples = labelled(metric.job, *judging_samples(metric.job))
+    verdict = judge_ranged(exact, learned.quantized, samples, Wanted(own_task=own_task))
+    return verdict.grade is Grade.SOUND, scores[0].text
 
 
 @contextmanager
@@ -124,9 +138,16 @@ def _model_file(graph: Graph, folder: Path) -> Iterator[Path]:
         try:
             yield model
         except GossamerError as error:
-            if error.where is not None and error.where.startswith(scratch):
-                error.where = error.where.replace(str(model), str(folder)).replace(scratch, str(folder))
+            error.what = _naming_run(error.what, model, folder)
+            error.where = error.where and _naming_run(error.where, model, folder)
             raise
+
+
+def _naming_run(text: str, model: Path, folder: Path) -> str:
+    """Replace the temporary files of a model and its samples by the run's folder."""
+    for path in (model, model.with_name("quantize.npz"), model.parent):
+        text = text.replace(str(path), str(folder))
+    return text
 
 
 def _check_camera(interface: Interface) -> None:
@@ -149,7 +170,7 @@ def _with_labels(request: ModelRequest, learned: _Learned) -> ModelRequest:
     return replace(request, labels=labels)
 
 
-def _with_samples(request: ModelRequest, learned: _Learned, is_tuned: bool) -> ModelRequest:
+def _with_samples(request: ModelRequest, learned: _Learned, is_tuned: bool, lines: list[str]) -> ModelRequest:
     """Give the options that need samples those of the run, or the user's as the model reads them."""
     interface = learned.interface
 
@@ -175,7 +196,7 @@ def _with_samples(request: ModelRequest, learned: _Learned, is_tuned: bool) -> M
         request,
         data=saved("data", test) if has_data else None,
         quantize=saved("quantize", training) if is_tuned else None,
-        trained=Trained(interface, *_report(learned, is_tuned), sample, readings),
+        trained=Trained(interface, lines, learned.metric.loss if learned.metric else None, sample, readings),
     )
 
 
@@ -206,26 +227,22 @@ def _in_user_units(interface: Interface, read: F32) -> F32:
     return np.asarray(np.rint(values) if interface.has_bytes else values, np.float32)
 
 
-def _report(learned: _Learned, is_tuned: bool) -> tuple[list[str], list[str]]:
-    """Return the lines of the report, and the warnings."""
-    job, lines, warnings = learned.job, [], []
+def _report(learned: _Learned, scores: str | None) -> list[str]:
+    """Return the lines of the report. The quantizer of model files reports the `scores` itself."""
+    job, lines = learned.job, []
     if learned.target:
         lines += [f"its output is {learned.target}, in the units of the lessons; unlike a board, it clips no feature"]
     elif job is None:
         lines += [
             "its input is a window's features, each byte minus 128; accuracy is not measured: a fleet has no test set"
         ]
-    elif not is_tuned:  # The quantizer of model files has a report of its own.
-        metric, scores = job.task.metric, _scores(learned, job)
-        before, after = (f"{score:.2%}" if metric.is_fraction else metric.show(score) for score in scores)
-        lines += [f"{metric.label} on {len(job.test_y):,} test samples: float {before}, int8 {after}"]
-        if job.task.has_classes and scores[0] - scores[1] > max(_LOSS_NOTICED, 2 / len(job.test_y)):
-            warnings += [f"int8 lowers the accuracy from {before} to {after}; use --precision auto"]
+    elif scores is not None:
+        lines += [scores]
     if job is not None and job.task.meaning:
         lines += [job.task.meaning]
     if any(layer.kind is LayerKind.NORM for layer in learned.network.model.layers):
         lines += ["its normalization layers run in float32; a model without them is about twice as fast on the chip"]
-    return lines, warnings
+    return lines
 
 
 # --- the weights of fleets --------------------------------------------------------------------------------------------
@@ -301,7 +318,6 @@ def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     else:
         flat = weights[:, number]
         _warn_of_divergence(run, number, listener)
-    shard = number if len(job.shards) == run.nodes else None
     inference, interface = Inference(job), job.interface()
     task = job.task
     classes = interface.classes or (tuple(map(str, range(task.outputs))) if task.has_classes else ())
@@ -309,20 +325,25 @@ def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
         interface = replace(
             _of_features(interface.board_scaling[:, interface.positions], classes), order=interface.order
         )
-    x, y = calibration_samples(job, shard)
-    training, test = {"x": inference.as_seen(x)}, {"x": inference.test[0]}
-    if task.has_classes:
-        training["y"], test["y"] = y, job.test_y
     known = interface if interface.prescaled_set is None else None
-    return _Learned(inference.network, flat, graph_of(job, flat, shard, name), known, classes, job, training, test)
+    network = inference.network
+    if public_rows_problem(run.experiment, is_record=not records_public_rows(run.info)):
+        what = "this private run has no rows that were declared public, so none calibrates the model or is stored"
+        listener.note(f"{what}; it is quantized only if --quantize gives public samples")
+        return _Learned(network, flat, float_graph(network, flat, name), known, classes, job)
+    training, test = labelled(job, *calibration_samples(job)), labelled(job, job.test_x, job.test_y)
+    if not task.has_classes:
+        test.pop("y", None)
+    graph = graph_of(job, flat, name)
+    return _Learned(network, flat, graph, known, classes, job, training, test, metric=RunMetric(job, flat))
 
 
 def _job_of(run: Run, listener: Listener, weights: F32 | None) -> Job:
     """Return a run's job with its data or, if they are gone or read differently, with the samples that it kept.
 
-    Without `weights`, the data are needed to compute them. Raises GossamerError.
+    A private run needs only those. Without `weights`, the data are needed to compute them. Raises GossamerError.
     """
-    if weights is not None and misreadings_of(run):
+    if weights is not None and (run.experiment.train.is_private or misreadings_of(run)):
         return inference_job(run, weights)
     try:
         return prepare(run.folder / "experiment.toml", [], listener.warn)

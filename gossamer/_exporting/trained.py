@@ -10,6 +10,8 @@ import numpy as np
 
 from gossamer._exporting._scaling import header_of
 from gossamer._util.interface import Interface
+from gossamer.codegen._inspection.host import HostModel
+from gossamer.codegen._quantization._tasks.task import TaskLoss
 from gossamer.codegen.program import Program
 from gossamer.errors import GossamerError
 from gossamer.spec.nn import F32
@@ -21,7 +23,7 @@ class Trained:
 
     interface: Interface | None  # It is None if the units of the inputs are not known.
     lines: Sequence[str]  # for the report
-    warnings: Sequence[str]
+    own_task: Callable[[HostModel], TaskLoss] | None  # It judges a quantized model by the run's metric.
     sample_file: Path | None = None  # The input of a package's example, as the model reads it.
     readings: F32 | None = None  # The same sample in the user's order and units.
 

@@ -13,6 +13,7 @@ from typing import Any, Final
 from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.options import Kind, checked, export_source, kind_of, node_of
 from gossamer.cli._printing import note, print_table, warn
+from gossamer.codegen._quantization._verdict import LostAccuracyError
 from gossamer.errors import GossamerError
 
 CONSOLE: Final = Listener(say=print, warn=warn, note=note)
@@ -21,7 +22,7 @@ CONSOLE: Final = Listener(say=print, warn=warn, note=note)
 def export(
     source: Path, out: Path, options: Mapping[str, Any], samples_file: Path | None = None, *, as_json: bool = False
 ) -> bool:
-    """Export what a path holds and print the report; return False if a check or --min-snr failed."""
+    """Export what a path holds and print the report; return False if accuracy is lost, or a check failed."""
     kind = kind_of(source)
     plain = {key: value.value if isinstance(value, Enum) else value for key, value in options.items()}
     given = checked(kind, plain, lambda key: f"--{key.replace('_', '-')}")
@@ -36,13 +37,21 @@ def export(
             print(*list_cuts(model, given.get("constant", ()), given.get("shape", ()), note), sep="\n")
         return True
     if not as_json:
-        return _has_passed(export_source(kind, source, out, given, CONSOLE))
+        return _has_passed(_written(kind, source, out, given))
     from gossamer.cli._judge import aside, print_object
 
     with aside(True):
-        written = export_source(kind, source, out, given, CONSOLE)
-    print_object(asdict(written) | {"equal": written.equal if given.keys() & {"check", "layers"} else None})
+        written = _written(kind, source, out, given)
+    is_checked = written.files and given.keys() & {"check", "layers"}
+    print_object(asdict(written) | {"equal": written.equal if is_checked else None})
     return _has_passed(written)
+
+
+def _written(kind: Kind, source: Path, out: Path, given: Mapping[str, Any]) -> Written:
+    try:
+        return export_source(kind, source, out, given, CONSOLE)
+    except LostAccuracyError as error:
+        return Written(files=(), arena_bytes=0, flash_bytes=0, shortfall=str(error))
 
 
 def _model_file(kind: Kind, source: Path, node: str | None) -> AbstractContextManager[Path]:
@@ -55,7 +64,7 @@ def _model_file(kind: Kind, source: Path, node: str | None) -> AbstractContextMa
 
 def _has_passed(written: Written) -> bool:
     if written.shortfall:
-        print(f"error: --min-snr: {written.shortfall}", file=sys.stderr)
+        print(f"error: {'--min-snr: ' if written.files else ''}{written.shortfall}", file=sys.stderr)
     return written.equal and not written.shortfall
 
 

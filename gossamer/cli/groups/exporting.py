@@ -218,10 +218,11 @@ def codegen(
     precision: Annotated[
         Precision,
         typer.Option(
-            help="With --quantize: the type of the activations. auto finds the fastest mix of int8, int16 and float32"
-            " that keeps the accuracy, and may change the types of inputs and outputs."
+            help="With --quantize or a run: the type of the activations. auto is int8 if that keeps the accuracy, and"
+            " otherwise the fastest mix with int16 and float32, which may change the types of inputs and outputs. With"
+            " --weights, the default is int8."
         ),
-    ] = Precision.INT8,
+    ] = Precision.AUTO,
     pin: Annotated[
         list[str] | None,
         typer.Option(
@@ -259,7 +260,8 @@ def codegen(
     """Compile a model, a run's result or an experiment to C.
 
     The model can be a neural network (TensorFlow Lite, ONNX, Keras) or a tree ensemble. From a run folder, a node's
-    trained model is exported as int8 .tflite and C. The exit code is 1 if a check or --min-snr fails.
+    trained model is exported as a quantized .tflite and C. The exit code is 1 if a check or --min-snr fails, or if
+    --precision auto cannot keep the accuracy.
     """
     given = {key.rstrip("_"): value for key, value in locals().items() if _is_typed(context, key)}
     from gossamer.cli import _codegen

@@ -55,7 +55,8 @@ def _shape(tensor: Any) -> tuple[int, ...]:
 
 def _require_int8(tensor: Any, role: str) -> None:
     if (kind := _TYPES.get(tensor.Type(), "non-numeric")) != "int8":
-        fix = "a backbone needs int8 at both ends; `gossamer codegen MODEL --quantize INPUTS.npz` writes such a file"
+        command = "gossamer codegen MODEL --quantize INPUTS.npz --precision int8"
+        fix = f"a backbone needs int8 at both ends; `{command}` writes such a file"
         raise GossamerError(f"has a {kind} {role}", None, fix)
     if (quantization := tensor.Quantization()) is not None and quantization.ScaleLength() > 1:
         fix = "normalize the values outside the model, and quantize it again"
