@@ -19,7 +19,7 @@ from gossamer.codegen._passes import shapes
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted, calibrate
 from gossamer.codegen._quantization._input_scales import with_normalizations
 from gossamer.codegen._quantization._precision import Candidate, candidates, plain_candidate
-from gossamer.codegen._quantization._samples import Samples, doubts_about, read_calibration
+from gossamer.codegen._quantization._samples import Samples, read_calibration
 from gossamer.codegen._quantization._unsigned import is_unsigned, to_reals, to_signed
 from gossamer.codegen._quantization._verdict import Grade, LostAccuracyError, Verdict, judge
 from gossamer.codegen._quantization.quantize_model import check_reals, with_real_weights
@@ -55,7 +55,8 @@ def _of_reals(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Grap
     whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
     samples = read_calibration(data, whole.graph)
     if not len(samples.held_out) and not wanted.accepts_loss:
-        raise LostAccuracyError(next(doubts_about(samples, str(data))), None, _ACCEPTING)
+        what = "has no two different samples, so the ranges would be guesses and the accuracy cannot be checked"
+        raise LostAccuracyError(what, str(data), f"give more real samples; {_ACCEPTING}")
     calibrated, tried = calibrate(whole.graph, samples, wanted), []
     if wanted.precision is Precision.AUTO and not wanted.pins:  # A sound model needs no search.
         quantized, verdict = _judged(whole, samples, calibrated, plain_candidate(calibrated), wanted)

@@ -11,9 +11,11 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
+from gossamer._api._given import as_files, overrides, written
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import _privacy, load_experiment
 from gossamer.experiment._accounting import Spending, epsilon_of, least_noise
+from gossamer.job import Job
 from gossamer.spec._secret_draws import node_secret
 from gossamer.spec.constants import PHASES
 from gossamer.timing import predict
@@ -41,6 +43,11 @@ def _folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def run(options: dict[str, Any], out: str = "run", **more: Any) -> gs.Run:
     return gs.run(EXPERIMENT, set=options, out=out, show=False, **more)
+
+
+def job_of(tables: dict[str, Any], options: dict[str, Any] | None = None) -> Job:
+    with written(as_files(tables)) as (path, _):
+        return models.prepare(load_experiment(path, overrides(options)))
 
 
 def test_epsilon_is_that_of_opacus() -> None:
@@ -79,7 +86,7 @@ def test_epsilon_follows_the_common_rate_and_the_steps(
     tables["experiment"] = EXPERIMENT["experiment"] | {"nodes": len(sizes)}
     found = gs.run(EXPERIMENT | tables, out="run", show=False)
     assert found.privacy["epsilon"] == pytest.approx([epsilon if size else 0 for size in sizes], rel=0.005)
-    job = models.prepare(load_experiment("run/experiment.toml"))
+    job = job_of(EXPERIMENT | tables)
     assert f"epsilon {epsilon:.3g} for each node" in job.privacy.describe()
     assert job.local_steps.tolist() == [steps if size else 0 for size in sizes]
 
@@ -104,8 +111,7 @@ def test_the_modelled_work_grows_with_the_shard() -> None:
     def steps(sizes: tuple[int, int], batch: int) -> Any:
         data = {"shards": [(X[:size], Y[:size]) for size in sizes], "test": (X, Y)}
         options = {"train.dp_noise": 2.0, "train.batch": batch, "experiment.rounds": 1}
-        gs.run(EXPERIMENT | {"data": data}, set=options, out=f"{batch}", show=False)
-        job = models.prepare(load_experiment(f"{batch}/experiment.toml"))
+        job = job_of(EXPERIMENT | {"data": data}, options)
         return np.stack([Workload.of(job).step, predict(job, 0)[:, PHASES.index("train")]], axis=1)
 
     small, large = steps((100, 200), 48)

@@ -272,6 +272,8 @@ def test_a_long_experiment_ends_as_soon_as_it_is_certain_to_fail(new, monkeypatc
 
 def test_a_private_run_has_the_bits_of_a_simulation_with_its_own_secret(new):
     new("csv", experiment={"rounds": 2}, train={"dp_noise": 1.0, "dp_clip": 1.0})
+    assert first_step() == 2, "a new project declares no row public"
+    edit_experiment(data={"test_fraction": 0.2})
     assert first_step() == 0
     again = ["run", "experiment.toml", "--equal-to", "runs/sim"]
     assert main([*again, "--on", "host"]) == 0

@@ -76,7 +76,7 @@ def test_samples_with_swapped_axes_are_refused(
 
 
 def test_labels_that_count_from_1_show(cnn: Path, tmp_path: Path) -> None:
-    done = gs.export(cnn, out=tmp_path, quantize={"x": np.ones((4, 3, 12, 10)), "y": [1, 2, 3, 4]})
+    done = gs.export(cnn, out=tmp_path, quantize={"x": np.ones((4, 3, 12, 10)), "y": [1, 2, 3, 4]}, precision="int8")
     assert mentions(done.warnings, "labels from 1 to 4", "0 to 3")
 
 

@@ -104,7 +104,7 @@ def test_a_pin_changes_its_layer_and_what_reads_it(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_auto_raises_only_the_layers_that_need_it(tmp_path: Path) -> None:
     case = offset(tmp_path)
-    assert mentions(case.export().warnings[0], "--precision auto") and case.snr_db() < 5
+    assert mentions(case.export(precision="int8").warnings[0], "--precision auto") and case.snr_db() < 5
     assert not case.export(precision="auto", check=True).warnings and case.snr_db() > 20
     types = case.types()
     assert {types[name] for name in ("gemm2", "abs3", "sub4")} == {"int16"}
@@ -123,7 +123,7 @@ def test_auto_takes_float32_where_int16_is_too_coarse(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_auto_may_change_the_ends_and_plain_quantization_does_not(tmp_path: Path) -> None:
     case = logarithm(tmp_path)
-    case.export()
+    case.export(precision="int8")
     assert case.types()["x"] == "int8" and case.snr_db() < 5
     assert mentions(case.export(precision="auto").report, "input 0", "float32") and case.snr_db() > 20
     assert [case.types()[name] for name in ("x", "relu2", "gemm3")] == ["float32", "int8", "int8"]
@@ -132,7 +132,7 @@ def test_auto_may_change_the_ends_and_plain_quantization_does_not(tmp_path: Path
 @pytest.mark.long
 def test_auto_leaves_a_sound_model_as_it_is_unless_more_is_asked_for(tmp_path: Path) -> None:
     case = offset(tmp_path, 5)
-    case.export()
+    case.export(precision="int8")
     plain = case.made.read_bytes()
     assert "mixed" not in case.export(precision="auto").report
     assert case.made.read_bytes() == plain and case.snr_db() < 45
@@ -170,7 +170,7 @@ def test_auto_obeys_pins(tmp_path: Path) -> None:
 @pytest.mark.parametrize("option", ["ram_limit", "flash_limit"])
 def test_limits_that_no_mix_meets_name_what_would_do(option: str, tmp_path: Path) -> None:
     case = offset(tmp_path, 1e5)
-    plain = case.export()
+    plain = case.export(precision="int8")
     flag, size = ("--ram-limit", plain.arena_bytes) if option == "ram_limit" else ("--flash-limit", plain.flash_bytes)
     with pytest.raises(GossamerError, match=f"{size:,} bytes"):
         case.export(precision="auto", **{option: size - 1})

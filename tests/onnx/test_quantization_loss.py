@@ -111,7 +111,7 @@ def test_samples_that_float32_cannot_hold(value: float, tmp_path: Path, capsys: 
 
 @pytest.mark.long
 def test_equal_samples_confirm_no_threshold(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert command(sound(), tmp_path, np.zeros((20, 16)), "--min-snr", "10") == 1
+    assert command(sound(), tmp_path, np.zeros((20, 16)), "--precision", "int8", "--min-snr", "10") == 1
     said = capsys.readouterr().err
     assert mentions(warnings_in(said), "all samples are equal") and mentions(said, "--min-snr", "no sample")
 
@@ -158,7 +158,7 @@ def test_outliers_are_found_in_the_unit_of_their_channel() -> None:
 def test_an_outlier_does_not_pass_for_signal(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     x = normal(80, 16)
     x[7] *= 1000
-    assert command(sound(), tmp_path, x, "--min-snr", "6") == 1
+    assert command(sound(), tmp_path, x, "--precision", "int8", "--min-snr", "6") == 1
     assert mentions(warnings_in(capsys.readouterr().err), "data.npz", "x[7]")
     done = gs.export(tmp_path / "net.onnx", out=tmp_path, quantize=x, precision="auto")
     assert "in int8" not in done.report and len(done.warnings) == 1 and "x[7]" in done.warnings[0]
@@ -176,7 +176,7 @@ def test_a_rare_loud_class_gets_no_warning(tmp_path: Path, capsys: pytest.Captur
 @pytest.mark.long
 def test_the_logarithm_of_a_rounded_0(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     net, x = dense(Net([1, 16]).then("Add", 1e-6).then("Log"), 4, 16), np.exp(2 * normal(80, 16))
-    command(net, tmp_path, x, "--check")
+    command(net, tmp_path, x, "--precision", "int8", "--check")
     printed = capsys.readouterr()
     assert mentions(warnings_in(printed.err), "log1", "infinite", "tflite-micro")
     assert "equal to tflite-micro" in printed.out or mentions(printed.out, "QUANTIZE", "undefined")  # by processor
@@ -235,8 +235,15 @@ def test_labels_show_a_loss_only_if_it_is_large_and_sure(count: int, lost: int, 
 
 
 @pytest.mark.long
-def test_a_ruined_model_is_written_with_a_warning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert command(ruined(), tmp_path, normal(80, 16), "--json", "--plan", str(tmp_path / "plan.html")) == 0
+def test_a_chosen_precision_writes_a_ruined_model_with_a_warning(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert (
+        command(
+            ruined(), tmp_path, normal(80, 16), "--precision", "int8", "--json", "--plan", str(tmp_path / "plan.html")
+        )
+        == 0
+    )
     printed = capsys.readouterr()
     (warning, infinite), result = warnings_in(printed.err), json.loads(printed.out)
     assert mentions(warning, "abs2", "--precision auto") and mentions(infinite, "log4", "infinite")
@@ -251,10 +258,12 @@ def test_a_ruined_model_is_written_with_a_warning(tmp_path: Path, capsys: pytest
 def test_the_threshold(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command(sound(), tmp_path, normal(80, 16), "--min-snr", "25") == 0
     assert capsys.readouterr().err == ""
-    assert command(sound(), tmp_path, normal(80, 16), "--min-snr", "60") == 1
+    assert command(sound(), tmp_path, normal(80, 16), "--precision", "int8", "--min-snr", "60") == 1
     assert mentions(capsys.readouterr().err, "warning:", "error: --min-snr", "60 dB")
     with pytest.raises(gs.GossamerError, match=r"min_snr.*60 dB"):
-        gs.export(tmp_path / "net.onnx", out=tmp_path / "out", quantize=tmp_path / "data.npz", min_snr=60)
+        gs.export(
+            tmp_path / "net.onnx", out=tmp_path / "out", quantize=tmp_path / "data.npz", precision="int8", min_snr=60
+        )
 
 
 @pytest.mark.parametrize(("value", "words"), [(20, "--quantize"), (-1, "0 to 100"), (np.nan, "0 to 100")])
@@ -276,7 +285,8 @@ def test_labels_give_a_warning_where_the_ratio_does_not(tmp_path: Path) -> None:
     """The two classes differ by little, and share a large signal."""
     onnx.save(Net([1, 2]).then("Gemm", np.float32([[1, 0.002], [1, -0.002]]), transB=1).model(), tmp_path / "net.onnx")
     x = normal(400, 2)
-    done = gs.export(tmp_path / "net.onnx", out=tmp_path, quantize={"x": x, "y": (x[:, 1] < 0).astype(int)})
+    samples = {"x": x, "y": (x[:, 1] < 0).astype(int)}
+    done = gs.export(tmp_path / "net.onnx", out=tmp_path, quantize=samples, precision="int8")
     assert done.snr_db is not None and done.snr_db > 30
     assert mentions(done.warnings, "accuracy 100.00% -> ", "--precision")
 
@@ -290,6 +300,6 @@ def test_samples_for_which_the_float_model_fails(tmp_path: Path, capsys: pytest.
 @pytest.mark.long
 def test_scores_beside_coordinates_get_a_warning(tmp_path: Path) -> None:
     model, data = (outside(f"quantizer/inputs/boxes_and_scores.{suffix}") for suffix in ("onnx", "npz"))
-    done = gs.export(model, out=tmp_path, quantize=data)
+    done = gs.export(model, out=tmp_path, quantize=data, precision="int8")
     assert mentions(done.warnings, "channels 4 to 5", "--precision auto") and "decisions" not in done.report
     assert done.snr_db is not None and done.snr_db < 0

@@ -217,7 +217,7 @@ def test_sensors_through_the_header(tmp_path: Path) -> None:
 def test_options_that_need_one_scale(option: str, tmp_path: Path) -> None:
     net, x = series()
     onnx.save(net.model(), tmp_path / "net.onnx")
-    assert gs.export(tmp_path / "net.onnx", out=tmp_path, quantize=x, **{option: True}).warnings
+    assert gs.export(tmp_path / "net.onnx", out=tmp_path, quantize=x, precision="int8", **{option: True}).warnings
     assert "MODEL_IN_SCALE " in (tmp_path / "model.h").read_text()
     calibrated = calibrate(folded(net), Samples.of([np.moveaxis(x, 1, -1)[:, None]]), Wanted())
     scaled = with_normalizations(calibrated.to_int8(), calibrated.normalizations)

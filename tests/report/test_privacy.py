@@ -18,7 +18,7 @@ EPSILON = 3.8494
 CELL = "3.85 (1e-05)"
 EXPERIMENT = """
 experiment = { name = "e", seed = 1, nodes = 2, rounds = 10 }
-data = { file = "data.npz" }
+data = { file = "data.npz", test_fraction = 0.2 }
 model = { layers = [3, 3] }
 train = { batch = 20, local_steps = 5, lr = 0.5 }
 policy = { name = "dpsgd" }
