@@ -126,7 +126,9 @@ def test_a_lost_model_is_written_only_in_chosen_types(share: float, capsys: pyte
     Path("net.tflite").write_bytes(write(float_graph(Network(Model.dense((32, 2))), flat, "net")))
     np.savez("x.npz", x=x, y=(x[:, 1] < 0).astype(int))
     command = ["codegen", "net.tflite", "--quantize", "x.npz", "-o", "c"]
-    assert main([*command, "--weights", "4"]) == 0 and "loses accuracy" in capsys.readouterr().err
+    assert main([*command, "--weights", "4", "--json"]) == 0
+    result = json.loads(capsys.readouterr().out)
+    assert "loses accuracy" in result["warnings"][0] and result["equal"] is None
     limit = gs.export("net.tflite", out="c", quantize="x.npz", precision="int8").flash_bytes
     gs.export("net.tflite", out="c", quantize="x.npz")
     before = contents("c")

@@ -139,7 +139,7 @@ def test_a_sample_that_overflows_does_not_reveal_itself(model: Any, tmp_path: Pa
     tables = private(model=model, batch=20)
     pixels = np.random.default_rng(0).random((200, 64), np.float32)
     np.savez(tmp_path / "data.npz", x=pixels, y=np.arange(200) % 10)
-    job = prepare(tables | {"data": {"file": "data.npz", "scaling": "none"}}, tmp_path)
+    job = prepare(tables | {"data": {"file": "data.npz", "scaling": "none", "test_fraction": 0.2}}, tmp_path)
     job.shards[0][0][:4] = 3e38
     rows = run(job, "native", tmp_path)
     assert not any(row["diverged"] for of_round in rows for row in of_round)

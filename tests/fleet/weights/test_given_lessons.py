@@ -52,7 +52,7 @@ BEFORE_PROTECTION = "3d78460e"  # This is 0.16.0.
 def train(layers: list[object] = LAYERS, **training: object) -> None:
     experiment = {
         "experiment": {"nodes": 2, "rounds": 1},
-        "data": {"x": X, "y": Y, "scaling": "standard"},
+        "data": {"x": X, "y": Y, "scaling": "standard", "test_fraction": 0.2},
         "model": {"input": [1, 4, 1], "layers": layers},
         "train": {"batch": 4, "local_steps": 2, "lr": 0.05, **training},
         "policy": {"name": "dpsgd"},
