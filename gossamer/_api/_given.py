@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
@@ -20,6 +20,7 @@ from gossamer._api._frames import Frames
 from gossamer._api._given_outputs import name_outputs
 from gossamer._api._graphs import topology_options
 from gossamer._api._models import Taken, is_model, take
+from gossamer._api._private_arrays import ARRAYS_FILE, private_arrays
 from gossamer._results.longer import is_longer
 from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer._util.given_form import FORM_FILE, GivenForm
@@ -34,6 +35,7 @@ from gossamer.experiment import (
     names_rules,
 )
 from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
+from gossamer.experiment._public_rows import has_default_fraction
 from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
 from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs.running import RunRequest, folder_of
@@ -117,6 +119,8 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
             request = replace(request, untold=inherited_warnings(loaded))
         files.name_outputs(made, options)
         request = replace(request, warnings=tuple(files.warnings))
+        all_files = dict(files.others)
+        is_withheld = loaded.train.is_private and files.others.pop(ARRAYS_FILE, None) is not None
         if request.resume and is_run(folder):
             stored = files.file or folder / GIVEN / _FILE
             asked_now = {**(options or {}), "experiment.rounds": loaded.experiment.rounds}
@@ -125,7 +129,9 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         else:
             check_free(folder)
     own = folder / GIVEN
-    with _without_places(own), reserved(folder):
+    with _without_places(own), reserved(folder), ExitStack() as scratch:
+        if is_withheld and files.sections["data"].get("file") == ARRAYS_FILE:
+            files.sections["data"]["file"] = str(scratch.enter_context(private_arrays(all_files)))
         file = files.write(own)
         # A run's folder runs no rule file by itself; these are the caller's own, so they are named again.
         named = _rule_files(files) if is_run(folder) else {}
@@ -241,7 +247,11 @@ def _as_files(experiment: Given) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
-        return Files(experiment.written_values())
+        values = experiment.written_values()
+        is_chosen = experiment.train.is_private and "test_fraction" in experiment.data.model_fields_set
+        if has_default_fraction(experiment) and not is_chosen:  # Written out, it would declare rows public.
+            values["data"].pop("test_fraction", None)
+        return Files(values)
     sections = dict(experiment)
     files, nodes = Files({}), None
     if "topology" in sections:

@@ -121,6 +121,9 @@ def test_resuming_is_refused_with_a_command_that_goes_on(archive, file, run, pla
     before = files_of(Path(run))
     error, command = refusal(capsys, file, "--on", place, "--out", run)
     assert mentions(error, "cannot be resumed", fault) and files_of(Path(run)) == before
+    if "private" in file:  # It names no public rows.
+        assert main([*command, "--out", "new"]) == 2
+        command += ["--set", "data.test_fraction=0.2"]
     assert main([*command, "--out", "new"]) == 0
     new = gs.load("new")
     assert np.array_equal(np.load(new.experiment.model.node_weights), gs.load(run).weights())

@@ -76,6 +76,7 @@ def test_a_record_states_the_defaults():
     pytest.importorskip("dp_accounting")
     write_table()
     options = [*REGRESSION, "train.dp_noise=1", "train.dp_repeatable=true", "policy.name=dpsgd"]
+    options += ["data.test_fraction=0.2"]
     assert main(["run", "tiny.toml", *(f"--set={one}" for one in options), "--engine=numpy", "--out=run"]) == 0
     stated = tomllib.loads(Path("run/experiment.toml").read_text())
     expected = {
