@@ -45,5 +45,5 @@ def clock_warnings(experiment: Experiment, facts: Mapping[str, Any]) -> Iterator
         yield (
             f"the emulated nodes computed {slowdown:g} times as long as the modelled chip while the links kept real "
             f"time, so delays and bandwidth had too {'little' if slowdown > 1 else 'much'} effect, and the result "
-            'depends on the load of this machine; set emu.clock = "counted"'
+            'depends on the load of this machine; set emu.clock = "counted", with emu.machine = "kc705"'
         )

@@ -66,7 +66,7 @@ def check_partial_messages(experiment: Setup) -> Iterator[Finding]:
     """Yield a finding if the policy's rules would merge a partial message as if it were whole."""
     if experiment.policy.frames == "independent" and (name := _needs_whole_messages(experiment)):
         what = f"{name} packs arrays of its own and merges them itself, so it cannot tell which values were lost"
-        yield ("policy", "frames"), what, "remove it, or let the class send its arrays with pack_units"
+        yield ("policy", "frames"), what, 'choose "joined", or let the class send its arrays with pack_units'
 
 
 def check_statistics(experiment: Setup) -> Iterator[Finding]:
