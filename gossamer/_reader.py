@@ -74,14 +74,17 @@ class Run(Recorded):
         weights = self._chosen_weights(node)
         return self._predictor.predict(x, weights, outputs)
 
-    def load_into(self, model: _Model, node: int | Literal["mean"] = 0) -> _Model:
+    def load_into(self, model: _Model, node: int | Literal["mean"] = 0, *, scaled: bool = False) -> _Model:
         """Put the last weights of a `node`, or the "mean" of all, into a PyTorch or Keras model, and return that.
 
-        The model must have the architecture that the run trained. In evaluation mode, it then gives the node's
-        outputs. Raises GossamerError, and leaves the model unchanged then.
+        The model must have the architecture that the run trained. The run's scalings are folded into its first and
+        last layer, so in evaluation mode it takes the same samples as `predict`, and a regression gives the targets'
+        units. With `scaled`, it gets the weights as nodes hold them instead.
+
+        Raises: GossamerError, and leaves the model unchanged then.
         """
         weights = self._chosen_weights(node or 0)
-        self._predictor.load_into(model, weights)
+        self._predictor.load_into(model, weights, scaled)
         return model
 
     def _chosen_weights(self, node: int | Literal["mean"] | None) -> NDArray[np.float32]:

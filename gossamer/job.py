@@ -55,6 +55,7 @@ class Job:
     interface: Callable[[], Interface] = _undescribed  # returns what the model's inputs and outputs mean
     privacy: Privacy | None = None  # the guarantee and the secret of private training
     round_plans: RoundPlans | None = None  # if the experiment has [burst]
+    notes: tuple[str, ...] = ()  # They confirm how the data were read and dealt.
 
     def secret_of(self, node: int) -> bytes:
         """Return what a node draws its private batches and noise from; nothing unless training is private."""

@@ -18,6 +18,10 @@ Mask = NDArray[np.bool_]
 HoldOut = Callable[[int, Mask | None, Mask | None], NDArray[np.int64]]
 
 
+class Confirmation(str):
+    """A note that only says how the data were read or dealt. All other notes are warnings."""
+
+
 @dataclass(frozen=True)
 class Column:
     """Tell how a column of a user's table was read."""
@@ -84,7 +88,7 @@ class Dataset:
     board_order: tuple[int, ...] = ()  # The feature of a fleet that each column of `x` is, if any was moved.
     stand_ins: StandIns | None = None  # What a fleet's boards rehearse beside their own samples.
     is_reversed: bool = False  # The dates of all files run backwards.
-    target_scaling: tuple[float, ...] = ()  # The mean and the spread of a fleet's numeric target.
+    target_scaling: tuple[float, ...] = ()  # The means and the spreads of numeric targets, if they are not fitted.
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""
@@ -113,12 +117,6 @@ def global_moments(x: NDArray[Any]) -> tuple[float, float]:
     total = int(x.sum(dtype=np.uint64))
     squares = int(np.square(x, dtype=np.uint16).sum(dtype=np.uint64))
     return total / x.size, math.sqrt(squares * x.size - total**2) / x.size or 1.0
-
-
-def is_transposed(axes: Sequence[int], shape: Sequence[int]) -> bool:
-    """Tell whether a sample has the sizes of a model's input, but in another order."""
-    own, wanted = ([size for size in sizes if size > 1] for sizes in (axes, shape))
-    return own != wanted and sorted(own) == sorted(wanted)
 
 
 def frozen(dataset: Dataset) -> Dataset:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.experiment import Experiment, folder_numbers
-from gossamer.models._dataset import Dataset
+from gossamer.models._dataset import Confirmation, Dataset
 
 _SHOWN: Final = 3
 
@@ -18,7 +18,7 @@ def file_notes(experiment: Experiment, dataset: Dataset) -> Iterator[str]:
     data, nodes = experiment.data, experiment.experiment.nodes
     paths = [Path(path) for path in data.file or ()]
     if data.is_by_file and nodes > 1:
-        yield _dealt(paths, data.groups_of_files, nodes)
+        yield Confirmation(_dealt(paths, data.groups_of_files, nodes))
     elif data.has_rows and len(paths) > 1 and "partition" not in data.model_fields_set:
         folders = folder_numbers(paths)
         if nodes == (max(folders) + 1 if folders else len(paths)):

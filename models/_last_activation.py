@@ -1,13 +1,14 @@
-"""Warn if the activation that a model ends in keeps its outputs from what the task asks of them."""
+"""Refuse a model whose last activation keeps its outputs from what the task asks of them."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
+from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Dataset
 from gossamer.models.partition import Indices
@@ -39,7 +40,7 @@ _KEEPING_BOUNDS: Final = (
     LayerKind.POOL_MAX,
     LayerKind.POOL_AVERAGE,
 )
-_ROUNDING: Final = 1e-4  # of a target's range, by which it may pass a bound
+_TOLERANCE: Final = 0.05  # The RMSE that the bounds alone may cause, as a share of the targets' standard deviation.
 
 
 def last_activation(model: Model) -> Activation | None:
@@ -54,44 +55,50 @@ def last_activation(model: Model) -> Activation | None:
     return None
 
 
-def activation_warnings(model: Model, data: DataSection, dataset: Dataset, samples: Indices) -> Iterator[str]:
-    """Yield a warning if the model cannot predict these samples. It must have the constants of its task's `fit`."""
+def check_last_activation(model: Model, data: DataSection, dataset: Dataset, samples: Indices) -> None:
+    """Raise ExperimentError if the model cannot predict these samples. It must have the constants of its task."""
     if (last := last_activation(model)) is None:
         return
-    said = f"model: the last activation, {last.name},"
     if model.objective.takes_logits and last.low >= 0:
-        yield f"{said} keeps the logits from being negative, so no probability falls below 0.5; remove it"
-    elif model.task is Task.REGRESSION:
-        yield from (f"{said} {text}" for text in _of_regression(model, last, dataset, samples))
+        raise _refusal(last, "keeps the logits from being negative, so no probability falls below 0.5", "remove it")
+    if model.task is Task.REGRESSION:
+        _check_regression(model, last, dataset, samples)
     elif model.task is Task.AUTOENCODER:
-        x = dataset.x[samples]
-        low, high = sorted(float(end) * dataset.feature_scale + dataset.feature_offset for end in (x.min(), x.max()))
-        if _exceeds(low, high, last.low, last.high):
-            what = f"gives only values {_span(last.low, last.high)}, but the scaled features range {_span(low, high)}"
-            yield f"{said} {what}; remove it" + ', or set data.scaling = "range"' * (data.set is None)
+        x = dataset.x[samples] * np.float32(dataset.feature_scale) + np.float32(dataset.feature_offset)
+        if _exceeds(x, last.low, last.high):
+            what = f"gives only values {_span(last.low, last.high)}, but the scaled features range {_range(x)}"
+            may_rescale = data.set is None and data.scaling != "range"
+            raise _refusal(last, what, 'remove it, or set data.scaling = "range"' if may_rescale else "remove it")
 
 
-def _of_regression(model: Model, last: Activation, dataset: Dataset, samples: Indices) -> Iterator[str]:
-    """Describe the first target that lies beyond the predictions, in its own units."""
+def _check_regression(model: Model, last: Activation, dataset: Dataset, samples: Indices) -> None:
+    """Refuse the first target that lies beyond the predictions, in its own units."""
     assert dataset.targets is not None
     targets = dataset.targets[samples]
-    ranges = list(zip(targets.min(axis=0).tolist(), targets.max(axis=0).tolist(), strict=True))
-    bounds = np.tile(np.array([last.low, last.high], np.float32)[:, None], (len(ranges), 1, 1))
-    for at, (own, reach) in enumerate(zip(ranges, model.objective.predict(bounds)[..., 0].tolist(), strict=True)):
-        if _exceeds(*own, *reach):
+    bounds = np.tile(np.array([last.low, last.high], np.float32)[:, None], (targets.shape[1], 1, 1))
+    for at, (own, reach) in enumerate(zip(targets.T, model.objective.predict(bounds)[..., 0].tolist(), strict=True)):
+        if _exceeds(own, *reach):
             called = f"target {dataset.target_names[at]!r}" if dataset.target_names else "the target"
-            what = f"predicts only values {_span(*reach)}, but {called} ranges {_span(*own)}"
+            what = f"predicts only values {_span(*reach)}, but {called} ranges {_range(own)}"
+            if reach != [last.low, last.high]:
+                what = f"cannot reach the standardized targets: it {what}"
             fix = "remove it"
-            if not dataset.target_scaling and not any(_exceeds(*one, last.low, last.high) for one in ranges):
-                fix += ", or set train.task_options = { standardize = false }"
             if np.isin(targets, (0, 1)).all():
-                fix = f'for labels of 0 and 1, remove it and set train.task = "multi_label"; otherwise {fix}'
-            yield f"{'cannot reach the standardized targets: it ' * bool(model.constants[0])}{what}; {fix}"
-            return
+                fix += '; for labels of 0 and 1, also set train.task = "multi_label"'
+            raise _refusal(last, what, fix)
 
 
-def _exceeds(low: float, high: float, least: float, most: float) -> bool:
-    return max(least - low, high - most) > _ROUNDING * (high - low)
+def _refusal(last: Activation, what: str, fix: str) -> ExperimentError:
+    return ExperimentError([Problem("", "model.layers", f"the last activation, {last.name}, {what}", fix)])
+
+
+def _exceeds(values: NDArray[Any], least: float, most: float) -> bool:
+    beyond = np.square(values - values.clip(least, most), dtype=np.float64).mean()
+    return bool(np.sqrt(beyond) > _TOLERANCE * values.std(dtype=np.float64))
+
+
+def _range(values: NDArray[Any]) -> str:
+    return _span(float(values.min()), float(values.max()))
 
 
 def _span(low: float, high: float) -> str:

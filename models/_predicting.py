@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import re
-import warnings
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.interface import Interface
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.models._describing import model_inputs
 from gossamer.models._inference import Inference
+from gossamer.models._rescaling import FoldingError, for_inputs, for_targets, unscaled_targets
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32
 
@@ -41,15 +42,21 @@ class Predictor:
         labels: NDArray[Any] = np.array(list(map(int, names)) if whole else names)[predicted]
         return labels
 
-    def load_into(self, model: Any, weights: F32) -> None:
-        """Give a Keras or PyTorch model the weights [P]. Raises GossamerError."""
+    def load_into(self, model: Any, weights: F32, scaled: bool) -> None:
+        """Give a Keras or PyTorch model the weights [P], as they are if `scaled`. Raises GossamerError."""
         from gossamer.models._frameworks._returning import load_into
 
-        load_into(model, self._experiment, self._interface, self._inference.with_frozen(weights))
-        centre, unit = self._interface.affine()
-        if self._interface.by_sample or not (np.allclose(centre, 0) and np.allclose(unit, 1)):
-            what = "nodes scaled the samples, so the model needs them scaled alike"
-            warnings.warn(f"{what}; `predict` takes unscaled ones", stacklevel=3)
-        task = self._inference.job.task
-        if self._experiment.network.task is Task.REGRESSION and task.meaning:
-            warnings.warn(f"nodes standardized the targets: {task.meaning}", stacklevel=3)
+        values = self._inference.with_frozen(weights)
+        load_into(model, self._experiment, self._interface, values if scaled else self._unscaled(values))
+
+    def _unscaled(self, values: F32) -> F32:
+        """Fold the scalings into the parameters, so that they take and give the user's values. Raises GossamerError."""
+        network = self._experiment.network
+        try:
+            values = for_inputs(network, values, self._interface, Interface(self._interface.shape))
+            if network.task is not Task.REGRESSION:
+                return values
+            return for_targets(network, values, self._inference.job.task.constants, unscaled_targets(network.classes))
+        except FoldingError as error:
+            fix = "pass scaled=True for a model that takes and gives values as nodes scaled them, or use `predict`"
+            raise GossamerError(f"cannot take up the run's scaling, because {error}", "model", fix) from None

@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from gossamer._api._datasets import without_datasets
 from gossamer._api._frames import Frames
 from gossamer._api._given_outputs import name_outputs
+from gossamer._api._given_scaling import scaling_of_model
 from gossamer._api._graphs import topology_options
 from gossamer._api._models import Taken, is_model, take
 from gossamer._api._private_arrays import ARRAYS_FILE, private_arrays
@@ -36,6 +37,8 @@ from gossamer.experiment import (
 )
 from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
 from gossamer.experiment._public_rows import has_default_fraction
+from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
+from gossamer.models._axes import axes_contradict
 from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
 from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs.running import RunRequest, folder_of
@@ -48,6 +51,7 @@ Options = Mapping[str, Any] | None  # by dotted key
 Sections = dict[str, dict[str, Any]]
 
 _FILE: Final = "experiment.toml"
+_SCALING: Final = f"weights{SUFFIX}"  # of a Keras or PyTorch model
 _PATHS: Final = (
     ("data", "file"),
     ("data", "test_file"),
@@ -78,7 +82,8 @@ class Files:
         if self.file is not None and not self.others:
             return self.file
         folder.mkdir(parents=True, exist_ok=True)
-        (folder / FORM_FILE).unlink(missing_ok=True)  # of an earlier run that failed in its first round
+        for name in FORM_FILE, _SCALING:  # of an earlier run that failed in its first round
+            (folder / name).unlink(missing_ok=True)
         for name, content in self.others.items():
             (folder / name).write_bytes(content)
         if self.file is not None:
@@ -87,7 +92,13 @@ class Files:
         return folder / _FILE
 
     def name_outputs(self, folder: Path, options: Options = None) -> None:
-        """Order the classes as a trained model's outputs, also in the files in a folder. Raises ExperimentError."""
+        """Find a trained model's scaling and order of classes, also for the files in a folder.
+
+        Raises: ExperimentError.
+        """
+        if _SCALING in self.others:
+            self.others[_SCALING] = scaling_of_model(folder / _FILE, overrides(options, folder)).dumps()
+            self.write(folder)
         if "weights.npy" not in self.others or not self.may_have_words or "file" not in self.sections.get("data", {}):
             return
         naming = name_outputs(folder / _FILE, overrides(options, folder))
@@ -177,7 +188,7 @@ def _without_places(folder: Path) -> Iterator[None]:
 def _changed_file(files: Files, before: Path) -> str | None:
     """Name a file of data or weights that a folder lacks, or has with other bytes."""
     for name, content in files.others.items():
-        is_data = not name.endswith(".py") and name != FORM_FILE
+        is_data = not name.endswith(".py") and name != FORM_FILE and content != TrainedScaling().dumps()
         if is_data and (not (old := before / name).is_file() or old.read_bytes() != content):
             return name
     return None
@@ -273,6 +284,7 @@ def _as_files(experiment: Given) -> Files:
     taken = _model(sections, shape)
     if taken is not None:
         files.others["weights.npy"] = _npy(taken.weights)
+        files.others[_SCALING] = TrainedScaling().dumps()
         files.warnings += taken.warnings
     for name, section in sections.items():
         if not isinstance(section, Mapping):
@@ -337,6 +349,9 @@ def _model(sections: dict[str, Any], shape: Sequence[int] | None) -> Taken | Non
     own: dict[str, Any] = dict(section) if isinstance(section, Mapping) else {"layers": section}
     if not is_model(own.get("layers")):
         return None
+    if "weights" in own:
+        fix = "remove it, and give the model a run's weights with run.load_into(model)"
+        raise ExperimentError([Problem("", "model.weights", "has no effect beside a Keras or PyTorch model", fix)])
     task = train.get("task") if isinstance(train := sections.get("train"), Mapping) else None
     taken = take(own["layers"], shape, own.get("input"), task or "classification", own.pop("batch_norm", None))
     sections["model"] = {**own, "input": list(taken.input), "layers": taken.layers(), "weights": "weights.npy"}
@@ -402,19 +417,23 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
             arrays["node"][len(y) :] = np.repeat(np.arange(len(tests)), [len(own) for _, own in tests])
         x, y = _joined([x, test_x], "data.test"), _joined([y, test_y], "data.test")
         data["split"] = "split"
-    shape, order = list(x.shape[1:]), []
+    shape, order, is_reshaped = list(x.shape[1:]), [], False
     if taken is not None:
         positions = np.arange(math.prod(shape))
         moved = taken.arranged(positions.reshape(1, *shape)).ravel()
         order = [] if np.array_equal(moved, positions) else moved.tolist()
         data.setdefault("scaling", "none")  # the model sees samples as it saw them before
         x = taken.arranged(x)
+        if is_reshaped := tuple(shape) == taken.sample and axes_contradict(x.shape[1:], taken.input):
+            x = x.reshape(len(x), *taken.input)  # The model itself does this.
     arrays = {"x": x, "y": y, **arrays}
     content = io.BytesIO()
     np.savez(content, **arrays)  # type: ignore[arg-type]
     data["file"] = "data.npz"
     form = GivenForm(shape, frames.names.get("x", []), order)
-    return {"data.npz": content.getvalue()} | ({FORM_FILE: form.dumps()} if form.columns or order else {})
+    return {"data.npz": content.getvalue()} | (
+        {FORM_FILE: form.dumps()} if form.columns or order or is_reshaped else {}
+    )
 
 
 def _shards(value: Any, frames: Frames) -> list[tuple[NDArray[Any], NDArray[Any]]]:

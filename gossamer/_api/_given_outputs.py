@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from gossamer import models
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import as_toml_line, load_experiment
-from gossamer.job import Job
+from gossamer.models._first_weights import looks_new
 from gossamer.models._inference import Inference
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32
@@ -58,7 +58,8 @@ def name_outputs(path: Path, overrides: Sequence[str]) -> Naming:
     outputs = fits.argmax(axis=1)
     chance = 1 / network.classes
     skill = (answers[np.arange(len(labels)), outputs].mean() - chance) / (1 - chance)
-    if np.array_equal(outputs, labels) or (_looks_new(job, weights) and skill < _SKILL_BEYOND_DOUBT):
+    is_new = looks_new(network, network.trainable[-1], weights)
+    if np.array_equal(outputs, labels) or (is_new and skill < _SKILL_BEYOND_DOUBT):
         return Naming()
     *_, second, best = np.sort(fits, axis=1).T
     is_clear = (best >= _CLEARLY * second) & (np.bincount(outputs)[outputs] == 1)
@@ -93,13 +94,3 @@ def _mean_answers(inference: Inference, weights: F32) -> tuple[NDArray[np.int64]
             odds = np.exp(logits - logits.max(axis=1, keepdims=True))
             means.append((odds / odds.sum(axis=1, keepdims=True)).mean(axis=0))
     return labels, np.array(means)
-
-
-def _looks_new(job: Job, weights: F32) -> bool:
-    """Tell whether the last layer that learns is as Keras or PyTorch initializes it, whatever it answers by chance."""
-    (_, matrix), (_, biases) = job.experiment.network.tensors[-2:]
-    values, offsets = weights[matrix], weights[biases]
-    if len(offsets) < 2:
-        return False
-    limit = np.sqrt(len(offsets) / len(values))  # PyTorch draws up to 1 / sqrt(inputs), and Keras's biases are 0.
-    return bool(np.ptp(offsets) == 0 or max(np.abs(values).max(), np.abs(offsets).max()) <= limit)

@@ -28,7 +28,7 @@ def topology_options(given: Any, warned: list[str]) -> tuple[Any, int | None]:
     """
     if isinstance(given, Mapping) and "graph" not in given:
         if type(given.get("links")).__name__ == "OutEdgeView" and "directed" not in given:
-            _warn("the edges of a directed graph are taken as undirected links; give the graph itself", warned)
+            return {**given, "directed": True}, None  # These are the edges of a directed graph of networkx.
         return given, None
     if given is None or isinstance(given, str):
         return given, None

@@ -37,7 +37,10 @@ def check_experiment(path: Path, overrides: Sequence[str]) -> None:
 
     What an author's rules have and need stands behind it as comments, so that all of it is an experiment file.
     """
-    experiment = prepare(path, overrides).experiment
+    job = prepare(path, overrides)
+    for text in job.notes:
+        print(f"note: {text}", file=sys.stderr)
+    experiment = job.experiment
     print(experiment.resolved().dumps(), end="")
     for name in ("schedule", "policy"):
         for line in _describe_rules(experiment, name):

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.text import counted
-from gossamer.cli._printing import warn
+from gossamer.cli._printing import note, warn
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import Experiment, place_problems
 from gossamer.report import holdings_page, write_page
@@ -34,6 +34,8 @@ def show(path: Path, overrides: Sequence[str], out: Path | None) -> None:
         raise place_problems(error, path, overrides) from error
     for text in dealt.warnings():
         warn(text)
+    for text in dealt.notes():
+        note(text)
     task, sizes = experiment.network.objective, np.array([len(own) for own in dealt.shards])
     counts, names = (
         _objects_held(dealt, task.shape[2]) if task.has_grid else (dealt.counts(), dealt.dataset.class_names)

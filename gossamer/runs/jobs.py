@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from gossamer._results.recorded import as_begun
-from gossamer.errors import ExperimentError
+from gossamer._results.recorded import MODEL, as_begun
+from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, load_data, load_experiment, place_problems
+from gossamer.experiment._trained_scaling import TrainedScaling, scaling_files
 from gossamer.job import Job
 
 
@@ -27,9 +28,23 @@ def prepare(path: Path, overrides: Sequence[str], warn: Callable[[str], None], r
         job = models.prepare(experiment)
     except ExperimentError as error:
         raise place_problems(error, path, overrides) from error
+    if resumed is not None and experiment.model.files:
+        _check_same_scaling(job, resumed)
     for text in job.warnings:
         warn(text)
     return job
+
+
+def _check_same_scaling(job: Job, folder: Path) -> None:
+    """Raise RunError if the first weights now bring another scaling than the run in a folder began with."""
+    from gossamer.models._rescaling import scale_alike
+
+    if not scaling_files(job.experiment) or not (folder / MODEL).is_file():
+        return
+    then, now = TrainedScaling.read(folder / MODEL), TrainedScaling.of(job.interface(), job.config)
+    if then.targets != now.targets or (then.inputs is not None and not scale_alike(then.inputs, job.interface())):
+        fix = f"start a new run, or resume it from {folder / 'experiment.toml'}"
+        raise RunError("began with another scaling than that of its first weights", str(folder), fix)
 
 
 def load(path: Path, overrides: Sequence[str]) -> Experiment:

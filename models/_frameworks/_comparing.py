@@ -8,6 +8,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer.errors import GossamerError
 from gossamer.models._frameworks.steps import F32, Step, Taken, differs
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, Network
@@ -41,6 +42,17 @@ def confirmed(taken: Taken, compare: Callable[[Probe], Iterator[str]]) -> list[s
         if not (found := list(compare(Probe(taken, samples)))):
             break
     return found
+
+
+def refuse_other_outputs(taken: Taken, compare: Callable[[Probe], Iterator[str]], framework: str, fix: str) -> None:
+    """Raise GossamerError if `compare` finds that nodes predict something else than the framework."""
+    try:
+        with np.errstate(all="ignore"):
+            found = confirmed(taken, compare)
+    except Exception:  # The user's code runs here. The comparison of a training step reports that it fails.
+        return
+    if found:
+        raise GossamerError(f"nodes would compute other outputs than {framework}: {found[0]}", "model", fix)
 
 
 def first_wrong_layer(taken: Taken, values: list[F32], seen: dict[int, F32]) -> str | None:

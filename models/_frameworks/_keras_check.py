@@ -10,11 +10,25 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.models._frameworks._comparing import Probe, confirmed, first_wrong_layer, wrong_gradients
+from gossamer.models._frameworks._comparing import (
+    Probe,
+    confirmed,
+    first_wrong_layer,
+    refuse_other_outputs,
+    wrong_gradients,
+)
 from gossamer.models._frameworks.keras import layers_within
 from gossamer.models._frameworks.steps import F32, Taken, differs, first_sentence, packages_of
 from gossamer.spec.nn import activations
 from gossamer.spec.nn._train import train_batch
+
+
+def check_outputs(model: Any, taken: Taken) -> None:
+    """Raise GossamerError if nodes would predict something else."""
+    # Layers of 16 bits can round beyond the tolerance.
+    if not any(str(getattr(layer, "compute_dtype", "")).endswith("16") for layer in layers_within(model)):
+        fix = "use Keras's own layers and activations"
+        refuse_other_outputs(taken, lambda probe: _compare(model, taken, probe, trains=False), "Keras", fix)
 
 
 def differences(model: Any, taken: Taken) -> list[str]:

@@ -10,7 +10,13 @@ import numpy as np
 import torch
 from numpy.typing import NDArray
 
-from gossamer.models._frameworks._comparing import Probe, confirmed, first_wrong_layer, wrong_gradients
+from gossamer.models._frameworks._comparing import (
+    Probe,
+    confirmed,
+    first_wrong_layer,
+    refuse_other_outputs,
+    wrong_gradients,
+)
 from gossamer.models._frameworks.steps import F32, Taken, differs
 from gossamer.spec.nn import activations
 from gossamer.spec.nn._train import train_batch
@@ -31,6 +37,13 @@ class _WithoutDropout(torch.overrides.TorchFunctionMode):  # type: ignore[misc]
         return func(*args, **kwargs)
 
 
+def check_outputs(module: Any, taken: Taken, inputs: NDArray[np.int64], outputs: NDArray[np.int64]) -> None:
+    """Raise GossamerError if nodes would predict something else. The arguments are those of `differences`."""
+    if all(tensor.element_size() >= 4 for tensor in module.parameters()):  # 16 bits can round beyond the tolerance.
+        fix = "remove hooks, pruning, weight norms and `if self.training`, and pass training=self.training to dropout"
+        refuse_other_outputs(taken, lambda probe: _evaluate(module, taken, probe, inputs, outputs), "PyTorch", fix)
+
+
 def differences(module: Any, taken: Taken, inputs: NDArray[np.int64], outputs: NDArray[np.int64]) -> list[str]:
     """Say what nodes compute differently. The caller restores the module's modes.
 
@@ -39,21 +52,28 @@ def differences(module: Any, taken: Taken, inputs: NDArray[np.int64], outputs: N
     return confirmed(taken, lambda probe: _compare(module, taken, probe, inputs, outputs))
 
 
+def _evaluate(
+    module: Any, taken: Taken, probe: Probe, inputs: NDArray[np.int64], outputs: NDArray[np.int64]
+) -> Iterator[str]:
+    with _observed(module.eval()) as seen, torch.no_grad(), _WithoutDropout() as mode:
+        result = module(_as_tensor(module, probe.x, inputs))
+        wrong = _first_wrong_output(taken, activations(probe.network, probe.weights, probe.x), seen, result, outputs)
+    if mode.has_skipped_dropout:
+        yield "it applies dropout in evaluation too, which nodes do not"
+    if wrong:
+        yield wrong
+
+
+def _as_tensor(module: Any, values: F32, places: NDArray[np.int64]) -> torch.Tensor:
+    return torch.from_numpy(np.ascontiguousarray(values[..., 0].T[:, places])).to(next(module.parameters()))
+
+
 def _compare(
     module: Any, taken: Taken, probe: Probe, inputs: NDArray[np.int64], outputs: NDArray[np.int64]
 ) -> Iterator[str]:
     model, network, flat, x, targets = probe.model, probe.network, probe.weights, probe.x, probe.targets
-
-    def as_tensor(values: F32, places: NDArray[np.int64]) -> torch.Tensor:
-        return torch.from_numpy(np.ascontiguousarray(values[..., 0].T[:, places])).to(next(module.parameters()))
-
-    with _observed(module.eval()) as seen, torch.no_grad(), _WithoutDropout() as mode:
-        result = module(as_tensor(x, inputs))
-        wrong = _first_wrong_output(taken, activations(network, flat, x), seen, result, outputs)
-    if mode.has_skipped_dropout:
-        yield "it applies dropout in evaluation too, which nodes do not; pass training=self.training to the function"
-    if wrong or not model.trainable:
-        yield from [wrong] if wrong else []
+    if (wrong_outputs := list(_evaluate(module, taken, probe, inputs, outputs))) or not model.trainable:
+        yield from wrong_outputs
         return
     module.train()
     folded = {id(norm.mean.tensor) for step in taken.steps for norm in step.folded}
@@ -61,11 +81,11 @@ def _compare(
         part.training = folded.isdisjoint(map(id, part.buffers(recurse=False)))
     trained = train_batch(network, flat, x, targets)
     with _observed(module) as seen, torch.enable_grad(), _WithoutDropout():
-        result = module(as_tensor(x, inputs))
+        result = module(_as_tensor(module, x, inputs))
         if wrong := _first_wrong_output(taken, trained.values, seen, result, outputs):
             yield f"in training, {wrong}"
             return
-        loss = torch.nn.functional.mse_loss(result, as_tensor(targets, outputs))
+        loss = torch.nn.functional.mse_loss(result, _as_tensor(module, targets, outputs))
         learning = [tensor for tensor in module.parameters() if tensor.requires_grad]
         found = torch.autograd.grad(loss, learning, allow_unused=True) if loss.requires_grad else [None] * len(learning)
     expected = {id(tensor): _array(g) for tensor, g in zip(learning, found, strict=True) if g is not None}

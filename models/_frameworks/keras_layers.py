@@ -16,7 +16,7 @@ import numpy as np
 
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks._chain import Chain
-from gossamer.models._frameworks._keras_check import differences
+from gossamer.models._frameworks._keras_check import check_outputs, differences
 from gossamer.models._frameworks._ordering import Value
 from gossamer.models._frameworks.steps import (
     F32,
@@ -55,10 +55,11 @@ def take(model: Any, task: str, batch_norm: NormMode = None) -> Taken:
         raise GossamerError(f"the model's input has the shape {tuple(shapes[1:])}", "model", fix)
     chain = Chain(Shape(*([1] * (4 - len(shapes))), *shapes[1:]), batch_norm)
     taken = chain.finish(_call(chain, model, [chain.input]), task)
+    check_outputs(model, taken)
     found = differences(model, taken)
     mend = "remove these; train.weight_decay can stand in for an L2 regularizer"
     warnings = [f"model: nodes differ from Keras: {'; '.join(found)}; {mend}"] if found else []
-    return replace(taken, warnings=[*taken.warnings, *warnings]).for_task(task)
+    return replace(taken, warnings=[*taken.warnings, *warnings], sample=tuple(shapes[1:])).for_task(task)
 
 
 def assign(values: Sequence[tuple[Any, F32]]) -> None:

@@ -58,7 +58,7 @@ def take(
     """Take over a module whose samples have this shape. Raises GossamerError, which names every call that nodes lack.
 
     With `may_rearrange`, the samples will go through `Taken.arranged`, so the first layer may choose their layout.
-    With `check`, a training step is compared with PyTorch's, and differences become a warning.
+    Other outputs than PyTorch's are refused. With `check`, differences in a training step become a warning.
     """
     import torch
 
@@ -71,7 +71,10 @@ def take(
             walk = _Walk(root, tuple(shape), may_rearrange, batch_norm)
             taken = walk.through(_traced(root.eval()), task)
             found = [f"they train it as it is after eval(), because in training: {str(error).partition(';')[0]}"]
-        if computed := _computed_layers(model):
+        computed = _computed_layers(model)
+        if check or not computed:  # Otherwise `assign` refuses it, and says why.
+            walk.check_outputs(taken)
+        if computed:
             found.append(f"the weight of layer {computed} is computed from others, and nodes train it directly")
         if check and not found:
             found = walk.differences(taken)
@@ -166,7 +169,13 @@ class _Walk:
             if places.size == result.places.size and (places.ravel() != result.places.ravel()).any():
                 what = "on a node, its output would be ordered differently from its input, which is channels-last"
                 raise GossamerError(what, "model", "give flat samples to an autoencoder of dense layers")
-        return replace(taken, channels_first=True, order=self.order)
+        return replace(taken, channels_first=True, order=self.order, sample=self.given.places.shape)
+
+    def check_outputs(self, taken: Taken) -> None:
+        """Raise GossamerError if the layers that were taken predict something else than the module."""
+        from gossamer.models._frameworks._torch_check import check_outputs
+
+        check_outputs(self.root[0], taken, self._as_called(self._stored(self.given).places), self.result.places)
 
     def differences(self, taken: Taken) -> list[str]:
         """Say how a training step of the layers that were taken differs from the module's."""

@@ -157,6 +157,7 @@ class Taken:
     order: NDArray[np.int64] | None = None  # where the model itself rearranges a sample: the source of each number
     warnings: Sequence[str] = ()
     has_softmax: bool = False  # after the last step
+    sample: tuple[int, ...] = ()  # the shape in which the framework's model takes a sample
     weights: F32 = field(init=False)
 
     def __post_init__(self) -> None:

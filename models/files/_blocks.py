@@ -12,6 +12,7 @@ from typing import IO, Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.models._dataset import Confirmation
 from gossamer.models.files._findings import Findings
 from gossamer.models.files._integers import parse_integers
 from gossamer.models.files._numerals import MISSING, Mark
@@ -150,7 +151,9 @@ def _whole_rows(sheet: Sheet, findings: Findings, words: Container[str]) -> Iter
         if len(cells) != width or "#" in cells[0] or "#" in cells[-1]:
             is_whole = len(cells) == width
             if is_whole and cells[0].startswith("#") and cells[0] in words:
-                findings.note("rows that begin with a class whose name starts with # are readings, not comments")
+                findings.note(
+                    Confirmation("rows that begin with a class whose name starts with # are readings, not comments")
+                )
             cells = _uncommented(cells, words if is_whole else ())
             if not any(cell.strip() for cell in cells):
                 continue

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
+from gossamer.models._dataset import Confirmation
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._raw import Labels, Raw, Request, label_names, meant
 
@@ -54,7 +55,8 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         raise UnreadableError
     for pair in pairs:
         use = "is not used" if pair not in used else f"has {'test ' if pair in tests else ''}samples"
-        findings.note(f"array {pair.name} {use}" + (f", and {pair.label} their labels" if pair in used else ""))
+        note = f"array {pair.name} {use}"
+        findings.note(Confirmation(f"{note}, and {pair.label} their labels") if pair in used else note)
     x, y = np.concatenate([pair.x for pair in used]), np.concatenate([pair.y for pair in used])
     findings.unit, findings.rows = "row", range(len(x))
     parts = [pair in tests for pair in used for _ in pair.x]

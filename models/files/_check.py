@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
-from gossamer.models._dataset import Column, Dataset, HoldOut, Scaling, frozen, global_moments
+from gossamer.models._dataset import Column, Confirmation, Dataset, HoldOut, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
 from gossamer.models.files._raw import Raw
@@ -238,7 +238,7 @@ def _of_few_values(x: NDArray[np.uint8], data: DataSection, findings: Findings) 
     if data.scaling == "bytes":
         findings.note(f"its largest byte is {largest}, and a model sees it divided by 255: try another data.scaling")
         return _BYTE
-    findings.note(f"its largest byte is {largest}: a model sees bytes divided by {largest}, not 255")
+    findings.note(Confirmation(f"its largest byte is {largest}: a model sees bytes divided by {largest}, not 255"))
     return 1 / largest
 
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 import numpy as np
 
 from gossamer.experiment import DataSection
+from gossamer.models._dataset import Confirmation
 from gossamer.models.files._findings import Findings
 from gossamer.models.files._labels import as_word
 from gossamer.models.files._raw import Raw
@@ -36,7 +37,7 @@ def with_newest_held_out(raw: Raw, data: DataSection, findings: Findings, heeds_
         labels = np.unique([as_word(label) for label in raw.y], return_inverse=True)[1]
     is_test, which = choose_tests(labels, logs, Order.TIME, data.test_fraction, is_reversed)
     whose = "" if logs.min() == logs.max() else f" in each {'group' if data.owners else 'file'}"
-    findings.note(f"{which}{whose}, {is_test.sum():,} rows, are the test set")
+    findings.note(Confirmation(f"{which}{whose}, {is_test.sum():,} rows, are the test set"))
     rest, before = ~is_test, np.zeros_like(is_test)
     fraction = min(0.5, data.test_fraction / (1 - data.test_fraction))
     before[rest] = choose_tests(labels[rest], logs[rest], Order.TIME, fraction, is_reversed[rest])[0]

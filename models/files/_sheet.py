@@ -16,6 +16,7 @@ from itertools import islice, pairwise
 from typing import Final
 
 from gossamer._util.text import from_cell
+from gossamer.models._dataset import Confirmation
 from gossamer.models.files._dates import is_moment
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks
@@ -141,10 +142,10 @@ def find_sheet(text: Text, wanted: frozenset[str]) -> Sheet:
         if len(body) > 2 and _is_units(body[1][1], [cells for _, cells in body[2:]]):
             skipped.add(body[1][0])
             units = tuple(cell.strip() for cell in body[1][1])
-            notes.append(f"line {body[1][0]} holds units and was skipped")
+            notes.append(Confirmation(f"line {body[1][0]} holds units and was skipped"))
     else:
         header, names = [], [str(number) for number in range(1, len(names) + 1)]
-        notes.append(f"has no line of column names: its columns are called '1' to '{len(names)}'")
+        notes.append(Confirmation(f"has no line of column names: its columns are called '1' to '{len(names)}'"))
     return Sheet(text, separator, tuple(names), header, frozenset(skipped), before, tuple(notes), units)
 
 

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
+from gossamer.models._dataset import Confirmation
 from gossamer.models.files._check import is_test_part
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
@@ -125,7 +126,7 @@ def _read(
     if labels is Labels.CLASSES and len(raw.x) and not len(raw.y):
         raw = with_trailing_classes(raw, is_complete, data, findings)
     if raw.class_names and (data.label_files or isinstance(data.label, tuple)):
-        findings.note(f"the labels have one column per class, for {len(raw.class_names)} classes")
+        findings.note(Confirmation(f"the labels have one column per class, for {len(raw.class_names)} classes"))
     if raw.guessed and not raw.nested and inputs is not None:
         raw = without_ids(raw, inputs, findings)
     if findings:

@@ -120,7 +120,7 @@ def test_another_architecture_is_refused_and_stays_unchanged(tmp_path):
 
 def test_a_computed_weight_cannot_be_returned(tmp_path):
     net = perceptron()
-    nn.utils.spectral_norm(net[0])
+    nn.utils.spectral_norm(net[0]).eval()(torch.zeros(4))  # The call computes the weight.
     run, _, _ = trained(net, (4,), tmp_path)
     assert any("layer '0' is computed" in warning for warning in run.warnings)
     with pytest.raises(gs.GossamerError, match="layer '0'.*remove_spectral_norm"):
@@ -136,15 +136,12 @@ def prune(net):
 @pytest.mark.parametrize(
     ("change", "said"),
     [
-        (lambda net: net[2].register_forward_pre_hook(lambda _, x: 2 * x[0]), "layer '2' is the first"),
         (lambda net: net[0].register_forward_hook(lambda m, x, y: y + m.training), "in training, layer '0'"),
         (lambda net: net[0].weight.register_hook(torch.sign), "layer '0' gets another gradient"),
         (prune, "weight of layer '0'"),
         (lambda net: net[2].bias.requires_grad_(False), "bias of layer '2' learns on nodes only"),
         (lambda net: net[0].weight.requires_grad_(False), "bias of layer '0' learns in PyTorch only"),
         (lambda net: net.append(Net(lambda m, x: x + torch.randn_like(x) if m.training else x)), "randn_like"),
-        (lambda net: net.append(Net(lambda m, x: x if m.training else x / 2)), "outputs differ"),
-        (lambda net: net.insert(2, Net(lambda m, x: F.dropout(x, 0.5))), "dropout in evaluation"),
     ],
 )
 def test_what_nodes_do_differently_is_named(change, said):
@@ -153,6 +150,31 @@ def test_what_nodes_do_differently_is_named(change, said):
     change(net)
     (warning,) = take(net, (4,), None, "classification").warnings
     assert said in warning
+
+
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        (lambda net: net[2].register_forward_pre_hook(lambda _, x: 2 * x[0]), "layer '2' is the first"),
+        (lambda net: net.append(Net(lambda m, x: x if m.training else x / 2)), "outputs differ"),
+        (lambda net: net.insert(2, Net(lambda m, x: F.dropout(x, 0.5))), "dropout in evaluation"),
+        (lambda net: nn.utils.spectral_norm(net[0]), "weight norms"),
+    ],
+)
+def test_other_outputs_are_refused(change, said):
+    net = perceptron()
+    change(net)
+    with pytest.raises(gs.GossamerError, match=f"other outputs than PyTorch.*{said}"):
+        take(net, (4,), None, "classification")
+
+
+@pytest.mark.parametrize("dtype", [torch.float32, torch.float64, torch.bfloat16])
+def test_large_logits_and_other_precisions_are_not_refused(dtype):
+    torch.manual_seed(0)
+    hidden = [layer for _ in range(12) for layer in (nn.Linear(16, 16), nn.BatchNorm1d(16), nn.Dropout(0.3), nn.SiLU())]
+    net = nn.Sequential(*hidden, nn.Linear(16, 3), nn.LogSoftmax(1))
+    nn.init.normal_(net[-2].weight, std=1e4)
+    assert len(take(net.to(dtype), (16,), None, "classification").steps) > 48
 
 
 def test_dropout_that_only_training_calls_is_kept():

@@ -1,4 +1,4 @@
-"""A model's last activation must suit its task: what is advised, and what gets a warning."""
+"""A model's last activation must suit its task: what is advised, and what is refused."""
 
 from __future__ import annotations
 
@@ -30,10 +30,14 @@ def experiment_of(task, ending, data, outputs=1, inputs=3, **train):
     }
 
 
-def warnings_of(task, ending, y, x=X, outputs=None, scaling="standard", **train):
+def refusal_of(task, ending, y, x=X, outputs=None, scaling="standard", **train):
     data = {"x": x[:160], "y": y[:160], "test": (x[160:], y[160:]), "scaling": scaling}
-    with written(as_files(experiment_of(task, ending, data, outputs or y[0].size, **train))) as (path, _):
-        return [text for text in prepare(path, (), lambda text: None).warnings if "activation" in text]
+    try:
+        gs.check(experiment_of(task, ending, data, outputs or y[0].size, **train))
+    except gs.ExperimentError as error:
+        assert "last activation" in str(error)
+        return str(error)
+    return None
 
 
 @pytest.mark.parametrize(
@@ -49,43 +53,43 @@ def warnings_of(task, ending, y, x=X, outputs=None, scaling="standard", **train)
         (SILU, "silu", "0.4082 upwards"),
     ],
 )
-def test_unreachable_targets_get_a_warning_whose_fix_ends_it(ending, name, reach):
-    (warning,) = warnings_of("regression", ending, SKEWED)
-    assert mentions(warning, f", {name},", "standardized", reach, "0 to 0.5", "remove it", "standardize = false")
-    assert "multi_label" not in warning
-    assert not warnings_of("regression", ending, SKEWED, task_options={"standardize": False})
+def test_unreachable_targets_are_refused(ending, name, reach):
+    refusal = refusal_of("regression", ending, SKEWED)
+    assert mentions(refusal, f", {name},", "standardized", reach, "0 to 0.5", "remove it")
+    assert "multi_label" not in refusal and "standardize = false" not in refusal
+    assert not refusal_of("regression", ending, SKEWED, task_options={"standardize": False})
 
 
 @pytest.mark.parametrize(
     "ending", [[], [{"kind": "relu", "slope": 0.1}], ["sigmoid", {"kind": "dense", "width": 1}], ["tanh", SILU[1]]]
 )
-def test_outputs_without_known_bounds_get_no_warning(ending):
-    assert not warnings_of("regression", ending, SKEWED)
+def test_outputs_without_known_bounds_are_accepted(ending):
+    assert not refusal_of("regression", ending, SKEWED)
 
 
 def test_only_targets_beyond_a_bound_count():
-    assert not warnings_of("regression", ["tanh"], SHARES / 3)
-    assert warnings_of("regression", ["tanh"], SKEWED + 10_000)
-    assert mentions(warnings_of("regression", ["tanh"], np.column_stack([SHARES, -SKEWED])), "'y[1]'", "-0.5 to")
+    assert not refusal_of("regression", ["tanh"], SHARES / 3)
+    assert refusal_of("regression", ["tanh"], SKEWED + 10_000)
+    assert mentions(refusal_of("regression", ["tanh"], np.column_stack([SHARES, -SKEWED])), "'y[1]'", "-0.5 to")
 
 
-def test_raw_targets_are_not_advised_if_they_are_out_of_reach_too():
+def test_raw_targets_must_be_within_reach_too():
     y = np.column_stack([SHARES, 4 * SHARES])
-    assert warnings_of("regression", ["sigmoid"], y)[0].endswith("; remove it")
-    (warning,) = warnings_of("regression", ["sigmoid"], y, task_options={"standardize": False})
-    assert mentions(warning, "0 to 1", "'y[1]'", "1 to 3") and "standardize" not in warning
+    assert refusal_of("regression", ["sigmoid"], y).endswith("; remove it")
+    refusal = refusal_of("regression", ["sigmoid"], y, task_options={"standardize": False})
+    assert mentions(refusal, "0 to 1", "'y[1]'", "1 to 3") and "standardize" not in refusal
 
 
 def test_a_regression_of_two_labels_is_pointed_to_multi_label():
-    assert mentions(warnings_of("regression", ["sigmoid"], SHARES.round()), '"multi_label"', "standardize = false")
+    assert mentions(refusal_of("regression", ["sigmoid"], SHARES.round()), "remove it", '"multi_label"')
 
 
 def test_an_autoencoder_must_reach_its_scaled_features():
     x = np.column_stack([SHARES, SHARES[::-1], SKEWED])
     assert mentions(
-        warnings_of("autoencoder", ["sigmoid"], SHARES.round(), x, 3), "0 to 1", "-3 to 1", 'scaling = "range"'
+        refusal_of("autoencoder", ["sigmoid"], SHARES.round(), x, 3), "0 to 1", "-3 to 1", 'scaling = "range"'
     )
-    assert not warnings_of("autoencoder", ["sigmoid"], SHARES.round(), x, 3, scaling="range")
+    assert not refusal_of("autoencoder", ["sigmoid"], SHARES.round(), x, 3, scaling="range")
 
 
 def test_an_autoencoder_of_bytes_is_judged_by_what_the_model_sees():
@@ -94,14 +98,19 @@ def test_an_autoencoder_of_bytes_is_judged_by_what_the_model_sees():
 
 
 def test_a_built_in_set_is_not_advised_another_scaling():
-    with written(as_files(experiment_of("autoencoder", ["relu"], {"set": "breast_cancer"}, 30, 30))) as (path, _):
-        (warning,) = prepare(path, (), lambda text: None).warnings
-    assert warning.endswith("; remove it")
+    with pytest.raises(gs.ExperimentError, match=r"last activation.*; remove it$"):
+        gs.check(experiment_of("autoencoder", ["relu"], {"set": "breast_cancer"}, 30, 30))
+
+
+def test_a_few_targets_just_beyond_a_bound_are_accepted():
+    y, raw = np.linspace(0, 1, 200), {"task_options": {"standardize": False}}
+    assert not refusal_of("regression", ["sigmoid"], y - 0.02, **raw)
+    assert refusal_of("regression", ["sigmoid"], y - 0.2, **raw)
 
 
 def test_logits_must_be_able_to_be_negative():
-    assert mentions(warnings_of("multi_label", ["hard_sigmoid"], SHARES.round()), "hard_sigmoid", "logits", "remove it")
-    assert not warnings_of("multi_label", ["tanh"], SHARES.round())
+    assert mentions(refusal_of("multi_label", ["hard_sigmoid"], SHARES.round()), "hard_sigmoid", "logits", "remove it")
+    assert not refusal_of("multi_label", ["tanh"], SHARES.round())
 
 
 def advice_for(ending, data, inputs=3):

@@ -186,8 +186,10 @@ def test_what_nodes_do_differently_is_named(keras: Any) -> None:
             return 2 * super().call(x)
 
     first = keras.layers.Dense(4, kernel_regularizer="l2", bias_constraint="non_neg", name="first")
-    (warning,) = take(keras.Sequential([keras.Input((6,)), first, Dense(3)]), None, None, "classification").warnings
-    assert mentions(warning, "other outputs", "kernel_regularizer of layer 'first'", "bias_constraint")
+    with pytest.raises(gs.GossamerError, match="other outputs than Keras"):
+        take(keras.Sequential([keras.Input((6,)), Dense(3)]), None, None, "classification")
+    (warning,) = take(keras.Sequential([keras.Input((6,)), first]), None, None, "classification").warnings
+    assert mentions(warning, "kernel_regularizer of layer 'first'", "bias_constraint")
 
 
 @pytest.mark.parametrize("activation", [None, "softmax"])

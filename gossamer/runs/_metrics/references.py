@@ -14,6 +14,7 @@ from gossamer._results.constant import constant_score
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.experiment._references import in_one_place, without_sharing
+from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
 from gossamer.job import Job
 from gossamer.runs._metrics.last_scores import common_scores, local_scores
 from gossamer.runs._metrics.simulating import final_weights
@@ -87,6 +88,7 @@ def one_node_job(job: Job, experiment: Experiment, dealt: Dealt) -> Job:
         if experiment.model.node_weights is not None and job.starts is not None:
             first = Path(folder) / "first.npy"
             np.save(first, job.starts[:, :1])
+            first.with_suffix(SUFFIX).write_bytes(TrainedScaling().dumps())  # They already fit the data's scaling.
             model = experiment.model.model_copy(update={"node_weights": str(first)})
             experiment = experiment.model_copy(update={"model": model})
         return job_of(experiment, dealt)
