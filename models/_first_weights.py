@@ -79,9 +79,13 @@ def looks_new(model: Model, block: Block, values: F32) -> bool:
     kernel, bias = np.split(values[block.at : block.at + block.size], [block.weights])
     if bias.size and (bias == (bias[0] if bias.size > 1 else 0)).all():
         return True
-    limit = np.float32(1 / np.sqrt(block.taps * block.inputs))  # PyTorch draws up to this.
     is_drawn = model.layers[block.layer].kind in (LayerKind.DENSE, LayerKind.CONV)
-    return is_drawn and bool(max(np.abs(kernel).max(), np.abs(bias).max(initial=0)) <= limit)
+    return is_drawn and bool(max(np.abs(kernel).max(), np.abs(bias).max(initial=0)) <= pytorch_limit(block))
+
+
+def pytorch_limit(block: Block) -> np.float32:
+    """Return the bound of the uniform values with which PyTorch initializes a layer."""
+    return np.float32(1 / np.sqrt(block.taps * block.inputs))
 
 
 def _files(experiment: Experiment) -> dict[str, str]:

@@ -97,7 +97,7 @@ class Files:
         Raises: ExperimentError.
         """
         if _SCALING in self.others:
-            self.others[_SCALING] = scaling_of_model(folder / _FILE, overrides(options, folder)).dumps()
+            self.others[_SCALING] = scaling_of_model(folder / _FILE, self.sections, overrides(options, folder)).dumps()
             self.write(folder)
         if "weights.npy" not in self.others or not self.may_have_words or "file" not in self.sections.get("data", {}):
             return

@@ -53,6 +53,16 @@ def test_a_trained_regression_keeps_its_predictions(make, data, tmp_path):
     assert run(done.folder / "experiment.toml", tmp_path / "b").predict(X, 0) == pytest.approx(expected, abs=0.01)
 
 
+def test_a_study_keeps_the_predictions_if_its_cases_complete_the_experiment(tmp_path):
+    experiment = tables(Y > 0, {"layers": fitted()})
+    del experiment["policy"], experiment["train"]["lr"]
+    case = {"name": "alone", "set": {"policy.name": "local", "train.lr": 1e-12}}
+    study = gs.study(
+        {"study": {"experiment": experiment, "seeds": [1]}, "case": [case]}, out=tmp_path, jobs=1, show=False
+    )
+    assert 45 < study.table["rmse"][0] < 65  # Least squares reach 53.5 on all rows.
+
+
 def test_a_module_that_was_trained_on_scaled_values_gets_scaled_values(tmp_path):
     x, y = ((values - values.mean(axis=0)) / values.std(axis=0) for values in (X, Y))
     net = fitted(x, y)
@@ -85,6 +95,15 @@ def test_a_new_module_keeps_its_weights_and_returns_in_the_users_units(y, tmp_pa
     done = run(tables(model={"layers": net}, data=data, lr=0.02, local_steps=100), tmp_path / "run")
     found = answers(done.load_into(net))
     assert found == pytest.approx(done.predict(X, 0), abs=5) and np.std(found[:, 0] - y) < 0.8 * y.std()
+
+
+def test_a_new_module_with_another_initialization_is_not_converted(tmp_path):
+    net = nn.Sequential(nn.Linear(10, 32), nn.ReLU(), nn.Linear(32, 1))
+    for layer in net[::2]:
+        nn.init.kaiming_normal_(layer.weight)
+    done = run(tables(Y > 0, {"layers": net}, {"scaling": "standard"}), tmp_path / "run")
+    expected = answers(net, (X - X.mean(axis=0)) / X.std(axis=0))
+    assert done.predict(X, 0, outputs=True) == pytest.approx(expected, abs=1e-4)
 
 
 def convolution(padding):

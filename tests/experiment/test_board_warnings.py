@@ -71,6 +71,7 @@ def test_a_detector_sees_pixels_from_0_to_1_whatever_their_type(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("order", [(0, 3, 1, 2), (0, 2, 1, 3)])
-def test_axes_in_another_order_are_named(tmp_path: Path, order: tuple[int, ...]) -> None:
-    (warning,) = detect(tmp_path, PIXELS.transpose(order)).warnings
-    assert mentions(warning, "model.input", "[16, 24, 3]", "scrambled")
+def test_axes_in_another_order_are_refused(tmp_path: Path, order: tuple[int, ...]) -> None:
+    with pytest.raises(ExperimentError) as caught:
+        detect(tmp_path, PIXELS.transpose(order))
+    assert mentions(str(caught.value), "model.input", "[16, 24, 3]", "scrambled")

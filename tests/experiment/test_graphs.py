@@ -158,8 +158,8 @@ def test_networkx_graphs_and_matrices_are_topologies() -> None:
         peers(**any_nodes, topology=nx.karate_club_graph())
     with pytest.warns(UserWarning, match="weights are ignored.*constant table"):
         peers(topology=nx.from_numpy_array(np.full((5, 5), 0.2)))
-    with pytest.warns(UserWarning, match="taken as undirected"):
-        peers(topology={"kind": "file", "links": nx.path_graph(5, nx.DiGraph).edges})
+    one_way = nx.path_graph(5, nx.DiGraph)
+    assert peers(topology={"kind": "file", "links": one_way.edges}) == peers(topology=one_way)
     with pytest.raises(gs.ExperimentError, match="the graphs have different nodes"):
         peers(topology=[nx.path_graph(5), nx.path_graph(4)])
 

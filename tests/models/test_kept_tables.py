@@ -38,7 +38,7 @@ def experiment(folder: Path, files: Mapping[str, str], layers=(2, 3), nodes=2, t
 
 def dealt(*arguments: Any, **options: Any) -> tuple[models.Dealt, str]:
     found = models.deal(experiment(*arguments, **options))
-    return found, "\n".join(found.warnings())
+    return found, "\n".join((*found.warnings(), *found.notes()))
 
 
 def refusal(*arguments: Any, **options: Any) -> str:

@@ -75,11 +75,12 @@ def test_a_fault_is_named_by_its_file(second: str, said: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("first", "said"), [("4,7,7,0", "no line of column names"), ("9,7,1,4", "if they are a sample")]
+    ("first", "kind", "said"),
+    [("4,7,7,0", "notes", "no line of column names"), ("9,7,1,4", "warnings", "if they are a sample")],
 )
-def test_a_first_line_that_holds_the_number_of_the_label_column(first: str, said: str) -> None:
+def test_a_first_line_that_holds_the_number_of_the_label_column(first: str, kind: str, said: str) -> None:
     np.savetxt("bare.csv", np.column_stack([X, Y]), "%g", ",", header=first, comments="")
-    assert mentions(prepared(data={"file": "bare.csv", "label": "4"}).warnings, said)
+    assert mentions(getattr(prepared(data={"file": "bare.csv", "label": "4"}), kind), said)
 
 
 def test_idx_test_files_have_no_part_in_a_global_scaling() -> None:

@@ -225,7 +225,7 @@ def test_many_nodes_test_on_a_share(tmp_path):
     )
     dealt = models.deal(load_experiment(file))
     assert (len(dealt.test), dealt.untested) == (20_000_000 // 7000, 4000 - 20_000_000 // 7000)
-    assert mentions(dealt.warnings()[0], "2,857 of 4,000", "data.test_max")
+    assert mentions(dealt.notes()[0], "2,857 of 4,000", "data.test_max")
     assert len(models.deal(load_experiment(file, ["data.test_max=4000"])).test) == 4000
 
 
