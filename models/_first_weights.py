@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 import numpy as np
 
@@ -19,9 +20,14 @@ from gossamer.experiment._trained_scaling import TrainedScaling, scaling_file
 from gossamer.job import Job
 from gossamer.models._dataset import Dataset, Scaling
 from gossamer.models._describing import interface_of
+from gossamer.models._inference import Inference, Samples
 from gossamer.models._rescaling import FoldingError, for_inputs, for_targets, is_scaled, last_linear_block, scale_alike
 from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import F32, Block, Model
+
+_SAMPLES_LEAST: Final = 100
+_SAMPLES_MOST: Final = 512
+_CORRELATION_TRAINED: Final = 0.45
 
 
 def with_trained_scaling(experiment: Experiment, dataset: Dataset) -> Dataset:
@@ -62,10 +68,8 @@ def check_scaling_is_known(job: Job) -> None:
         return
     if any(folder.name == GIVEN and folder.with_name("run.json").is_file() for folder in Path(path).parents):
         return  # This is the record of a run, which must open as it ran.
-    blocks, values = network.blocks, job.given
-    if option == "node_weights" and job.starts is not None:
-        blocks, values = network.trainable, job.starts[:, 0]
-    if not all(looks_new(network, block, values) for block in blocks):
+    weights = network.part(job.given, frozen=False) if job.starts is None else job.starts[:, 0]
+    if not all(looks_new(network, block, weights) for block in network.trainable) and _know_the_task(job, weights):
         what = "are trained, but no model.npz beside them says how their inputs were scaled"
         fix = (
             "name a file in the folder of the run that trained them; or set data.scaling, "
@@ -74,9 +78,41 @@ def check_scaling_is_known(job: Job) -> None:
         raise ExperimentError([Problem("", f"model.{option}", what, fix)])
 
 
+def _know_the_task(job: Job, weights: F32) -> bool:
+    """Tell whether the outputs correlate with the targets, as they still do under a somewhat wrong scaling."""
+    inference, task = Inference(job), job.task
+    scaled, y = probing_samples(inference)
+    if task.has_grid:
+        return True
+    targets = np.eye(task.outputs)[y] if task.has_classes else y if task.has_targets else scaled
+    centre, unit = job.interface().affine()
+    for x in scaled, scaled * unit + centre:
+        with np.errstate(all="ignore"):
+            outputs = inference.outputs(x, weights).astype(np.float64)
+            if task.has_classes:
+                outputs -= outputs.mean(axis=1, keepdims=True)
+            products = (outputs - outputs.mean(axis=0)) * (targets - targets.mean(axis=0))
+            correlations = products.mean(axis=0) / (outputs.std(axis=0) * targets.std(axis=0))
+        if (defined := correlations[np.isfinite(correlations)]).size and defined.mean() > _CORRELATION_TRAINED:
+            return True
+    return False
+
+
+def probing_samples(inference: Inference) -> Samples:
+    """Return some test samples or, if these are few and the run is not private, training samples."""
+    job = inference.job
+    needs_more = job.privacy is None and len(job.test_y) < _SAMPLES_LEAST
+    parts = job.shards if needs_more else [(job.test_x, job.test_y)]
+    x, y = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
+    rows = slice(None, None, -(-len(x) // _SAMPLES_MOST))
+    return inference.as_seen(x[rows]), y[rows]
+
+
 def looks_new(model: Model, block: Block, values: F32) -> bool:
     """Tell whether a layer is as Gossamer, Keras or PyTorch initializes it, whatever it answers by chance."""
     kernel, bias = np.split(values[block.at : block.at + block.size], [block.weights])
+    if kernel.size > 1 and np.ptp(kernel) == 0:
+        return True
     if bias.size and (bias == (bias[0] if bias.size > 1 else 0)).all():
         return True
     is_drawn = model.layers[block.layer].kind in (LayerKind.DENSE, LayerKind.CONV)

@@ -17,21 +17,19 @@ from gossamer.errors import ExperimentError
 from gossamer.experiment import as_toml_line, load_experiment
 from gossamer.experiment._trained_scaling import TrainedScaling
 from gossamer.job import Job
-from gossamer.models._first_weights import looks_new, pytorch_limit
+from gossamer.models._first_weights import looks_new, probing_samples, pytorch_limit
 from gossamer.models._inference import Inference
 from gossamer.models._rescaling import is_scaled, unscaled_targets
 from gossamer.models.prepare import deal, job_of
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32, Model
 
-_SAMPLES: Final = 256
-_SAMPLES_LEAST: Final = 32
 _BIASES_LEAST: Final = 8
 _CLEARLY: Final = 0.8  # An error is clearly smaller if it is below this share of another.
 _BY_FAR: Final = 0.5
 _BEYOND_CHANCE: Final = 0.25  # A new classifier can halve the errors of a constant answer by luck.
 # A study's experiment may leave these options to its cases. They do not change a model's answers.
-_REQUIRED: Final = {
+_REQUIRED: Final[dict[str, dict[str, Any]]] = {
     "experiment": {"nodes": 1, "rounds": 1},
     "train": {"batch": 1, "lr": 0.1, "local_steps": 1},
     "policy": {"name": "local"},
@@ -61,7 +59,7 @@ def scaling_of_model(path: Path, sections: Mapping[str, Mapping[str, Any]], over
 
 
 class _Answers:
-    """A model's answers to test samples or, if these are few and the run is not private, to training samples."""
+    """A model's answers to some of a job's samples."""
 
     def __init__(self, job: Job) -> None:
         self._job = job
@@ -70,12 +68,7 @@ class _Answers:
         self._weights = model.part(job.given, frozen=False)
         self._is_trained = _looks_trained(model, job.given)
         self._has_new_head = looks_new(model, model.blocks[-1], job.given)
-        needs_more = job.privacy is None and len(job.test_y) < _SAMPLES_LEAST
-        parts = job.shards if needs_more else [(job.test_x, job.test_y)]
-        x, y = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
-        rows = slice(None, None, -(-len(x) // _SAMPLES))
-        self._scaled = self._inference.as_seen(x[rows])
-        self._y = y[rows]
+        self._scaled, self._y = probing_samples(self._inference)
 
     def scaling(self) -> TrainedScaling:
         """Return what is unscaled for the model, but not for the job."""

@@ -4,13 +4,13 @@ import shutil
 
 import numpy as np
 import pytest
-from sklearn.datasets import load_diabetes, load_digits
+from sklearn.datasets import load_breast_cancer, load_diabetes, load_digits
 
 import gossamer as gs
 from gossamer.models._axes import axes_contradict
 
 X, Y = load_diabetes(return_X_y=True, scaled=False)
-HERE, THERE = Y < 170, Y > 130  # The two sites have other means and spreads.
+HERE, THERE = Y < 200, Y > 130  # The two sites have other means and spreads.
 LAYERS = [10, 4, 1]
 RAW = {"task_options": {"standardize": False}}
 
@@ -37,7 +37,7 @@ def assert_predict_alike(first, second, x=X, node=1):
 
 @pytest.fixture(scope="module")
 def first(tmp_path_factory):
-    return run(tables(HERE, lr=0.02, local_steps=20), tmp_path_factory.mktemp("first") / "run")
+    return run(tables(HERE, lr=0.05, local_steps=60), tmp_path_factory.mktemp("first") / "run")
 
 
 @pytest.mark.parametrize(("data", "train"), [({}, {}), ({"scaling": "none"}, {}), ({"scaling": "range"}, RAW)])
@@ -74,13 +74,24 @@ def test_a_run_that_began_with_another_scaling_keeps_it(first, tmp_path):
 @pytest.mark.parametrize("option", ["weights", "node_weights"])
 def test_trained_weights_without_their_scaling_are_refused(first, option):
     with pytest.raises(gs.ExperimentError, match=r"no model\.npz.*data\.scaling"):
-        gs.check(tables(THERE, {option: first.weights()}))
-    gs.check(tables(THERE, {option: first.weights()}, {"scaling": "standard"}))
-    gs.check(tables(THERE, {option: np.zeros_like(first.weights())}))
+        gs.check(tables(Y > 0, {option: first.weights()}))
+    gs.check(tables(Y > 0, {option: first.weights()}, {"scaling": "standard"}))
+    for untrained in np.zeros((49, 2)), np.random.default_rng(0).normal(size=(49, 2)):
+        gs.check(tables(Y > 0, {option: untrained}))
+
+
+def test_a_trained_classifier_without_its_scaling_is_refused():
+    x, y = load_breast_cancer(return_X_y=True)
+    weights = np.zeros(62)
+    weights[22] = 3  # A large perimeter speaks for class 0.
+    weights[61] = 1
+    experiment = tables(model={"layers": [30, 2], "weights": weights}, data={"x": x, "y": y}, task="classification")
+    with pytest.raises(gs.ExperimentError, match=r"no model\.npz"):
+        gs.check(experiment)
 
 
 def test_a_stored_run_whose_first_weights_have_no_scaling_still_repeats(first, tmp_path):
-    stored = run(tables(THERE, {"weights": first.weights(0)}, {"scaling": "standard"}), tmp_path / "run")
+    stored = run(tables(Y > 0, {"weights": first.weights(0)}, {"scaling": "standard"}), tmp_path / "run")
     assert_predict_alike(stored, run(stored.folder / "experiment.toml", tmp_path / "b", set={"data.scaling": "auto"}))
 
 
