@@ -69,6 +69,15 @@ def scaling_files(experiment: Experiment) -> list[Path]:
     return [file for weights in experiment.model.files.values() if (file := scaling_file(weights))]
 
 
+def brings_scaling(experiment: Experiment) -> bool:
+    """Tell whether an experiment's first weights may be scaled differently than its files of data."""
+    try:
+        trained = [TrainedScaling.read(file) for file in scaling_files(experiment)]
+    except ExperimentError:
+        return True
+    return experiment.data.file is not None and any(one.inputs or one.targets for one in trained)
+
+
 def copy_scaling(weights: str | Path, copy: Path) -> None:
     """Write the scaling of a file of weights, if it has one, beside its copy. Raises OSError, ExperimentError."""
     if file := scaling_file(weights):

@@ -7,6 +7,7 @@ import pytest
 from sklearn.datasets import load_breast_cancer, load_diabetes, load_digits
 
 import gossamer as gs
+from gossamer.experiment._trained_scaling import brings_scaling
 from gossamer.models._axes import axes_contradict
 
 X, Y = load_diabetes(return_X_y=True, scaled=False)
@@ -93,6 +94,11 @@ def test_a_trained_classifier_without_its_scaling_is_refused():
 def test_a_stored_run_whose_first_weights_have_no_scaling_still_repeats(first, tmp_path):
     stored = run(tables(Y > 0, {"weights": first.weights(0)}, {"scaling": "standard"}), tmp_path / "run")
     assert_predict_alike(stored, run(stored.folder / "experiment.toml", tmp_path / "b", set={"data.scaling": "auto"}))
+
+
+def test_only_weights_with_a_scaling_bring_one(first):
+    assert brings_scaling(gs.check(tables(THERE, {"weights": first.folder / "weights.npy"})))
+    assert not brings_scaling(first.experiment)
 
 
 def test_a_damaged_scaling_is_not_ignored(first, tmp_path):

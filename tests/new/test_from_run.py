@@ -345,7 +345,8 @@ def test_a_frozen_convolution_goes_from_a_run_through_boards_into_a_fetched_mode
     np.save("given.npy", start := run(x / 1000, y, CONVOLUTION).weights(0))
     shutil.rmtree("run")
     train = {"batch": 8, "local_steps": 1, "lr": 0.01, "trainable": 1}
-    run(x / 1000, y, CONVOLUTION | {"weights": "given.npy"}, train=train)
+    data = {"x": x / 1000, "y": y, "scaling": "standard"}
+    run(None, None, CONVOLUTION | {"weights": "given.npy"}, data=data, train=train)
     assert mentions(new(capsys), "hardly trained", "27 of the 107") and written()["train"] == {"trainable": 1}
     tried = gs.try_fleet("p/fleet.toml", show=False)
     assert tried.scores[-1].rounds and (tried.scores[-1].right, tried.scores[-1].windows) == (18, 18)
@@ -385,7 +386,9 @@ def test_boards_can_learn_after_a_run_that_only_took_weights_over(steps, lr, tak
     np.save("given.npy", run_on_table().weights(0))
     shutil.rmtree("run")
     run_on_table(
-        model={"layers": [2, 8, 3], "weights": "given.npy"}, train={"batch": 8, "local_steps": steps, "lr": lr}
+        model={"layers": [2, 8, 3], "weights": "given.npy"},
+        data={"scaling": "standard"},
+        train={"batch": 8, "local_steps": steps, "lr": lr},
     )
     assert mentions(new(capsys), "hardly trained") == (taken[0] == 20)
     train = load_fleet("p/fleet.toml").rules.train
