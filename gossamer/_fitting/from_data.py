@@ -19,6 +19,7 @@ from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
+from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given
 from gossamer.models import Dataset, files, partition
@@ -120,6 +121,8 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         given = replace(given, trained_on=TrainedOn.counting(np.array(given.classes)[dataset.y[train]]))
     if dataset.scaling is not None:
         beside["model_scaling.h"] = header_of("model", interface)
+    if data.set is None:
+        beside[f"weights{SUFFIX}"] = TrainedScaling(interface).dumps()
     return Problem(
         name=_option(tables, "experiment", "name") or source.name.partition(".")[0],
         linear=Architecture(shape, dataset.classes),

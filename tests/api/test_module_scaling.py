@@ -55,7 +55,8 @@ def test_a_trained_regression_keeps_its_predictions(make, data, tmp_path):
 
 def test_a_study_keeps_the_predictions_if_its_cases_complete_the_experiment(tmp_path):
     experiment = tables(Y > 0, {"layers": fitted()})
-    del experiment["policy"], experiment["train"]["lr"]
+    del experiment["policy"], experiment["train"]["lr"], experiment["train"]["local_steps"]
+    experiment["train"]["local_epochs"] = 1
     case = {"name": "alone", "set": {"policy.name": "local", "train.lr": 1e-12}}
     study = gs.study(
         {"study": {"experiment": experiment, "seeds": [1]}, "case": [case]}, out=tmp_path, jobs=1, show=False

@@ -20,6 +20,7 @@ from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
+from gossamer.experiment._trained_scaling import TrainedScaling, scaling_file
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.weights_file import Given
@@ -206,6 +207,7 @@ def test_a_stored_folder_is_recognized_and_replaced(
     assert stored.keys() <= new.keys()
     assert stored["finalists"][0].keys() <= new["finalists"][0].keys()
     assert "model_scale_input" in (tmp_path / "model_scaling.h").read_text()
+    assert TrainedScaling.read(scaling_file(tmp_path / "weights.npy")).inputs.shift.any()
 
 
 def write_fleet(folder: Path, labels: int) -> Path:
