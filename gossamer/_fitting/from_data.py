@@ -121,8 +121,7 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         given = replace(given, trained_on=TrainedOn.counting(np.array(given.classes)[dataset.y[train]]))
     if dataset.scaling is not None:
         beside["model_scaling.h"] = header_of("model", interface)
-    if data.set is None:
-        beside[f"weights{SUFFIX}"] = TrainedScaling(interface).dumps()
+    beside[f"weights{SUFFIX}"] = TrainedScaling(interface).dumps()
     return Problem(
         name=_option(tables, "experiment", "name") or source.name.partition(".")[0],
         linear=Architecture(shape, dataset.classes),
