@@ -5,6 +5,7 @@
 | model.c, model.h, model_io.h, model_vector.S | what `codegen model.tflite --target esp32s3 --fast-bytes 0` writes |
 | model_scaling.h | for tables, the function that scales the features |
 | model.toml, weights.npy | the table [model] and the float weights |
+| weights.scaling.json | except for a fleet, the scaling with which an experiment starts from these weights |
 | weights.npz | the same with class names, scaling and outlines; not for built-in sets whose scaling is unknown |
 | finalists/N, boards/N | the same files for the other finalists, and for each board |
 | report.html, candidates.jsonl, fit.json | the report, a line per candidate, and what `--json` prints |
@@ -41,13 +42,14 @@ from gossamer.report import is_page
 FORMAT: Final = 1
 CACHE: Final = "cache"
 _INFO: Final = "fit.json"
-_OPTIONAL: Final = (WEIGHTS_FILE, f"{NAME}_scaling.h", f"{NAME}_vector.S")
+_OPTIONAL: Final = (WEIGHTS_FILE, "weights.scaling.json", f"{NAME}_scaling.h", f"{NAME}_vector.S")
 _SUBFOLDERS: Final = ("finalists", "boards")
 _OWN_FILES: Final[dict[str, IsOwn]] = {
     **{f"{NAME}{end}": is_generated for end in (".c", ".h", "_io.h", "_scaling.h", "_vector.S", ".tflite")},
     f"{NAME}.toml": starting_with(rb'\[model\].*\nweights = "weights\.npy"'),
     "weights.npy": lambda path: path.with_name(f"{NAME}.toml").exists(),  # It has no mark, but that file names it.
     WEIGHTS_FILE: starting_with(rb"PK.{28}about\.npy"),
+    "weights.scaling.json": starting_with(rb'\{"inputs": '),
     "candidates.jsonl": starting_with(rb'\{"number": '),
     "report.html": is_page,
 }

@@ -17,6 +17,7 @@ from gossamer.experiment._faults import effects
 from gossamer.experiment._ignored_limits import has_free_batteries, out_of_range
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._setup import sends_over_wifi
+from gossamer.experiment._trained_scaling import brings_scaling
 
 _TEST_SAMPLES_MOST: Final = 100_000  # The tests of a row cannot read the data, so they assume no more than these.
 
@@ -154,6 +155,12 @@ CORRECTIONS: Final = (
     Correction(15, "nodes in lockstep shared beyond radio.range_m", lambda run: out_of_range(run.experiment)),
     Correction(
         15, "free-running nodes could go on with empty batteries", lambda run: has_free_batteries(run.experiment)
+    ),
+    Correction(
+        15,
+        "a new scaling was fitted under the first weights",
+        lambda run: brings_scaling(run.experiment),
+        changes_samples=True,
     ),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)

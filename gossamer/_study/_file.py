@@ -37,7 +37,7 @@ from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
 from gossamer.experiment._model import has_virtual_time
-from gossamer.experiment._named_files import scaling_files
+from gossamer.experiment._trained_scaling import TrainedScaling, scaling_files
 from gossamer.experiment._unstated import full_names
 from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
@@ -175,10 +175,9 @@ class Trial:
     @cached_property
     def _further_contents(self) -> bytes:
         """What stands for the scaling of its first weights and for `callback_files` in its digest."""
-        scalings = [file.read_bytes() for file in scaling_files(self.on_copies)]
-        return (
-            b"".join(hashlib.sha256(one).digest() for one in scalings) + "".join(self.callback_files.values()).encode()
-        )
+        scalings = [TrainedScaling.read(file).dumps() for file in scaling_files(self.on_copies)]
+        stated = [scaling for scaling in scalings if scaling != TrainedScaling().dumps()]
+        return b"".join(stated) + "".join(self.callback_files.values()).encode()
 
     def earlier_digests(self) -> tuple[str, ...]:
         """Return the other names that its result had up to 0.27.0, when scalings and `callback_files` did not count."""

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
+from gossamer._util import outputs
 from gossamer._util.files import write_whole
 from gossamer.errors import RunError, close_it
 
@@ -33,26 +34,20 @@ _BEGINNINGS: Final = {  # By the pattern of a file's name.
 _READ_BYTES_MAX: Final = 8 << 20
 
 
-def is_foreign(path: Path) -> bool:
-    """Tell whether something has the name of a study's result, but is none. Raises OSError."""
-    if not path.is_file():
-        return path.exists()
+def is_own(path: Path) -> bool:
+    """Tell whether a file with the name of a study's result is one. Raises OSError."""
     with path.open("rb") as file:
         text = file.read(_READ_BYTES_MAX).decode("latin-1").replace("\r\n", "\n")
     beginning = next(beginning for pattern, beginning in _BEGINNINGS.items() if path.match(pattern))
-    return bool(text) and re.match(beginning, text) is None
+    return re.match(beginning, text) is not None
 
 
 def check_outputs(paths: Iterable[Path]) -> None:
     """Raise RunError if writing these results would replace a file that Gossamer did not write."""
     try:
-        foreign = [path for path in paths if is_foreign(path)]
+        outputs.check_outputs(paths, is_own)
     except OSError as error:
-        raise _unwritable(error, Path(error.filename)) from error
-    if foreign:
-        others = f", nor {', '.join(path.name for path in foreign[1:])}" if foreign[1:] else ""
-        fix = "the study would replace it, so move it away or choose another --out"
-        raise RunError(f"Gossamer did not write this{others}", str(foreign[0]), fix)
+        raise _unwritable(error, Path(error.filename or "")) from error
 
 
 def write_outputs(folder: Path, texts: Mapping[str, str | None]) -> None:
@@ -64,7 +59,7 @@ def write_outputs(folder: Path, texts: Mapping[str, str | None]) -> None:
         try:
             if text is not None:
                 write_whole(path, text)
-            elif path.is_file() and path.stat().st_size and not is_foreign(path):
+            elif path.is_file() and not path.is_symlink() and is_own(path):
                 path.unlink()
         except OSError as error:
             raise _unwritable(error, path) from error

@@ -13,7 +13,6 @@ import numpy as np
 from gossamer._results.extra_columns import node_means
 from gossamer._results.references import as_shown
 from gossamer._study._file import Study
-from gossamer._study._outputs import check_outputs
 from gossamer._study._privacy import has_privacy
 from gossamer._study._references import References, reference_means
 from gossamer._study._report import Found, grouped
@@ -44,7 +43,6 @@ def study_figure(study: Study, found: Found, references: References, where: str 
 def write_study_figures(study: Study, found: Found, references: References, folder: Path) -> None:
     """Write the figures of each situation. With several, each has a subfolder. Raises GossamerError."""
     groups = grouped(found)
-    check_outputs(figure_files(list(groups), study.metric, folder))
     for (where, cases), own in zip(groups.items(), _folders(list(groups), folder), strict=True):
         has_cost = all(outcome.cost for own in cases.values() for _, outcome in own)
         write_figures(partial(study_figure, study, found, references, where), own, study.metric.name, has_cost)

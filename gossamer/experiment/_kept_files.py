@@ -19,6 +19,7 @@ from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._named_files import PATHS, with_files
+from gossamer.experiment._trained_scaling import copy_scaling
 
 GIVEN: Final = "given"
 ORIGIN: Final = "origin"  # The key of run.json.
@@ -37,6 +38,9 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
         if section != "data" or not (names_further_files or experiment.train.is_private):
             outside = [path for path in _paths(experiment, section) if not path.is_relative_to(folder)]
             copies |= _copy_if_small(outside, folder / GIVEN / section)
+    for weights in map(Path, experiment.model.files.values()):
+        if weights in copies:
+            copy_scaling(weights, copies[weights])
     places = []
 
     def relative(name: str) -> str:

@@ -115,6 +115,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     if resumed is not None:
         refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
     job = prepare(request.experiment, request.overrides, watcher.warn, resumed)
+    for text in job.notes:
+        watcher.say(f"note: {text}")
     check_profiles(job, request.on)
     if resumed is None:
         check_recorded_default(job, request.experiment, request.overrides)

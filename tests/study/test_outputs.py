@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._study._outputs import is_foreign
+from gossamer._study._outputs import is_own
 from gossamer._util.statistics import rank
 from gossamer.cli import main
 from gossamer.runs import studying
@@ -89,7 +89,7 @@ def test_a_study_from_python_keeps_a_study_file_of_the_user():
 def test_the_results_of_earlier_releases_are_recognized():
     root = Path(__file__).parents[2]
     paths = [*root.glob("studies/results/*/*"), root / "tests/stored/table.csv", root / "tests/stored/best-1.toml"]
-    assert len(paths) > 100 and not list(filter(is_foreign, paths))
+    assert len(paths) > 100 and all(map(is_own, paths))
 
 
 @pytest.mark.long
@@ -100,7 +100,7 @@ def test_its_figures_are_told_from_those_that_the_user_drew():
     figure = gs.study("little-1.toml", out="out", show=False).figure()
     for path in (Path("out/figures/accuracy-rounds.pdf"), Path("out/figures/accuracy-rounds.svg")):
         figure.savefig(path)
-        assert is_foreign(path)
+        assert not is_own(path)
 
 
 @pytest.mark.parametrize("seeds", [1, 2])
