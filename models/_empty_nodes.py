@@ -25,13 +25,20 @@ def check_empty_nodes(experiment: Experiment, config: Mapping[str, int | float],
         raise ExperimentError([Problem("", "policy.name", what, fix)])
 
 
+def check_pace_of_empty_nodes(experiment: Experiment, empty: Sequence[int]) -> None:
+    """Refuse free-running nodes that nothing keeps from finishing before a message arrives. Raises ExperimentError."""
+    time = experiment.time
+    if empty and experiment.experiment.pace == "free" and time.round_every_s is None and time.wait_messages is None:
+        what = f"is 'free', so without samples, {_name(empty)} would finish before the others have learned anything"
+        fix = 'choose "lockstep", or pace the nodes with time.round_every_s or time.wait_messages'
+        raise ExperimentError([Problem("", "experiment.pace", what, fix)])
+
+
 def empty_node_warnings(experiment: Experiment, plan: Plan, empty: Sequence[int]) -> Iterator[str]:
     """Name the nodes without samples, and what their silence does to the others."""
     if not empty:
         return
     yield f"data: there are no samples on {_name(empty)}, which will only merge what others send"
-    if experiment.experiment.pace == "free":
-        yield 'experiment.pace: nodes without samples end their rounds early and miss later messages; use "lockstep"'
     if experiment.policy.kind is PolicyKind.RULES:
         yield "policy: nodes without samples never call `share`; check that the rules do not count on every neighbour"
     if plan.policy in _WITHOUT_GRAPH or not plan.constant or experiment.topology.kind == "full":

@@ -83,11 +83,15 @@ def test_one_teacher_is_enough_for_a_whole_run(pace: str, tmp_path: Path) -> Non
     tables = with_empty_nodes(tmp_path, experiment={"nodes": 3, "rounds": 8, "pace": pace})
     tables["data"] = {"shards": [([], []), (X[:40], Y[:40]), (X[:0], Y[:0])], "test": (X[40:], Y[40:])}
     tables |= {"boards": [{"module": "n8"}], "metrics": {"built_in": ["local_test"]}}
+    if pace == "free":
+        with pytest.raises(ExperimentError, match=r"experiment\.pace.*nodes 0, 2.*round_every_s"):
+            gs.check(tables)
+        assert gs.check(tables | {"time": {"wait_messages": 1, "wait_s": 5.0}})
+        tables["time"] = {"round_every_s": 1.0}
     run = gs.run(tables, out=tmp_path / "run", show=False)
     assert run.final_accuracy.min() > 0.9
-    empty, *others = run.warnings
+    (empty,) = run.warnings
     assert "nodes 0, 2" in empty
-    assert "lockstep" in others[0] if pace == "free" else not others
     assert main(["report", str(run.folder)]) == 0
     assert (
         main(["experiment", "data", "show", str(run.folder / "experiment.toml"), "-o", str(tmp_path / "d.html")]) == 0
