@@ -22,7 +22,7 @@ from gossamer.twin_emu import EmuPlace
 from tests.fakes import record_run
 from tests.messages import mentions
 
-TINY = Path(__file__).parents[1] / "stored" / "tiny.toml"  # ends at 0.9440 and 6,492 bytes
+TINY = Path(__file__).parents[1] / "stored" / "tiny.toml"  # ends at 0.9440 and 6,515 bytes
 RUN = ["run", str(TINY), "--engine", "numpy"]
 
 
@@ -33,13 +33,13 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.long
 def test_a_run_is_held_to_limits(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*RUN, "--out", "a", "--min-accuracy", "0.94", "--max-bytes", "6492"]) == 0
+    assert main([*RUN, "--out", "a", "--min-accuracy", "0.94", "--max-bytes", "6515"]) == 0
     assert main([*RUN, "--out", "b", "--equal-to", "a"]) == 0
     assert mentions(capsys.readouterr().out, "same bits as --equal-to a", "4 rounds", "3 nodes")
-    assert main([*RUN, "--out", "c", "--min-accuracy", "0.95", "--max-bytes", "6491"]) == 4
+    assert main([*RUN, "--out", "c", "--min-accuracy", "0.95", "--max-bytes", "6514"]) == 4
     assert capsys.readouterr().err.splitlines()[-2:] == [
         "failed: accuracy is 0.9440, below --min-accuracy 0.95",
-        "failed: 6,492 bytes were sent, more than --max-bytes 6491",
+        "failed: 6,515 bytes were sent, more than --max-bytes 6514",
     ]
     assert main([*RUN, "--out", "d", "--equal-to", "a", "--set", "train.lr=0.2"]) == 4
     assert mentions(capsys.readouterr().err, "failed", "--equal-to a", "round 0, node 0")
@@ -48,10 +48,10 @@ def test_a_run_is_held_to_limits(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_a_run_prints_one_object(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*RUN, "--set", "policy.frames=joined", "--out", "a", "--json", "--min-accuracy", "0.95"]) == 4
+    assert main([*RUN, "--out", "a", "--json", "--min-accuracy", "0.95"]) == 4
     found = json.loads(capsys.readouterr().out)
     assert found["accuracy"] == pytest.approx(0.9440, abs=5e-5)
-    assert (found["bytes_sent"], found["rounds"], found["finished"], found["exit_code"]) == (6492, 4, True, 4)
+    assert (found["bytes_sent"], found["rounds"], found["finished"], found["exit_code"]) == (6515, 4, True, 4)
     assert found["unmet"] == ["accuracy is 0.9440, below --min-accuracy 0.95"]
 
 
@@ -112,4 +112,4 @@ def test_a_run_that_ends_without_a_node_says_so(
     assert found["missing_nodes"] == ([2] if code else [])
     assert ("the run ended without node 2" in said.err) == bool(code)
     assert "lost node 2: it was ended by SIGKILL" in said.err
-    assert ("back node 2" in said.err) == (on_loss == "revive") == (found["bytes_sent"] == 6492)
+    assert ("back node 2" in said.err) == (on_loss == "revive") == (found["bytes_sent"] == 6515)

@@ -118,6 +118,7 @@ def test_senders_stay_right_while_peers_come_and_go(tmp_path: Path) -> None:
     del options["churn"]
     options["faults"] = {"event": [{"at": "round 1", "do": "slow", "nodes": [0, 1, 2, 3], "factor": 20.0}]}
     options["radio"] = {"range_m": 40.0, "sense_m": 40.0}
+    options["time"] = {"checkpoint_every": 1}
     options["field"] = {"size_m": [80.0, 80.0], "speed_mps": [60.0, 90.0], "pause_s": [0.0, 0.0]}
     (tmp_path / "mesh.toml").write_text(dump(options))
     mesh = gs.run(tmp_path / "mesh.toml", out=tmp_path / "run", show=False)

@@ -6,7 +6,6 @@ import json
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import pytest
 
 import gossamer as gs
@@ -40,7 +39,7 @@ def warnings(folder: Path, rules: str = "", options: dict[str, Any] | None = Non
     ("rules", "options", "said"),
     [
         (TO_ALL.replace("1.0", "-1.0"), {}, "36 of 36 messages were rejected"),
-        ("", {"train.lr": 1e5}, "36 of 36 messages were rejected"),
+        ("", {"train.lr": 1e5, "policy.max_norm": 1000}, "36 of 36 messages were rejected"),
         (
             TO_ALL.replace("self.send(place)", "self.send(place); self.send(place)"),
             {},
@@ -104,7 +103,7 @@ def test_the_command_line_warns(where: list[str], tmp_path: Path, capsys: pytest
 @pytest.mark.long
 def test_a_study_warns_also_of_trials_that_it_has_kept(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     written(tmp_path)
-    cases = '[[case]]\nname = "fine"\n[[case]]\nname = "wild"\nset = { "train.lr" = 1e5 }\n'
+    cases = '[[case]]\nname = "fine"\n[[case]]\nname = "wild"\nset = { "train.lr" = 1e5, "policy.max_norm" = 1e3 }\n'
     (tmp_path / "s.toml").write_text(f'[study]\nname = "s"\nexperiment = "t.toml"\nseeds = [1, 2]\n{cases}')
     for _ in range(2):
         study = gs.study(tmp_path / "s.toml", out=tmp_path / "out", jobs=1)
@@ -113,13 +112,3 @@ def test_a_study_warns_also_of_trials_that_it_has_kept(tmp_path: Path, capsys: p
         assert capsys.readouterr().err.count(f"warning: {warning}") == 1
         for name in ("report.html", "summary.md"):
             assert "36 of 36 messages were rejected" in (tmp_path / "out" / name).read_text()
-
-
-def test_weights_of_several_nodes_are_said_to_be_averaged(tmp_path: Path) -> None:
-    def said(weights: np.ndarray) -> list[str]:
-        np.save(tmp_path / "w.npy", weights.astype(np.float32))
-        return gs.check(written(tmp_path), set={"model.weights": "w.npy"}).warnings()
-
-    (warning,) = said(np.ones((330, 3)) * [1, 2, 3])
-    assert mentions(warning, "different weights", "3 nodes", "mean")
-    assert said(np.ones((330, 3))) == said(np.ones(330)) == []

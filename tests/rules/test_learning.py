@@ -222,7 +222,11 @@ def mistakes() -> list[tuple[int, str]]:
 
 
 def mistaken_job(mistake: int, folder: Path) -> Any:
-    return prepare(tables(policy={"name": f"{LEARNING / 'mistakes.py'}:Mistaken", "mistake": mistake}), folder)
+    return prepare(
+        tables(policy={"name": f"{LEARNING / 'mistakes.py'}:Mistaken", "mistake": mistake})
+        | {"time": {"checkpoint_every": 1}},
+        folder,
+    )
 
 
 def assert_stops_and_resumes(job: Any, where: str, engine: str, folder: Path, said: str) -> None:

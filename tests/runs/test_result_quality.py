@@ -121,6 +121,7 @@ def test_the_final_score_does_not_depend_on_eval_every(on: Any, task: str, tmp_p
 @pytest.mark.long
 def test_a_free_node_that_leaves_within_a_round_is_scored_as_it_last_reported(tmp_path: Path) -> None:
     options = {"experiment.pace": "free", "experiment.rounds": 40, "churn.absent": [{"node": 1, "leaves_s": 2.0}]}
+    options["time.checkpoint_every"] = 1
     often, rarely = (
         gs.run(BASE, set=options | {"experiment.eval_every": every}, out=tmp_path / str(every), show=False)
         for every in (1, 40)

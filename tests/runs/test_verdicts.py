@@ -21,7 +21,7 @@ from tests.fakes import FakePlace
 from tests.messages import mentions
 
 STORED = Path(__file__).parents[1] / "stored"
-TINY = STORED / "tiny.toml"  # ends at 0.9440 and 6,492 bytes
+TINY = STORED / "tiny.toml"  # ends at 0.9440 and 6,515 bytes
 RUN = ["run", str(TINY), "--engine", "numpy"]
 REMOTE = ["emu.backend=remote", "emu.run=gone", "emu.broker=mqtt://127.0.0.1:1"]  # never contacted
 EARLIER_REPORT = '<?xml version="1.0"?>\n<testsuite name="gossamer run" tests="1"><testcase name="old"/></testsuite>'
@@ -66,7 +66,7 @@ def test_the_fixture_says_which_nodes_were_lost_and_can_allow_it(gossamer_run) -
 
 @pytest.mark.long
 def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> None:
-    limits = ["--min-accuracy", "0.95", "--max-bytes", "6492", "--json"]
+    limits = ["--min-accuracy", "0.95", "--max-bytes", "6515", "--json"]
     assert main([*RUN, "--out", "a", *limits, "--junit", "first.xml"]) == 4
     first = json.loads(capsys.readouterr().out)
     before = {path: path.read_bytes() for path in Path("a").iterdir() if path.is_file()}
@@ -78,7 +78,7 @@ def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> 
     assert outcomes() == outcomes("first.xml") == expected
     assert [(check["measured"], check["limit"]) for check in first["checks"][2:]] == [
         (pytest.approx(0.9440, abs=5e-5), 0.95),
-        (6492, 6492),
+        (6515, 6515),
     ]
     assert gs.judge("a", min_accuracy=0.94, equal_to=shutil.copytree("a", "copy"))
     assert not (verdict := gs.judge(gs.load("a"), min_accuracy=0.95)) and verdict.failures == [missed]

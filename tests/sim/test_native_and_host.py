@@ -158,7 +158,7 @@ def test_a_process_that_starts_again_without_its_checkpoint_is_refused(tmp_path:
 
 @pytest.mark.long
 def test_host_goes_back_to_what_all_nodes_hold(tmp_path: Path) -> None:
-    job = prepare(combination("gist", 8, "adaloss"), tmp_path)
+    job = prepare(combination("gist", 8, "adaloss") | {"time": {"checkpoint_every": 1}}, tmp_path)
     whole = run(job, "native", tmp_path)
     with HostPlace(job, tmp_path) as place:
         place.start(0)

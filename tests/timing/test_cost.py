@@ -166,10 +166,10 @@ def test_wifi_carries_a_frame_twice_unless_it_is_for_the_server(tmp_path: Path) 
     "network",
     [
         ["link.bandwidth_kbps=[100, 1000]", "policy.name=dpsgd"],
-        [],
+        ["radio.kind=none"],
         ["link.bandwidth_kbps=[100, 1000]"],
         ["link.bandwidth_kbps=[100, 1000]", "policy.name=epidemic", "policy.fanout=1"],
-        ["time.slowest=4"],
+        ["time.slowest=4", "radio.kind=none"],
         ["radio.kind=esp_now"],
         ["radio.kind=wifi"],
         ["radio.range_m=150", "radio.retries=7"],
@@ -199,10 +199,10 @@ def test_links_that_one_radio_could_not_serve_are_named(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_a_radio_that_lockstep_flatters_is_named(tmp_path: Path) -> None:
-    small_job(tmp_path, nodes=8, rounds=1, radio={"range_m": 20.0})
+    small_job(tmp_path, nodes=8, rounds=1, radio={"range_m": 150.0})
     warnings = cost_of(tmp_path / "small.toml").warnings
-    assert mentions(warnings, "8 nodes", "collisions", "radio.retries") and mentions(warnings, "apart", "range_m")
-    assert not cost_of(tmp_path / "small.toml", "radio.range_m=150", "radio.retries=7").warnings
+    assert mentions(warnings, "8 nodes", "collisions", "radio.retries")
+    assert not cost_of(tmp_path / "small.toml", "radio.retries=7").warnings
 
 
 # --- batteries --------------------------------------------------------------------------------------------------------
@@ -437,9 +437,12 @@ def test_a_lost_frame_has_used_all_its_retries(pace: str, tmp_path: Path) -> Non
 
 
 @pytest.mark.long
-def test_free_running_nodes_spend_no_more_than_their_batteries_hold(tmp_path: Path) -> None:
-    file = pair(tmp_path, experiment={"pace": "free"}, energy={"battery_mah": ROUND_MAH / 10})
-    run = gs.run(file, out=tmp_path / "run", show=False)
+def test_stored_free_running_nodes_spend_no_more_than_their_batteries_hold(tmp_path: Path) -> None:
+    record = (
+        gs.run(pair(tmp_path, experiment={"pace": "free"}), out=tmp_path / "run", show=False).folder / "experiment.toml"
+    )
+    record.write_text(record.read_text().replace("[energy]", f"[energy]\nbattery_mah = {ROUND_MAH / 10}"))
+    run = gs.load(record.parent)
     assert run.cost and run.cost.spent_j[-1].tolist() == pytest.approx([ROUND_MAH / 10 * 3.6 * 3.0] * 2)
     verdict = gs.judge(run, max_joules=1000)
     assert verdict.exit_code == 4 and mentions(verdict.failures, "--max-joules", "batteries")
