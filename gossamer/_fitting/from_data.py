@@ -83,6 +83,9 @@ def _option(tables: Tables, section: str, key: str) -> Any:
 def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Watcher) -> Problem:
     """Read and split the samples. Raises GossamerError."""
     data, tables = _Loader(source).load(overrides)
+    if any(_option(tables, "train", key) is not None for key in ("dp_epsilon", "dp_noise")):
+        what = "asks for private training, but a search trains without noise, and publishes outlines of its samples"
+        raise GossamerError(what, str(source), "search on a file of public samples")
     dataset, problems = files.read(data) if data.set is None else (models.load(data.set), [])
     if problems or dataset is None:
         raise ExperimentError(problems)
@@ -114,8 +117,7 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
     given, beside = None, {}
     with suppress(RunError):  # a set whose scaling is not recorded
         given = Given.of_experiment(experiment, interface, np.zeros(0, np.float32))
-    is_private = any(_option(tables, "train", key) is not None for key in ("dp_epsilon", "dp_noise"))
-    if given is not None and not is_private:
+    if given is not None:
         outlined = samples[train[:_ROWS_OUTLINED]]
         given = given.with_outlines_of_inputs(outlined.real(), outlined.y)
         given = replace(given, trained_on=TrainedOn.counting(np.array(given.classes)[dataset.y[train]]))

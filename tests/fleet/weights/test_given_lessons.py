@@ -181,14 +181,20 @@ def test_fetched_weights_keep_the_outlines_of_the_image_and_gain_those_of_journa
     assert found == ({} if declines else inherited | {"3": [60] * 4}) and len(inherited) == (0 if declines else 3)
 
 
-@pytest.mark.parametrize("training", ["", "[train]\ndp_epsilon = 3.0\n"])
-def test_a_search_outlines_its_table_unless_the_experiment_is_private(training: str) -> None:
-    Path("e.toml").write_text(f'[data]\nfile = "data/rows.csv"\n{training}')
+@pytest.mark.parametrize("option", ["dp_epsilon", "dp_noise"])
+def test_a_search_refuses_a_private_experiment(option: str) -> None:
+    Path("e.toml").write_text(f'[data]\nfile = "data/rows.csv"\n[train]\n{option} = 3.0\n')
+    with pytest.raises(gs.GossamerError, match=r"private training.*public samples"):
+        data_problem(Path("e.toml"), (), 1, Terminal())
+
+
+def test_a_search_outlines_its_table() -> None:
+    Path("e.toml").write_text('[data]\nfile = "data/rows.csv"\n')
     problem = data_problem(Path("e.toml"), (), 1, Terminal())
     given = problem.given
     means = [(rows[0] - 128.0) / given.scaling[1] + given.scaling[0] for rows in given.outlines.values()]
-    np.testing.assert_allclose(means, [] if training else MEANS, rtol=0.04)
-    assert given.trained_on.counts == ({} if training else dict(zip("012", np.bincount(problem.train.y), strict=True)))
+    np.testing.assert_allclose(means, MEANS, rtol=0.04)
+    assert given.trained_on.counts == dict(zip("012", np.bincount(problem.train.y), strict=True))
 
 
 @pytest.mark.long
