@@ -14,7 +14,7 @@ import numpy as np
 
 from gossamer._util.interface import Interface
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import Experiment
+from gossamer.experiment import Experiment, as_toml_line
 from gossamer.experiment._kept_files import GIVEN
 from gossamer.experiment._trained_scaling import TrainedScaling, scaling_file
 from gossamer.job import Job
@@ -76,6 +76,22 @@ def check_scaling_is_known(job: Job) -> None:
             'to "standard" if they come from these same data, or to "none" if they take unscaled values'
         )
         raise ExperimentError([Problem("", f"model.{option}", what, fix)])
+
+
+def check_class_order(job: Job) -> None:
+    """Refuse classes that have other outputs than the first weights gave them. Raises ExperimentError."""
+    experiment = job.experiment
+    if experiment.network.task is not Task.CLASSIFICATION or experiment.data.kind == "fleet":
+        return
+    file = next(filter(None, map(scaling_file, _files(experiment).values())), None)
+    if file is None or experiment.model.node_init is not None or (inputs := TrainedScaling.read(file).inputs) is None:
+        return
+    own, trained = job.interface().classes, inputs.classes
+    if any(own.index(name) != at for at, name in enumerate(trained) if name in own):
+        new = [name for name in own if name not in trained]
+        order = [new.pop(0) if new and name not in own else name for name in trained]
+        what = f"would be {as_toml_line(own)}, but the outputs of the first weights are {as_toml_line(trained)}"
+        raise ExperimentError([Problem("", "data.classes", what, f"set it to {as_toml_line(order + new)}")])
 
 
 def _know_the_task(job: Job, weights: F32) -> bool:

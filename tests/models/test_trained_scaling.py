@@ -172,3 +172,25 @@ def test_confirmations_are_notes_and_no_warnings(tmp_path, capsys):
     notes = [line for line in "".join(capsys.readouterr()).splitlines() if line.startswith("note:")]
     for text in "are the test set", "each file stays on one node":
         assert text in "".join(notes) and text not in "".join(done.warnings)
+
+
+def test_classes_keep_the_outputs_that_saved_weights_gave_them(tmp_path):
+    labels = np.array(["low", "mid", "high"])[np.digitize(Y, [100, 200])]
+
+    def classifier(y=labels, weights=None, **data):
+        return {
+            "experiment": {"nodes": 2, "rounds": 1},
+            "data": {"x": X, "y": y, **data},
+            "model": {"layers": [10, 3]} | ({"weights": weights} if weights else {}),
+            "train": {"batch": 8, "local_steps": 1, "lr": 0.1},
+            "policy": {"name": "dpsgd"},
+            "topology": {"kind": "full"},
+        }
+
+    order = ["low", "mid", "high"]
+    weights = str(gs.run(classifier(classes=order), out=tmp_path / "a", show=False).folder / "weights.npy")
+    for middle in "mid", "average":  # A new class takes the output that is left.
+        renamed = np.where(labels == "mid", middle, labels)
+        with pytest.raises(gs.GossamerError, match=rf'data\.classes.*set it to \["low", "{middle}", "high"\]'):
+            gs.check(classifier(renamed, weights))
+        assert gs.check(classifier(renamed, weights, classes=["low", middle, "high"]))
