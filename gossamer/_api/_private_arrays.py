@@ -9,6 +9,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from gossamer._util.given_form import FORM_FILE
+from gossamer.experiment._public_rows import ARRAYS_PREFIX
 from gossamer.record import GIVEN
 
 ARRAYS_FILE: Final = "data.npz"
@@ -17,7 +18,7 @@ ARRAYS_FILE: Final = "data.npz"
 @contextmanager
 def private_arrays(files: Mapping[str, bytes]) -> Iterator[Path]:
     """Yield the file of the arrays in a temporary folder that only this user can read, with their form beside it."""
-    with TemporaryDirectory(prefix="gossamer-private-arrays-") as scratch:
+    with TemporaryDirectory(prefix=ARRAYS_PREFIX) as scratch:
         folder = Path(scratch, GIVEN).resolve()
         folder.mkdir()
         for name in files.keys() & {ARRAYS_FILE, FORM_FILE}:

@@ -25,6 +25,7 @@ _FEWEST_SAMPLES: Final = 20
 _FEWEST_MISTAKES: Final = 5
 _NEAR_FRACTION: Final = 0.1  # This share of the constant score, or of what it lacks to 1, counts as no gain.
 _NEAR_ERROR: Final = 0.01  # The same for errors.
+_EXPLODED: Final = 100  # An error has exploded at this multiple of the constant answer's.
 _COLLAPSED: Final = 0.5  # A run has collapsed if it lost this share of its best gain over the constant answer.
 _RECOVERED_FRACTION: Final = 0.03  # A score that is near 1 cannot be expected to halve its errors again.
 _STANDARD_ERRORS: Final = 3.0  # A smaller fall may be the noise of the test samples.
@@ -42,9 +43,11 @@ def learning_warnings(
     by_class: ClassScores | None = None,
 ) -> list[str]:
     """Judge the scores [R, N] of a finished run on so many test samples; NaN is what was not measured."""
-    if constant is None or samples < _FEWEST_SAMPLES or _is_short(experiment, len(scores)) or _is_personal(experiment):
+    if constant is None:
         return []
     metric = experiment.network.objective.metric
+    if samples < _FEWEST_SAMPLES or _is_short(experiment, len(scores)) or _is_personal(experiment):
+        return _explosion(metric, node_means(standing_scores(scores)), constant)
     if experiment.network.objective.has_classes and constant == 1:
         fix = "name samples of every class as data.test_file"
         return [f"all test samples have the same class, so the {metric.label} says little; {fix}"]
@@ -73,6 +76,14 @@ def learning_warnings(
         what = f"the {metric.label} collapsed from {peak} to {low}, and may not have recovered at {metric.show(final)}"
         return [f"{what}; {_likely_fix(experiment) or 'lower train.lr'}"]
     return []
+
+
+def _explosion(metric: Metric, means: NDArray[np.float64], constant: float) -> list[str]:
+    """Warn of an error that is too large even for a run that is not expected to learn."""
+    if metric.is_fraction or not len(means) or not 0 < _EXPLODED * constant < means[-1] < math.inf:
+        return []
+    what = f"the {metric.label} has exploded to {metric.show(means[-1])}"
+    return [f"{what}, and a constant answer scores {metric.show(constant)}; lower train.lr, or scale the features"]
 
 
 def pooled_warnings(experiment: Experiment, references: Mapping[str, float], score: float) -> list[str]:

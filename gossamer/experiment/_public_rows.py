@@ -6,13 +6,15 @@ A run's folder and its exports hold the held-out rows without noise, and the sca
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any, Final
 
-from gossamer.errors import Problem
+from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._setup import Setup
 
 PUBLIC_ROWS: Final = "has_public_rows"  # The key under `privacy` in run.json.
+ARRAYS_PREFIX: Final = "gossamer-private-arrays-"  # It names the temporary folder of arrays from Python.
 _DEFAULT_FRACTION: Final = DataSection.model_fields["test_fraction"].default
 
 
@@ -26,8 +28,9 @@ def public_rows_problem(experiment: Setup, *, has_own_test: bool = False, is_rec
     if not experiment.train.is_private or data.file is None:
         return None
     if data.score_on == "validation":
-        what = "would hold out private rows, which a private run publishes without noise"
-        return Problem("", "data.score_on", what, "remove it, and choose settings on public data")
+        what = "would hold out private rows for validation, which a private run publishes without noise"
+        fix = "remove it, or the grid of the study's case that sets it, and choose settings on public data"
+        return Problem("", "data.score_on", what, fix)
     is_written = "test_fraction" in data.model_fields_set and not (is_record and has_default_fraction(experiment))
     if is_written or has_own_test or data.test_file is not None or data.split is not None:
         return None
@@ -37,6 +40,14 @@ def public_rows_problem(experiment: Setup, *, has_own_test: bool = False, is_rec
         f"or set data.test_fraction = {data.test_fraction:g} if any such part of the rows may be public"
     )
     return Problem("", "data.test_fraction", what, fix)
+
+
+def check_arrays_exist(data: Any, file: Path) -> None:
+    """Raise ExperimentError if the table [data] of a record names the deleted arrays of a private run."""
+    match data:
+        case {"file": [str(name)] | str(name)} if ARRAYS_PREFIX in name and not (file.parent / name).exists():
+            what = "was given in Python, and a private run does not store its samples"
+            raise ExperimentError([Problem(str(file), "data", what, "repeat the run from your program")])
 
 
 def has_default_fraction(experiment: Setup) -> bool:

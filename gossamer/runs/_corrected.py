@@ -10,6 +10,7 @@ from gossamer._results.recorded import WEIGHTS, corrections_of, is_current
 from gossamer._system import quoted
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
+from gossamer.experiment._ignored_limits import has_free_batteries, out_of_range
 from gossamer.experiment._sections import TimeSection
 from gossamer.record import Run, keep_weights, read_run
 from gossamer.runs._recovering import weights_in_state
@@ -23,7 +24,7 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
     if is_current(folder) or not (corrections := corrections_of(run := read_run(folder))):
         return
     what = f"cannot be resumed, because in the version that began it, {named(corrections)}"
-    overrides = _repriced(file, overrides)
+    overrides = (*_repriced(file, overrides), *_enforcing_limits(run))
     if _provide_weights(run):
         how = "go on from its weights in a new run, in which schedules, events and batteries start again"
         overrides = _continuing(run, file, overrides)
@@ -40,6 +41,13 @@ def _repriced(file: Path, given: tuple[str, ...]) -> tuple[str, ...]:
         if "cycle_table" not in time.model_fields_set and time.cycle_table_number != today:
             return (*given, f"time.cycle_table={today}")
     return given
+
+
+def _enforcing_limits(run: Run) -> tuple[str, ...]:
+    """Return the override of the pace if the run's own ignored one of its limits."""
+    if out_of_range(run.experiment):
+        return ("experiment.pace=free",)
+    return ("experiment.pace=lockstep",) if has_free_batteries(run.experiment) else ()
 
 
 def _provide_weights(run: Run) -> bool:

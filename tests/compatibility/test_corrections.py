@@ -226,3 +226,16 @@ def test_batteries_of_the_last_release_drained_too_fast(capsys):
     assert "time.cycle_table=3" in refusal(capsys, "default/experiment.toml", "--out", "default")[1]
     assert not any("cycle_table" in word for word in command)
     assert main(["run", *options, "--set=time.cycle_table=1", "--out", "stated", "--resume"]) == 0
+
+
+@pytest.mark.parametrize(
+    ("pace", "table", "limit", "other"),
+    [("lockstep", "radio", "range_m = 3.0", "free"), ("free", "energy", "battery_mah = 5", "lockstep")],
+)
+def test_the_printed_command_has_the_pace_that_enforces_an_ignored_limit(pace, table, limit, other, capsys):
+    needs("native")
+    aged(gs.run("tiny.toml", set={"experiment.pace": pace}, out="old", show=False), 14)
+    record = Path("old/experiment.toml")
+    record.write_text(record.read_text().replace(f"[{table}]", f"[{table}]\n{limit}"))
+    _, command = refusal(capsys, str(record), "--out", "old")
+    assert main([*command, "--out", "new"]) == 0 and gs.load("new").experiment.experiment.pace == other

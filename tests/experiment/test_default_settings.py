@@ -4,6 +4,7 @@ import itertools
 import math
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import gossamer as gs
@@ -94,3 +95,12 @@ def test_a_stored_run_that_ignored_a_limit_still_opens_and_says_so(tmp_path):
         (run.folder / name).write_text((run.folder / name).read_text().replace(old, new))
     stored = gs.load(run.folder)
     assert stored.cost.seconds == run.cost.seconds and "beyond radio.range_m" in "".join(stored.warnings)
+
+
+@pytest.mark.parametrize(("rate", "has_exploded"), [(1e-3, False), (1.0, True)])
+def test_a_short_run_warns_if_its_error_explodes(rate, has_exploded, tmp_path):
+    x = np.random.default_rng(1).normal(0, 3, (200, 4))
+    train = {"task": "regression", "batch": 8, "local_steps": 2, "lr": rate}
+    tables = TABLES | {"data": {"x": x, "y": x.sum(axis=1), "scaling": "none"}, "model": [4, 1], "train": train}
+    run = gs.run(tables, set={"experiment.rounds": 2}, out=tmp_path / "run", show=False)
+    assert ("exploded" in "".join(run.warnings)) == has_exploded == (run.final_score.mean() > 600)

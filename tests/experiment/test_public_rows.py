@@ -134,3 +134,9 @@ def test_an_earlier_run_without_public_rows_is_exported_without_any_row() -> Non
         gs.export("run", out="c", precision="int8")
     public = np.random.default_rng(0).uniform(1e5, 1e6, (40, 2))
     assert "float32 -> int8" in gs.export("run", out="c", quantize=public, precision="int8").report
+
+
+def test_the_record_of_private_arrays_says_why_it_cannot_be_repeated() -> None:
+    run({"x": X, "y": Y, "test_fraction": 0.2})
+    with pytest.raises(ExperimentError, match=r"does not store its samples.*your program"):
+        gs.run("run/experiment.toml", out="again", show=False)
