@@ -201,9 +201,8 @@ def test_runs_and_studies_of_recent_releases_go_on(release, capsys):
     before = [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()]
     capsys.readouterr()
     assert main(study) == 0
-    assert mentions(
-        capsys.readouterr().err, "keeps that release's defaults", "max_norm=1000", "4 runs, 4 of them cached"
-    )
+    said = capsys.readouterr().err
+    assert "4 runs, 4 of them cached" in said and mentions(said, "keeps that release's defaults", "max_norm=1000")
     assert [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()] == before
     Path("s.toml").write_text(Path("s.toml").read_text().replace("seeds = 1", "seeds = 2"))
     for out, limit in ("s", 1000), ("new", None):
