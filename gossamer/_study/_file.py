@@ -163,8 +163,16 @@ class Trial:
     @cached_property
     def digests(self) -> tuple[str, ...]:
         """Return the names under which its result may be stored. Up to 0.26.0, a default counted if it was written."""
-        written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
-        return (self.digest, self._digest(written)) if written else (self.digest,)
+        return (self.digest, self._digest(self._written)) if self._written else (self.digest,)
+
+    @cached_property
+    def _written(self) -> set[str]:
+        """The options with computed defaults that the user has stated, and that a digest would otherwise leave out."""
+        experiment = self.experiment
+        filled_in = (
+            {"radio.kind"} if "frames" in experiment.policy.model_fields_set else {"radio.kind", "policy.frames"}
+        )
+        return (full_names(experiment.values()) & defaults(experiment).keys()) - filled_in
 
     @cached_property
     def callback_files(self) -> dict[str, str]:
@@ -183,8 +191,7 @@ class Trial:
         """Return the other names that its result had up to 0.27.0, when scalings and `callback_files` did not count."""
         if not self._further_contents:
             return ()
-        written = full_names(self.experiment.values()) & defaults(self.experiment).keys()
-        return tuple(self._digest(kept, with_further_files=False) for kept in (set(), written))
+        return tuple(self._digest(kept, with_further_files=False) for kept in (set(), self._written))
 
     def _digest(self, kept: Collection[str] = (), *, with_further_files: bool = True) -> str:
         copies = self.on_copies
