@@ -202,6 +202,7 @@ def test_runs_and_studies_of_recent_releases_go_on(release, capsys):
     capsys.readouterr()
     assert main(study) == 0
     said = capsys.readouterr().err
+    assert "emu.clock" not in said, "no trial has emulated nodes"
     assert "4 runs, 4 of them cached" in said and mentions(said, "keeps that release's defaults", "max_norm=1000")
     assert [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()] == before
     Path("s.toml").write_text(Path("s.toml").read_text().replace("seeds = 1", "seeds = 2"))

@@ -9,6 +9,7 @@ import pytest
 
 import gossamer as gs
 from gossamer._results.corrections import REVISION
+from gossamer._results.learning import learning_warnings
 from gossamer.experiment import load_experiment
 from gossamer.fleet._config.fleet import load_fleet
 
@@ -104,3 +105,7 @@ def test_a_short_run_warns_if_its_error_explodes(rate, has_exploded, tmp_path):
     tables = TABLES | {"data": {"x": x, "y": x.sum(axis=1), "scaling": "none"}, "model": [4, 1], "train": train}
     run = gs.run(tables, set={"experiment.rounds": 2}, out=tmp_path / "run", show=False)
     assert ("exploded" in "".join(run.warnings)) == has_exploded == (run.final_score.mean() > 600)
+
+
+def test_an_accuracy_far_above_the_constant_answer_has_not_exploded():
+    assert not learning_warnings(check(), np.full((1, 6), 0.9), constant=1 / 200, samples=400)
