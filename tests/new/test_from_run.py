@@ -91,7 +91,7 @@ def test_a_table_comes_back_in_its_units_with_each_node_as_a_board(capsys):
     tables = written()
     assert tables["model"] == {"weights": "weights.npz", "bursts": True}
     assert tables["train"] == {"batch": 8, "local_steps": 10, "lr": 0.05}
-    assert tables["policy"] == {"name": "dpsgd", "bits": 8}
+    assert tables["policy"] == {"name": "dpsgd", "bits": 8, "frames": "independent"}
     assert tables["schedule"] == {"policy": "adastair", "stair_factor": 2}
     assert (tables["fleet"]["classes"], tables["fleet"]["features"]) == (["low", "mid", "top"], ["hpa", "lux"])
     assert (tables["fleet"]["keep"], "held_out" in tables["fleet"]) == (200, False)
@@ -128,7 +128,7 @@ def test_a_rule_is_copied_unrun_and_the_project_needs_no_run(capsys):
     Path("was-run").unlink()
     assert mentions(new(capsys), "some.py", "Python")
     assert not Path("was-run").exists() and Path("p/some.py").read_text() == RULE
-    assert written()["policy"] == {"name": "some.py:Some", "every": 2, "bits": 8}
+    assert written()["policy"] == {"name": "some.py:Some", "every": 2, "bits": 8, "frames": "independent"}
     assert written()["fleet"]["held_out"] == 0.1
     shutil.rmtree("run")
     for name in "some.py", "t.csv":
@@ -357,6 +357,7 @@ def test_a_frozen_convolution_goes_from_a_run_through_boards_into_a_fetched_mode
     assert main(["codegen", str(tried.folder), "-o", "int8"]) == 0
     head = {"name": "other", "seed": 1, "nodes": 3, "pace": "free"}
     other = {"experiment": head, "data": {"file": "p/fleet.toml"}, "model": [48, 3], "train": train}
+    other["time"] = {"round_every_s": 1.0}
     assert gs.check(other).network.parameters == 49 * 3  # An experiment on the fleet's file may try other layers.
     assert main(["fleet", "build", "p/fleet.toml", "--out", "out", "--set", "train.trainable=all"]) == 0
     assert main(["fleet", "build", "p/fleet.toml", "--out", "out", "--replace"]) == 0

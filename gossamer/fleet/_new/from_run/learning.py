@@ -18,6 +18,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import TAGS, Experiment, assumed_by, names_rules, split
 from gossamer.experiment._idle.findings import is_given
 from gossamer.experiment._own_rules import WORKED_OUT
+from gossamer.experiment._radio_choice import DEFAULT_KIND
 from gossamer.fleet._config.config import FleetConfig
 from gossamer.fleet._config.converting import Rewriter
 from gossamer.fleet._config.quantity import PRECISE_FEATURES_MAX
@@ -51,6 +52,8 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
     experiment = run.experiment
     notes: list[str] = []
     tables = {name: _changed(experiment, name) for name in ("train", "policy", "schedule")}
+    if experiment.policy.frames == "independent":  # A fleet has another default.
+        tables["policy"]["frames"] = "independent"
     for name, tag in TAGS.items():
         if names_rules(source := tables[name][tag]):
             tables[name][tag] = _copy_rules(source, run.folder, project)
@@ -148,7 +151,8 @@ def _left_behind(experiment: Experiment) -> Iterator[str]:
     if experiment.topology.kind != "full":
         yield "[topology]"
     for name in _SURROUNDINGS:
-        if getattr(experiment, name).model_dump() != Experiment.model_fields[name].default.model_dump():
+        plain = Experiment.model_fields[name].default.model_dump()
+        if getattr(experiment, name).model_dump() not in (plain, plain | {"kind": DEFAULT_KIND}):
             yield f"[{name}]"
     yield from (f"link.{key}" for key in _LINK_ERRORS if getattr(experiment.link, key))
     if experiment.data.common_validation:
