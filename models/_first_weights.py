@@ -61,7 +61,7 @@ def check_scaling_is_known(job: Job) -> None:
     """Refuse to fit a scaling by default under trained weights that have lost theirs. Raises ExperimentError."""
     experiment, network = job.experiment, job.experiment.network
     files = _files(experiment)
-    if not files or any(map(scaling_file, files.values())):
+    if not files or any(map(scaling_file, files.values())) or experiment.data.kind == "fleet":  # Boards have their own.
         return
     option, path = next(iter(files.items()))
     if experiment.data.file is None or experiment.data.scaling != "auto" or job.interface().shift is None:
