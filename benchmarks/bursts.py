@@ -288,11 +288,14 @@ def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60
     air.is_timed = is_timed
     air.idle_step_ms = 4 * STEP_MS
     sent: Counter[int] = Counter()
+    counted: set[bytes] = set()
     random = np.random.default_rng(made.draw)
     last_s = made.last_s
 
     def fate(frame: bytes) -> list[bytes]:
-        sent[Header.of(frame).src] += len(frame)
+        if frame not in counted:  # A broadcast comes here once for each receiver.
+            counted.add(frame)
+            sent[Header.of(frame).src] += len(frame)
         return [] if random.random() < LOSS else [frame]
 
     air.fate = fate
