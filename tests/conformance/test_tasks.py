@@ -54,12 +54,16 @@ CASES: dict[str, tuple[str, dict[str, Any], Any, Any, dict[str, Any]]] = {
 }
 
 
+def data_of(name: str) -> dict[str, str]:
+    return {"file": "data.npz"} | ({"scaling": "range"} if name == "bounded" else {})
+
+
 def job_of(name: str, folder: Path) -> Job:
     task, options, x, y, model = CASES[name]
     np.savez(folder / "data.npz", x=x, y=y)
     sections = {
         "experiment": {"name": "task", "seed": 1, "nodes": 3, "rounds": ROUNDS, "eval_every": 2},
-        "data": {"file": "data.npz"},
+        "data": data_of(name),
         "model": model,
         "train": {"batch": 19, "local_steps": 2, "lr": 0.05, "task": task, "task_options": options},
         "policy": {"name": "gist", "threshold": 1},  # which weighs by success

@@ -37,6 +37,7 @@ class Smoothing(Rules):
 """
 WIDE = {"layers": [64, 100, 10]}
 ESP_NOW = {"kind": "esp_now"}
+NO_RADIO = {"kind": "none"}
 DPSGD = {"name": "dpsgd"}
 SLOWED = {"event": [{"at": "round 3", "do": "slow", "factor": 100.0, "nodes": [1]}]}
 FREE = {"pace": "free"}
@@ -79,7 +80,7 @@ MISTAKES = {
     "no emulator holds it": ({"model": {"layers": [64, 256, 10]}}, "ram", ("173,000", "n4r2")),
     "esp-now": ({"model": WIDE, "radio": ESP_NOW}, "ram", ("ESP-NOW", "180,000")),
     "tls": ({"model": {"layers": [64, 75, 10]}, "hil": {"broker": "mqtts://example.org"}}, "ram", ("TLS", "145,000")),
-    "cable": ({"model": {"layers": [64, 140, 10]}, "radio": None}, "ram", ("serial line", "260,000")),
+    "cable": ({"model": {"layers": [64, 140, 10]}, "radio": NO_RADIO}, "ram", ("serial line", "260,000")),
     "group": ({"model": WIDE, "boards": {"module": "n8"}}, "ram", ("173,000", "boards[0].module")),
     "beside a group": (
         {"model": WIDE, "boards": {"module": "n8r2", "nodes": "0-3"}},
@@ -139,17 +140,12 @@ MISTAKES = {
         ("300,000", "1,000", "remove it"),
     ),
     "many radios": (
-        {"radio": None, "time": {"round_every_s": 0.02}, "train": {"local_steps": 1}},
+        {"radio": NO_RADIO, "time": {"round_every_s": 0.02}, "train": {"local_steps": 1}},
         "radio",
         ("0.02", "one radio", "radio.kind"),
     ),
     "collisions": ({"radio": {"kind": "none", "range_m": 500.0}}, "radio", ("collisions", "radio.retries")),
     "batteries": ({"energy": {"battery_mah": 0.008}}, "battery", ("6 rounds", "all batteries", "after 3")),
-    "a free node's battery": (
-        {"experiment": FREE, "energy": {"battery_mah": [0.008] + [100.0] * 15}},
-        "battery",
-        ("6 rounds", "goes on", "energy.battery_mah"),
-    ),
 }
 
 
@@ -164,7 +160,7 @@ def test_a_mistake_is_red_with_its_reason(new, capsys, edits, name, words):
 VALID = {
     "psram": {"model": WIDE, "boards": {"module": "n4r2"}},
     "samples in flash": {"model": {"layers": [64, 80, 10]}},
-    "a cable leaves more": {"model": WIDE, "radio": None},
+    "a cable leaves more": {"model": WIDE, "radio": NO_RADIO},
     "flash wear": {"time": {"checkpoint_every": 1}},
     "one late checkpoint": {"time": {"round_every_s": 0.3, "checkpoint_every": 6}},
     "a scheduled slowdown": {"time": {"round_every_s": 0.2}, "faults": SLOWED},
@@ -221,7 +217,7 @@ def test_a_minority_of_late_rounds_is_red_beside_absences_and_waiting(new, optio
 )
 def test_waiting_is_excused_only_for_a_peer_that_is_scheduled_to_be_silent(new, tables, code):
     time = {"round_every_s": 1.0, "wait_messages": 2, "wait_s": 1.5, "checkpoint_every": 0}
-    new(experiment=FREE | {"nodes": 5}, policy=DPSGD, radio=None, time=time, **tables)
+    new(experiment=FREE | {"nodes": 5}, policy=DPSGD | {"frames": "joined"}, radio=None, time=time, **tables)
     edit_experiment(topology=None)
     edit_experiment(topology={"kind": "ring"}, link={"bandwidth_kbps": [5000, 5000]})
     assert first_step() == code

@@ -36,6 +36,7 @@ MTU = 1024
 ANSWER_TIMEOUT_S = 60.0
 DROPPED = [name for name in METRIC_WORDS if name.startswith("dropped_")]
 ROUNDS = 2
+JOINED = {"policy": {"frames": "joined"}}  # The peer of these tests sends such frames.
 
 
 @cache
@@ -46,7 +47,7 @@ def program() -> Path:
 
 @pytest.fixture
 def job(tmp_path: Path) -> Job:
-    return small_job(tmp_path)
+    return small_job(tmp_path, **JOINED)
 
 
 class Node:
@@ -208,7 +209,7 @@ KINDS: dict[str, tuple[str, Dirt]] = {
 @pytest.fixture(scope="module")
 def undisturbed(tmp_path_factory: pytest.TempPathFactory) -> list[Metrics]:
     folder = tmp_path_factory.mktemp("undisturbed")
-    with Node(small_job(folder), folder) as node:
+    with Node(small_job(folder, **JOINED), folder) as node:
         reports = run(node)
         assert node.end() == (0, "")
     assert [report.words["messages_merged"] for report in reports] == [1, 1]

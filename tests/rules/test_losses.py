@@ -17,7 +17,7 @@ from gossamer.spec.constants import PHASES
 from gossamer.timing import predict
 from tests.conformance.random_experiments import to_toml
 from tests.conformance.test_equal import first_difference, prepare, run
-from tests.conformance.test_tasks import CASES
+from tests.conformance.test_tasks import CASES, data_of
 from tests.messages import mentions
 from tests.rules.test_learning import HEAD, LEARNING, METROPOLIS, crcs, job_of, rows_of, tables
 
@@ -127,7 +127,7 @@ def combined_job(folder, case, schedule, policy, **head):
     np.savez(folder / "data.npz", x=x, y=y)
     sections = {
         "experiment": {"name": "loss", "seed": 1, "nodes": 3, "rounds": 2, **head},
-        "data": {"file": "data.npz"},
+        "data": data_of(case),
         "model": model,
         "train": {"batch": 19, "local_steps": 2, "lr": 0.05, "task": task, "task_options": options},
         "schedule": {"policy": f"{LOSSES}:{schedule}" if schedule else "constant"},

@@ -81,7 +81,8 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
     assert run.tensor_crcs[0, 1].tolist() == list(report.tensor_crcs) and facts["samples"]["shaken"] == 12
     assert run.final_accuracy[1] == report.words["test_correct"] / report.words["test_count"]
     assert main(["report", str(out)]) == main(["compare", str(out), str(out)]) == 0
-    assert mentions(capfd.readouterr().out, "last rounds", "final accuracy +0.00 points", "tolerance")
+    compared = capfd.readouterr().out
+    assert mentions(compared, "tolerance", "last rounds") and "final accuracy +0.00 points" in compared
     page = (out / "report.html").read_text("utf-8")
     assert re.search(r"<td class=n>-</td><td class=n>[\d.]+</td></tr>", page)  # nobody counted lost frames
     assert "  1 round  " in page  # of no number: a fleet has no last round

@@ -73,7 +73,9 @@ def plan(project, monkeypatch):
 
 def qemu_options():
     gs.try_fleet("fleet.toml", "chip", seconds=1, out="tried")
-    return " ".join(json.loads(Path("tried/0/arguments.json").read_text()))
+    options = " ".join(json.loads(Path("tried/0/arguments.json").read_text()))
+    shutil.rmtree("tried")  # The mock's own files would stop the next try.
+    return options
 
 
 def failure(capsys, *options):

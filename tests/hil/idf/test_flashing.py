@@ -224,7 +224,7 @@ def test_a_node_that_leaves_the_network_too_little_is_refused(uses_tls: bool, hi
 
 @long
 def test_samples_move_to_flash_where_the_network_needs_their_ram(desk: Desk, capfd: Capture) -> None:
-    small_job(Path(), nodes=2, rounds=1, model={"layers": [64, 125, 10]})
+    small_job(Path(), nodes=2, rounds=1, model={"layers": [64, 125, 10]}, policy={"frames": "joined"})
     assert main(["experiment", "size", "small.toml"]) == 0
     notes = capfd.readouterr().err.splitlines()
     assert len(notes) == 2 and mentions(notes[0], "173,000", "samples in flash") and mentions(notes[1], "TLS", "PSRAM")
