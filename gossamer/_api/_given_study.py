@@ -14,15 +14,16 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._api._given import Files, as_files, from_here, plain_options
+from gossamer._api._private_arrays import ARRAYS_FILE
 from gossamer._study._outputs import check_outputs
 from gossamer._util.files import write_changed
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import as_toml_line
+from gossamer.experiment._public_rows import PRIVATE_OPTIONS
 from gossamer.record import GIVEN
 from gossamer.runs.cores import shared_folder
 
 _NAME: Final = "notebook"
-_PRIVATE_OPTIONS: Final = ("dp_epsilon", "dp_noise")  # Either one in [train] makes the training private.
 
 
 @contextmanager
@@ -98,7 +99,7 @@ def _is_private(tables: Mapping[str, Any], drafts: list[_Draft]) -> bool:
     options = [part[name] for part in parts for name in ("set", "grid") if isinstance(part.get(name), Mapping)]
     keys = {key for own in options for key in own}
     keys |= {f"train.{key}" for draft in drafts for key in draft.files.sections.get("train", {})}
-    return any(f"train.{key}" in keys for key in _PRIVATE_OPTIONS)
+    return any(f"train.{key}" in keys for key in PRIVATE_OPTIONS)
 
 
 def _hash(contents: Mapping[str, bytes]) -> str:
@@ -127,7 +128,7 @@ class _Writer:
         if not draft.contents:
             return draft.path
         folder = self.folder / f"{draft.path.parent.name}-{_hash(draft.contents)}"
-        left_out = ("data.npz",) if self.is_private else ()
+        left_out = (ARRAYS_FILE,) if self.is_private else ()
         write_changed(folder, {name: content for name, content in draft.contents.items() if name not in left_out})
         if not self.is_private:
             return folder / draft.path.name

@@ -19,6 +19,7 @@ from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
+from gossamer.experiment._public_rows import PRIVATE_OPTIONS
 from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given
@@ -83,7 +84,7 @@ def _option(tables: Tables, section: str, key: str) -> Any:
 def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Watcher) -> Problem:
     """Read and split the samples. Raises GossamerError."""
     data, tables = _Loader(source).load(overrides)
-    if any(_option(tables, "train", key) is not None for key in ("dp_epsilon", "dp_noise")):
+    if any(_option(tables, "train", key) is not None for key in PRIVATE_OPTIONS):
         what = "asks for private training, but a search trains without noise, and publishes outlines of its samples"
         raise GossamerError(what, str(source), "search on a file of public samples")
     dataset, problems = files.read(data) if data.set is None else (models.load(data.set), [])

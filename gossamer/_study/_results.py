@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import chain
 from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final, Self
@@ -288,7 +289,7 @@ class Cache:
 
         Raises: RunError for a newer format.
         """
-        paths = [*(self._folder / f"{digest}.npz" for digest in trial.digests), *self._earlier_paths(trial)]
+        paths = chain((self._folder / f"{digest}.npz" for digest in trial.digests), self._earlier_paths(trial))
         path = next(filter(Path.exists, paths), self._path(trial))
         try:
             with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:

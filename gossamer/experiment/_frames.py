@@ -71,17 +71,20 @@ def check_partial_messages(experiment: Setup) -> Iterator[Finding]:
 
 def check_statistics(experiment: Setup) -> Iterator[Finding]:
     """Yield a finding if running statistics would share a scale with the weights, and the user has not chosen that."""
-    is_chosen = "frames" in experiment.policy.model_fields_set
-    if not is_chosen and scales_statistics(experiment) and not has_independent_frames(experiment):
+    if "frames" not in experiment.policy.model_fields_set and _shares_scale(experiment):
         what = f"is {experiment.policy.bits}, and the frames cannot be independent, so {_SHARED_SCALE}"
         yield ("policy", "bits"), what, "use 16 bits"
 
 
 def frames_warnings(experiment: Setup) -> Iterator[str]:
     """Warn if the chosen frames make running statistics share a scale with the weights."""
-    if scales_statistics(experiment) and not has_independent_frames(experiment):
+    if _shares_scale(experiment):
         fix = 'set policy.frames = "independent"' if can_have_independent_frames(experiment) else "use 16 bits"
         yield f"policy.bits: with {experiment.policy.bits} bits and joined frames, {_SHARED_SCALE}; {fix}"
+
+
+def _shares_scale(experiment: Setup) -> bool:
+    return scales_statistics(experiment) and not has_independent_frames(experiment)
 
 
 def _needs_whole_messages(experiment: Setup) -> str | None:

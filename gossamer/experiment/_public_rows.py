@@ -14,6 +14,7 @@ from gossamer.experiment._data import DataSection
 from gossamer.experiment._setup import Setup
 
 PUBLIC_ROWS: Final = "has_public_rows"  # The key under `privacy` in run.json.
+PRIVATE_OPTIONS: Final = ("dp_epsilon", "dp_noise")  # Either one in [train] makes the training private.
 ARRAYS_PREFIX: Final = "gossamer-private-arrays-"  # It names the temporary folder of arrays from Python.
 _DEFAULT_FRACTION: Final = DataSection.model_fields["test_fraction"].default
 

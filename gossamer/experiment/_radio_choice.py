@@ -39,6 +39,8 @@ def _table(tables: Mapping[str, Any], name: str) -> dict[str, Any]:
 
 def _link_speeds(link: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Name the options of [link] that give a bandwidth."""
+    found = [("link", "bandwidth_kbps")] if "bandwidth_kbps" in link else []
     between = link.get("between")
-    has_own = isinstance(between, list) and any(isinstance(own, dict) and "bandwidth_kbps" in own for own in between)
-    return [("link", "bandwidth_kbps")] * ("bandwidth_kbps" in link) + [("link", "between")] * has_own
+    if isinstance(between, list) and any(isinstance(own, dict) and "bandwidth_kbps" in own for own in between):
+        found.append(("link", "between"))
+    return found

@@ -9,6 +9,7 @@ from gossamer.experiment._model import Experiment
 from gossamer.experiment._policies import LocalPolicy
 from gossamer.experiment._sections import ScheduleSection, TrainSection
 from gossamer.experiment._topologies import RingTopology
+from gossamer.experiment._unstated import FORMER_MAX_NORM
 from gossamer.spec.local import most_steps
 
 
@@ -40,7 +41,7 @@ def without_sharing(experiment: Experiment) -> Experiment:
         model=experiment.model,
         train=experiment.train,
         schedule=experiment.schedule,
-        policy=LocalPolicy(name="local", max_norm=1000.0),  # Stored references are named with this limit.
+        policy=LocalPolicy(name="local", max_norm=FORMER_MAX_NORM),  # Stored references are named with this limit.
         topology=RingTopology(kind="ring"),
     )
 
