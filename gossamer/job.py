@@ -57,6 +57,12 @@ class Job:
     round_plans: RoundPlans | None = None  # if the experiment has [burst]
     notes: tuple[str, ...] = ()  # They confirm how the data were read and dealt.
 
+    @cached_property
+    def untranslated(self) -> tuple[str, ...]:
+        """The names of the rule classes that run as ordinary Python, which only the simulator can do."""
+        programs = self.experiment.policy.program, self.experiment.schedule.program
+        return tuple(program.name for program in programs if program is not None and program.obstacles)
+
     def secret_of(self, node: int) -> bytes:
         """Return what a node draws its private batches and noise from; nothing unless training is private."""
         return b"" if self.privacy is None else node_secret(self.privacy.secret, node)

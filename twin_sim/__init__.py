@@ -50,8 +50,10 @@ def open_place(
     faults. A caller that has the job's `workload` saves the place from working it out again.
     """
     from gossamer.twin_sim._batteries import with_batteries
+    from gossamer.twin_sim._repeating import Repeating
 
-    return with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
+    place = with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
+    return Repeating(place, run_dir, tell) if job.untranslated and job.experiment.experiment.pace != "free" else place
 
 
 def _open(

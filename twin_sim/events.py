@@ -29,6 +29,7 @@ from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, MessageType
 from gossamer.spec.wire import Header
 from gossamer.timing._timeline import Timeline
 from gossamer.timing._workload import Workload
+from gossamer.twin_sim.draft_nodes import nodes_for
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 
 _ROUND: Final = int(MessageType.ROUND)
@@ -103,7 +104,7 @@ class EventPlace:
     ) -> None:
         self._job = job
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
-        self._nodes = NativeNodes(job, key, threads=1)
+        self._nodes = nodes_for(job, key, threads=1)
         speeds = pace or Timeline(job, workload)
         self._time = VirtualTime(self._nodes, speeds, timetable)
         self._time.chooses_steps = chooses_steps(job.experiment)

@@ -14,7 +14,8 @@ from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.spec.constants import KEY_BYTES
 from gossamer.twin_sim._checkpoints import packed_checkpoints, stored_slots
-from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
+from gossamer.twin_sim.draft_nodes import nodes_for
+from gossamer.twin_sim.native_nodes import node_parts
 from gossamer.twin_sim.native_rounds import NativeCoordinator
 from gossamer.twin_sim.state import StateFile
 
@@ -26,7 +27,7 @@ class NativePlace:
         self._job = job
         self._state = StateFile(run_dir / "state" / "native.npz")
         self._key = secrets.token_bytes(KEY_BYTES)
-        self._nodes = NativeNodes(job, self._key, threads)
+        self._nodes = nodes_for(job, self._key, threads)
         self._coordinator: NativeCoordinator | None = None
         self._rounds_done = 0
 

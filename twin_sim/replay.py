@@ -20,6 +20,7 @@ from gossamer.record import Run
 from gossamer.spec.constants import KEY_BYTES, MessageType
 from gossamer.spec.messages import Metrics, Peers
 from gossamer.spec.wire import Header
+from gossamer.twin_sim.draft_nodes import nodes_for
 from gossamer.twin_sim.native_nodes import NativeNodes
 
 
@@ -39,7 +40,7 @@ def replay(run: Run, job: Job) -> Replayed:
     if not path.is_file():
         raise RunError("has no journal", str(run.folder), "run it again: free runs write one since gossamer 0.2")
     key = secrets.token_bytes(KEY_BYTES)
-    nodes = NativeNodes(job, key, threads=1)
+    nodes = nodes_for(job, key, threads=1)
     try:
         nodes.open([(b"", b"")] * run.nodes)
         return _judge(run, nodes, _Replayer(job, nodes, key).reports(path))

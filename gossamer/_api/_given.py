@@ -234,12 +234,17 @@ def _rules_name(cls: type) -> str:
 
 def _rules(cls: type, section: str) -> dict[str, bytes]:
     """Return the file of a class of rules. Raises GossamerError."""
-    from gossamer.rules import Rules, as_file
+    from gossamer.rules import Rules, RulesError, as_file
+    from gossamer.rules._drafts.as_file import draft_as_file
 
     if section not in TAGS or not issubclass(cls, Rules):
         mend = "policy.name and schedule.policy take classes derived from gossamer.rules.Rules"
         raise GossamerError(f"{cls.__name__} is not a subclass of Rules", section, mend)
-    return {f"{cls.__name__}.py": as_file(cls, "policy" if section == "policy" else "schedule").encode()}
+    try:
+        text = as_file(cls, "policy" if section == "policy" else "schedule")
+    except RulesError:  # Loading the file tells a draft from a class with mistakes.
+        text = draft_as_file(cls)
+    return {f"{cls.__name__}.py": text.encode()}
 
 
 def as_files(experiment: Given, options: Options = None) -> Files:

@@ -15,6 +15,7 @@ from gossamer.experiment._rules_memory import RulesMemory, rules_memory, tempora
 from gossamer.job import Job
 from gossamer.runs import jobs
 from gossamer.runs._profiles import check_profiles, room_notes
+from gossamer.runs.places import check_translated
 from gossamer.runs.progress import building
 from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 
@@ -24,9 +25,10 @@ _SMALL_BOARD: Final = 1 << 16  # bytes that a node should fit in
 def prepare(path: Path, overrides: Sequence[str], quiet: bool = False, must_fit: bool = True) -> Job:
     """Load an experiment and its data (`gossamer.runs.jobs.prepare`). Prints warnings, unless quiet.
 
-    With `must_fit`, nodes that are too large for their `[[boards]]` are refused.
+    Rules that are not translated are refused. With `must_fit`, so are nodes that are too large for their `[[boards]]`.
     """
     job = jobs.prepare(path, overrides, _ignore if quiet else warn)
+    check_translated(job.experiment)
     if must_fit:
         check_profiles(job)
     return job

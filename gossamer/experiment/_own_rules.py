@@ -103,15 +103,15 @@ class OwnRules(Section):
 
     def load(self, source: str, name: str) -> Program:
         """Read a class for the section `name`, which runs its file unless `only_read` says no. Raises RulesError."""
-        from gossamer.rules.program import load_with  # here, as most experiments need no compiler
+        from gossamer.rules._drafts.program import load_or_draft  # here, as most experiments need no compiler
 
         may_run, recorded = self._only_read_in is None, int(self.hash or "0", 16)
         role: Role = "policy" if name == "policy" else "schedule"
         copy: CodeCopy | None = (self.__pydantic_private__ or {}).get("_copy")
         if copy is None:
-            return load_with(self._added(), source, self.folder, role, may_run, recorded)
+            return load_or_draft(self._added(), source, self.folder, role, may_run, recorded)
         with copy.imported():
-            program = load_with(
+            program = load_or_draft(
                 self._added(), source, self.folder, role, may_run, recorded, decode_source(copy.content)
             )
         if program.hash != recorded:
@@ -147,13 +147,27 @@ def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Secti
         section = sections[name]
         if not isinstance(section, OwnRules):
             continue
+        from gossamer.rules._drafts.program import draft_hash
+
         file, class_name = split(getattr(section, tag))
         content, own_name = complete_copy(section, section.folder / file), file.name
         if taken.setdefault(own_name, content) != content:
             own_name = f"{name}_{own_name}"
         (folder / own_name).write_bytes(content)
+        if section.hash == f"{draft_hash(section.folder / file, class_name, decode_source(content)):08x}":
+            _keep_siblings(section.folder / file, content, folder)
         kept[name] = section.model_copy(update={tag: f"{own_name}:{class_name}"})
     return kept
+
+
+def _keep_siblings(file: Path, content: bytes, folder: Path) -> None:
+    """Copy the modules beside a draft that it imports. A trusted copy of the file then runs as the file does."""
+    from gossamer.rules._drafts.siblings import sibling_texts
+
+    for module in sibling_texts(file, decode_source(content)):
+        copy = folder / module.relative_to(file.parent)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_bytes(module.read_bytes())
 
 
 def as_recorded(policy: Section, recorded: Section, folder: Path, name: str = "policy") -> Section:

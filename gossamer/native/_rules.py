@@ -18,8 +18,11 @@ if TYPE_CHECKING:
 _LAYERS_AT = IMAGE_HEADER_BYTES + 4 * list(CONFIG_WORDS).index("layers")
 
 
-def rules_text(job: Job) -> str | None:
-    """Return an experiment's rules as C; None where it has none of its own. Raises RunError if a file changed since."""
+def rules_text(job: Job, *, without_drafts: bool = False) -> str | None:
+    """Return an experiment's rules as C; None where it has none of its own.
+
+    Raises: RunError if a file changed since, and RulesError for a class that is not translated and not left out.
+    """
     if "rules_hash" not in job.config:
         return None
     from gossamer.rules import c_source, rules_hash
@@ -28,7 +31,8 @@ def rules_text(job: Job) -> str | None:
     if rules_hash(*programs) != job.config["rules_hash"]:
         names = ", ".join(program.source for program in programs if program is not None)
         raise RunError("changed while the experiment was starting", names, "begin again")
-    return c_source(*programs)
+    policy, schedule = (None if without_drafts and one and one.obstacles else one for one in programs)
+    return c_source(policy, schedule) if policy or schedule else None
 
 
 def rules_sources(job: Job) -> tuple[Path, ...]:

@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, Decimal
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, Self
 
 import numpy as np
 
@@ -94,6 +94,9 @@ class Plan:
 class Program:
     """A rule class that has been parsed and checked."""
 
+    obstacles: tuple[RulesProblem, ...] = ()
+    """What must change before the class can be translated. If there is anything, it runs only in the simulator."""
+
     def __init__(
         self,
         read: ReadClass,
@@ -137,7 +140,7 @@ class Program:
         for name, values in self.read.tables.items():
             canonical = np.where(np.isnan(values), np.float32("nan"), values) if values.dtype.kind == "f" else values
             meant += f" {name} {canonical.astype(values.dtype.newbyteorder('<')).tobytes().hex()}"
-        found = _hash(meant + "".join(f" {name}" for name in self.metrics))
+        found = hash_of(meant + "".join(f" {name}" for name in self.metrics))
         return RELEASED_HASHES.get(found, found)
 
     @property
@@ -221,7 +224,7 @@ class Program:
         one layer. `queue` returns how many messages can wait, given the plan without its temporary arrays. The default
         is all that a round can bring.
         """
-        layers = _layers(model, parameters)
+        layers = layers_of(model, parameters)
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
         if not has_own(self.read.cls, "layers"):
             facts["layers"] = len(layers)
@@ -237,9 +240,7 @@ class Program:
         if not isinstance(parts, int) or not 1 <= parts <= 65535:
             self._refuse(f"parts = {named!r} is not a valid number of parts", "write 1 to 65535, or an option's name")
         assert isinstance(parts, int)
-        probe = self.read.cls()
-        probe._state = State(0, 0, 0, parts, 0, layers=layers)
-        vars(probe).update({**facts, **values, "peers": peers})
+        probe = partial(self._planner, {**facts, "peers": peers}, values, State(0, 0, 0, parts, 0, layers=layers))
         largest, messages = self._ask(probe, "largest_part"), self._ask(probe, "most_messages")
         if not isinstance(largest, int) or not 0 <= largest <= parameters:
             self._refuse(f"largest_part gives {largest!r}", f"return a whole number up to {parameters}, all parameters")
@@ -252,6 +253,13 @@ class Program:
         return self._with_temporaries(
             plan, known | {"batch_outputs": batch * (model.classes if model else 1)} | dict(values)
         )
+
+    def _planner(self, known: Mapping[str, Any], values: Mapping[str, Any], state: State) -> Rules:
+        """Return an instance on which the methods that plan memory can be called."""
+        probe = self.read.cls()
+        probe._state = state
+        vars(probe).update({**values, **known})
+        return probe
 
     def _with_temporaries(self, plan: Plan, known: Mapping[str, int]) -> Plan:
         sized = [(one, count(one.size, known) * WIDTHS[one.element]) for one in self.read.temporaries.values()]
@@ -286,7 +294,7 @@ class Program:
         plan = self.plan(values, nodes=nodes, peers=peers, parameters=parameters, rounds=rounds, model=model)
         stream = Stream.SHARE if self.role == "policy" else Stream.SCHEDULE
         state = State(seed, int(stream), id, plan.parts, plan.largest_part)
-        state.layers, state.moves = _layers(model, parameters), "share" in self._blamed
+        state.layers, state.moves = layers_of(model, parameters), "share" in self._blamed
         state.sets_steps_at = self.sets_steps_at
         state.prints, state.batch_outputs = prints, np.uint32(batch * (model.classes if model else 1))
         if model is not None:
@@ -294,15 +302,22 @@ class Program:
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
         facts |= {"node": id, "lies": False, "layers": len(state.layers), "batch": batch, "local_steps": 1}
         facts["charge"] = 1
-        node = Node(python_form(self.read), self.read, values, facts, state, self._blamed)
+        node = self._node(values, facts, state)
         if "batch_outputs" in self.uses:
             node.begin(**{name: np.zeros(batch * (model.classes if model else 1), np.float32) for name in BY_SAMPLE})
         return node
 
-    def _ask(self, probe: Rules, name: str) -> Any:
+    def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
+        return Node(python_form(self.read), self.read, values, facts, state, self._blamed)
+
+    def anew(self) -> Self:
+        """Return the class for another simulation, which shares no state with the former ones."""
+        return self
+
+    def _ask(self, probe: Callable[[], Rules], name: str) -> Any:
         """Call a method that plans: ordinary Python, which may go wrong as that does."""
         try:
-            found = getattr(probe, name)()
+            found = getattr(probe(), name)()
         except RulesError:
             raise
         except Exception as error:
@@ -378,7 +393,7 @@ def differ_only_in_parents(program: Program, copy: Program) -> bool:
     return program._file.without_parents() == copy._file.without_parents()
 
 
-def _layers(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
+def layers_of(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
     """Return the results of the layer verbs for each trained layer."""
     if model is None:
         return [(0, parameters, parameters, 0)]
@@ -396,17 +411,30 @@ def _again(
 
 
 def c_source(policy: Program | None, schedule: Program | None) -> str:
-    """Return an experiment's rules as one C file."""
+    """Return an experiment's rules as one C file. Raises RulesError for a class that is not translated."""
+    require_translation(policy, schedule)
     programs = {"policy": policy, "schedule": schedule}
     classes = {role: (program.read, program.hash) for role, program in programs.items() if program}
     return c_classes.source(classes, rules_hash(policy, schedule))
+
+
+def require_translation(*programs: Program | None) -> None:
+    """Raise RulesError with what must change in the classes that only the simulator can run."""
+    problems: list[RulesProblem] = []
+    for program in programs:
+        if program is not None and program.obstacles:
+            what = f"only the simulator can run {program.name}, as ordinary Python"
+            head = RulesProblem(program.read.source.file, 0, 0, 0, "", what, "for anything else, change these lines:")
+            problems += [head, *program.obstacles]
+    if problems:
+        raise RulesError(problems)
 
 
 def rules_hash(policy: Program | None, schedule: Program | None) -> int:
     """Return the hash that identifies the rules in both the image and the firmware, or 0 without rules."""
     if not policy and not schedule:
         return 0
-    return _hash(repr((policy and policy.hash, schedule and schedule.hash)))
+    return hash_of(repr((policy and policy.hash, schedule and schedule.hash)))
 
 
 _FILES: dict[tuple[Path, str, bool], list[RuleFile]] = {}
@@ -420,6 +448,9 @@ def _refuse(option: Option, value: Any) -> tuple[str, str] | None:
             isinstance(value, list | tuple) and len(value) <= 8 and all(fits("f32", x) and 0 <= x <= 1 for x in value)
         )
         return None if good else ("is not a list of fractions", "write up to 8 of them: [0.4, 0.65]")
+    if option.type not in TYPE_NAMES.values():  # A draft can have such an option as a text or a list.
+        is_same = type(value) is type(option.value) or (isinstance(value, list) and isinstance(option.value, tuple))
+        return None if is_same else (f"is not of type {option.type}", f"write a value like {option.value!r}")
     if not fits(option.type, value):
         return f"is not of type {option.type}", {"bool": "write true or false", "f32": "write a number"}.get(
             option.type, "write a whole number of at least 0"
@@ -432,5 +463,6 @@ def _refuse(option: Option, value: Any) -> tuple[str, str] | None:
     return None
 
 
-def _hash(text: str) -> int:
+def hash_of(text: str) -> int:
+    """Return a nonzero 32-bit hash."""
     return int.from_bytes(hashlib.sha256(text.encode()).digest()[:4], "little") or 1

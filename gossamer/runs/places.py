@@ -90,12 +90,21 @@ def lockstep_note(experiment: Experiment) -> str | None:
     )
 
 
+def check_translated(experiment: Experiment) -> None:
+    """Raise RulesError with what must change in the rule classes that only the simulator can run."""
+    if programs := list(filter(None, (experiment.policy.program, experiment.schedule.program))):
+        from gossamer.rules.program import require_translation
+
+        require_translation(*programs)
+
+
 def check_place(where: str, experiment: Experiment) -> None:
     """Find what nodes need that are not simulated: as processes, emulated, or on boards. Raises GossamerError."""
     from gossamer import native
     from gossamer.link._virtual import check_virtual_clock
     from gossamer.link.free import check_real_time
 
+    check_translated(experiment)
     if where == "emu" or IS_WINDOWS:  # which cannot wait for a port, or hand a socket to a node
         need_linux(f"--on {where}", instead="use --on sim, which gives the same weights")
     if where == "emu" and experiment.has_virtual_clock:

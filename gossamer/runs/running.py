@@ -127,7 +127,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     tracker = reach(request.track)
     is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, experiment, request.stop_at)
     engine = "native" if is_done else choose_engine(request, folder, experiment, watcher)
-    _note_prints(experiment, engine, watcher)
+    _note_rules(experiment, engine, watcher)
     if not is_done and (problems := place_misfits(job, request.on)):
         raise ExperimentError(problems)
     if engine == "native" and not is_done and request.on in ("sim", "host"):
@@ -213,8 +213,12 @@ def _carry_over(job: Job, folder: Path, where: str, watcher: Watcher) -> None:
         watcher.say("note: only the simulator keeps its state for a longer run, so these nodes begin again at round 0")
 
 
-def _note_prints(experiment: Experiment, engine: str, watcher: Watcher) -> None:
-    programs = filter(None, (experiment.policy.program, experiment.schedule.program))
+def _note_rules(experiment: Experiment, engine: str, watcher: Watcher) -> None:
+    programs = list(filter(None, (experiment.policy.program, experiment.schedule.program)))
+    for program in programs:
+        for first in program.obstacles[:1]:
+            why = f"{first.file}:{first.line}: {first.what}" if first.line else first.what
+            watcher.say(f"note: {program.name} runs as ordinary Python ({why}); `gossamer experiment check` says more")
     if engine != "numpy" and any(program.prints for program in programs):
         watcher.say("note: `print` in rules is left out of C; to see its output, use --on sim --engine numpy")
 

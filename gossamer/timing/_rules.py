@@ -108,6 +108,10 @@ class Rehearsal:
         efforts: dict[str, Counter[str]] = {"training": Counter(), "sharing": Counter(), "merging": Counter()}
         # The policy comes first, because each of its calls of `compute` calls the schedule's `see_gradient` again.
         for name, program in reversed(self._programs.items()):
+            if program.obstacles:  # A draft can have any side effect, so it is not tried on made-up values.
+                if "share" in program.entries:
+                    packed, sent, values = rounds, rounds * degree, rounds * int(self._job.config["rules_values"])
+                continue
             gradients = settings.local_steps + efforts["training"]["compute"] // rounds
             node = self._node(name, program)
             for number in range(rounds):

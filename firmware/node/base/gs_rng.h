@@ -8,6 +8,7 @@
 #include "gs_lane_count.h"
 
 /* One stream of one node in one round. Remembers the last block of four, so ascending indices are cheap. */
+/* cffi: begin */
 typedef struct {
     uint32_t seed[2];
     uint32_t stream;
@@ -16,6 +17,7 @@ typedef struct {
     uint32_t block; /* index / 4 of `words`; UINT32_MAX: none */
     uint32_t words[4];
 } gs_rng_t;
+/* cffi: end */
 
 /* Philox4x32-10 (Salmon et al., SC 2011). */
 void gs_rng_philox(const uint32_t seed[2], const uint32_t counter[4], uint32_t out[4]);

@@ -11,11 +11,15 @@ from gossamer.fleet._config.config import FleetConfig
 
 
 def check_rule_classes(config: FleetConfig, settings: Experiment) -> Iterator[Finding]:
-    """Yield the classes that change a loss which the fleet does not have, or that choose its samples."""
+    """Yield the classes that are not translated, change a loss which the fleet lacks, or choose its samples."""
     policy, schedule = settings.policy.program, settings.schedule.program
     yield from unmet_in_training(settings)
     for key, program in (("policy", "name"), policy), (("schedule", "policy"), schedule):
         if program is None:
+            continue
+        if program.obstacles:
+            listed = "".join(f"\n{obstacle}" for obstacle in program.obstacles)
+            yield key, f"only the simulator can run {program.name}, as ordinary Python", f"change these lines:{listed}"
             continue
         if program.needs["needs_targets"] and config.model.means:
             what = f"{program.name} uses the targets of a softmax, but training from means has none"

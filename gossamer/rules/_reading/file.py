@@ -149,6 +149,12 @@ class RuleFile:
         return imported_numbers(self.text), state_of(self._opened)
 
 
+def class_of_run(path: Path, text: str, name: str) -> type[Rules]:
+    """Run a file's text, and return one of its classes. Raises RulesError, and what `compile` does."""
+    source = Source.of(path.name, text)
+    return _class_in(_run(path, compile(text, str(path), "exec", dont_inherit=True), source, {}), name, source)
+
+
 def _lacks(file: UnrunFile, name: str, value: Any) -> bool:
     """Tell whether a file that is only read needs to be given the value of a constant."""
     if (found := value_of(name, file.names)) is NOTHING:

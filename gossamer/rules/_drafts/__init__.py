@@ -1,0 +1,1 @@
+"""Run a class that cannot be translated, a *draft*, as ordinary Python in the simulator."""

@@ -1,0 +1,314 @@
+"""Show a node to a draft in Python's own types, and hold the draft to what each of its methods may do.
+
+The *core* is the node as an engine offers it: an instance of `Rules` whose arrays are the engine's memory. A draft
+gets arrays of its own for each call, and what it leaves in them is written back. It can therefore keep `self.w` in a
+list or a dict, where training does not change it and where it outlives the engine.
+"""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from gossamer.errors import GossamerError
+from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE, WRITABLE
+from gossamer.rules.author import F32, Rules
+from gossamer.rules.errors import RulesFaultError
+
+_TYPES: Final[dict[str, Callable[[Any], Any]]] = {"f32": np.float32, "bool": bool}  # Any other is an `int`.
+_RESTRICTED: Final = frozenset().union(*(entry.may for entry in ENTRIES.values()))
+# The experiment is planned, or refused, by whether a class uses these.
+_PLANNED: Final = frozenset(
+    (*BY_SAMPLE, "start", "sender", "rank", "pack_units", "ask", "compute", "backward", "validate", "validation_loss"),
+) | {"lies", "charge", "rounds", "own values", "set local_steps", "set samples"}
+_ACCESS: Final = "_gossamer_access"  # the attribute of a draft
+
+
+class InterfaceError(GossamerError):
+    """A draft has used its node in a way that no class can."""
+
+
+class Access:
+    """What one draft can reach of its node during the present call."""
+
+    core: Rules
+
+    def __init__(self, role: str, uses: Collection[str]) -> None:
+        self.entry = "__init__"
+        self.has_ranked = False  # in this round
+        self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
+        self._role, self._uses = role, uses
+
+    def may(self, name: str) -> bool:
+        """Tell whether the present method may use something."""
+        if name == "set w" and self._role == "schedule":
+            return False
+        return name not in _RESTRICTED or name in ENTRIES.get(self.entry, ENTRIES["begin_round"]).may
+
+    def require(self, name: str) -> None:
+        """Raise InterfaceError unless the present method may use something, and the run was planned for it."""
+        what = f"set `{name.removeprefix('set ')}`" if name.startswith("set ") else f"use `{name}`"
+        if not self.may(name):
+            able = ", ".join(other for other, entry in ENTRIES.items() if name in entry.may)
+            if name == "set w" and self._role == "schedule":
+                raise InterfaceError("a schedule cannot change the weights", None, "name the class in [policy]")
+            raise InterfaceError(f"{self.entry} cannot {what}", None, f"{able} can")
+        if name in _PLANNED and name not in self._uses:
+            what = "pack an array" if name == "own values" else what
+            raise InterfaceError(f"the class's text does not show that it will {what}", None, "write that in a method")
+
+    def array(self, name: str) -> NDArray[Any]:
+        """Return the draft's array of this name."""
+        if name not in self.arrays:
+            self.require(name)
+            if name == "start" and self.has_ranked:
+                what = "`start` is no longer available, because rank() has overwritten it with its order"
+                raise InterfaceError(what, None, "copy it first")
+            if name == "order" and not self.has_ranked:
+                raise InterfaceError("`order` needs the order that rank() computes", None, "call self.rank() first")
+            self.arrays[name] = np.array(getattr(self.core, name), np.int64 if name == "order" else np.float32)
+        return self.arrays[name]
+
+    def assign(self, name: str, value: ArrayLike) -> None:
+        """Let a name stand for another array."""
+        self.require("set w" if name == "w" else name)
+        array, shape = np.asarray(value), getattr(self.core, name).shape
+        if array.dtype.kind not in "biuf":
+            raise InterfaceError(f"`{name}` takes real numbers, and not {type(value).__name__} of {array.dtype}")
+        if array.ndim and array.shape != shape:
+            raise InterfaceError(f"`{name}` has the shape {shape}, and cannot take an array of shape {array.shape}")
+        is_usable = array.ndim and array.dtype.kind == "f" and array.flags.writeable
+        self.arrays[name] = array if is_usable else np.full(shape, array, np.float32)
+
+    def write_back(self, *names: str) -> None:
+        """Give the core what the draft has left in these arrays, or in all."""
+        for name in self.arrays.keys() & names if names else self.arrays:
+            array, held = self.arrays[name], getattr(self.core, name)
+            if name in WRITABLE and (name != "w" or self.may("set w")):
+                held[:] = array
+            elif not np.array_equal(array, held, equal_nan=True):
+                if name == "w":
+                    self.require("set w")
+                raise InterfaceError(f"self.{name} is read-only", None, "write to a .copy() of it")
+
+    def forget(self, *names: str) -> None:
+        """Let the next use of these names give new arrays, since the core has changed them."""
+        for name in names:
+            self.arrays.pop(name, None)
+
+    def verb(self, name: str) -> Callable[..., Any]:
+        """Return a method of the core."""
+        self.require("send" if name == "send_all" else name)
+        found: Callable[..., Any] = getattr(self.core, name)
+        return found
+
+
+def access_of(draft: Rules) -> Access:
+    """Return what a draft can reach."""
+    found: Access = vars(draft)[_ACCESS]
+    return found
+
+
+def _whole(number: Any, fault: str) -> int:
+    """Return an index for a verb. Raises RulesFaultError."""
+    if not 0 <= (index := operator.index(number)) < 2**32 - 1:
+        raise RulesFaultError(fault)
+    return index
+
+
+@contextmanager
+def _as_floats(values: ArrayLike) -> Iterator[F32]:
+    """Yield a vector that the core can read and write, and keep what it writes."""
+    floats = np.require(values, np.float32, ["C", "W", "E"])
+    yield floats.reshape(-1)
+    if floats is not values and isinstance(values, np.ndarray) and values.flags.writeable and values.dtype.kind == "f":
+        values[...] = floats
+
+
+def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None) -> int:
+    pack = access.verb(verb)
+    access.write_back("w")
+    *numbers, field = arguments
+    if values is None:
+        return int(pack(*numbers, np.float32(field)))
+    access.require("own values")
+    with _as_floats(values) as floats:
+        return int(pack(*numbers, np.float32(field), floats))
+
+
+class Interface(Rules):
+    """The verbs of a draft. This class comes between the author's classes and `Rules`, which documents them."""
+
+    def largest_part(self) -> int:
+        return access_of(self).core.largest_part()
+
+    def most_messages(self) -> int | None:
+        return access_of(self).core.most_messages()
+
+    def draw(self, index: Any) -> int:
+        return int(access_of(self).verb("draw")(_whole(index, "RANGE")))
+
+    def next(self) -> int:
+        return int(access_of(self).verb("next")())
+
+    def normal(self) -> Any:
+        return access_of(self).verb("normal")()
+
+    def common_draw(self, *key: Any) -> int:
+        fills = isinstance(key[-1], np.ndarray) and key[-1].ndim
+        words = [operator.index(word) % 2**32 for word in (key[:-1] if fills else key)]
+        if not fills:
+            return int(access_of(self).core.common_draw(*words))
+        with _as_floats(key[-1]) as out:
+            return int(access_of(self).core.common_draw(*words, out))
+
+    def choose(self, count: Any, *where: Any) -> int:
+        return int(access_of(self).verb("choose")(_whole(count, "RANGE"), *where))
+
+    def peer(self, place: Any) -> int:
+        return int(access_of(self).core.peer(_whole(place, "PLACE")))
+
+    def layer_start(self, layer: Any) -> int:
+        return int(access_of(self).core.layer_start(_whole(layer, "LAYER")))
+
+    def bias_start(self, layer: Any) -> int:
+        return int(access_of(self).core.bias_start(_whole(layer, "LAYER")))
+
+    def layer_end(self, layer: Any) -> int:
+        return int(access_of(self).core.layer_end(_whole(layer, "LAYER")))
+
+    def is_batch_norm(self, layer: Any) -> int:
+        return int(access_of(self).core.is_batch_norm(_whole(layer, "LAYER")))
+
+    def compute(self) -> None:
+        access = access_of(self)
+        compute = access.verb("compute")
+        access.write_back()
+        compute()
+        access.forget("gradient", "outputs", "logits", "logit_gradient")
+
+    def backward(self) -> None:
+        access = access_of(self)
+        backward = access.verb("backward")
+        access.write_back()
+        backward()
+        access.forget("gradient")
+
+    def validate(self) -> Any:
+        access = access_of(self)
+        validate = access.verb("validate")
+        access.write_back("w")
+        return np.float32(validate())
+
+    def read(self, message: Any, out: F32) -> Any:
+        access = access_of(self)
+        read = access.verb("read")
+        access.write_back("w")
+        with _as_floats(out) as floats:
+            return np.float32(read(_whole(message, "MESSAGE"), floats))
+
+    def message(self, message: Any) -> F32:
+        access = access_of(self)
+        read = access.verb("message")
+        access.write_back("w")
+        values: F32 = read(_whole(message, "MESSAGE"))
+        return values
+
+    def field(self, message: Any) -> Any:
+        return np.float32(access_of(self).verb("field")(_whole(message, "MESSAGE")))
+
+    def sender(self, message: Any) -> int:
+        return int(access_of(self).verb("sender")(_whole(message, "MESSAGE")))
+
+    def arrived(self, message: Any) -> Any:
+        return np.float32(access_of(self).verb("arrived")(_whole(message, "MESSAGE")))
+
+    def rank(self) -> None:
+        access = access_of(self)
+        rank = access.verb("rank")
+        access.write_back("importance", "start")
+        rank()
+        access.has_ranked = True
+        access.forget("importance", "order", "start")
+
+    def pack(self, weight: Any, values: F32 | None = None) -> int:
+        return _pack(access_of(self), "pack", weight, values=values)
+
+    def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> int:
+        return _pack(access_of(self), "pack_part", _whole(part, "PARTS"), weight, values=values)
+
+    def pack_units(self, part: Any, first: Any, end: Any, weight: Any, values: F32 | None = None) -> int:
+        access = access_of(self)
+        order = access.array("order")
+        access.write_back("order")
+        numbers = _whole(part, "PARTS"), _whole(first, "UNITS"), _whole(end, "UNITS")
+        packed = _pack(access, "pack_units", *numbers, weight, values=values)
+        order[first:end].sort()
+        return packed
+
+    def send(self, place: Any, part: Any = None) -> None:
+        access_of(self).verb("send")(_whole(place, "PLACE"), None if part is None else _whole(part, "PART"))
+
+    def send_all(self) -> None:
+        for place in range(int(access_of(self).core.peers)):
+            self.send(place)
+
+    def ask(self, place: Any, part: Any) -> None:
+        access_of(self).verb("ask")(_whole(place, "PLACE"), _whole(part, "PARTS"))
+
+    def asked(self, place: Any, part: Any) -> bool:
+        return bool(access_of(self).verb("asked")(_whole(place, "PLACE"), _whole(part, "PARTS")))
+
+
+def _fact(name: str) -> property:
+    kind = _TYPES.get(FACTS[name], int)
+
+    def get(draft: Rules) -> Any:
+        access = access_of(draft)
+        access.require(name)
+        return kind(getattr(access.core, name))
+
+    def assign(draft: Rules, value: Any) -> None:
+        if name not in SETTABLE:
+            raise _taken(name)
+        access = access_of(draft)
+        access.require(f"set {name}")
+        if kind is int and (value != int(value) or not 0 <= value < 2**32):
+            raise InterfaceError(f"`{name}` cannot be {value}", None, "give a whole number of at least 0")
+        setattr(access.core, name, kind(value))
+
+    return property(get, assign)
+
+
+def _array(name: str) -> property:
+    def assign(draft: Rules, value: ArrayLike) -> None:
+        access = access_of(draft)
+        if name in WRITABLE:
+            access.assign(name, value)
+        elif value is not access.arrays.get(name):  # After `self.start += x`, writing back names the mistake.
+            raise _taken(name)
+
+    return property(lambda draft: access_of(draft).array(name), assign)
+
+
+def _taken(name: str) -> InterfaceError:
+    return InterfaceError(f"`{name}` is a built-in name of the node, and cannot be set", None, "choose another name")
+
+
+def with_interface(cls: type[Rules], hidden: Collection[str]) -> type[Rules]:
+    """Return a subclass of a draft that reaches a node, except by the names that the draft has for itself."""
+    members = {name: _fact(name) for name in FACTS} | {name: _array(name) for name in ARRAYS}
+    shown = {name: member for name, member in members.items() if name not in hidden}
+    return type(cls)(cls.__name__, (cls, type("Node", (Interface,), shown)), {"__module__": cls.__module__})
+
+
+def instance_of(cls: type[Rules], access: Access) -> Rules:
+    """Return an instance of such a subclass, whose `__init__` has yet to run."""
+    draft = object.__new__(cls)
+    vars(draft)[_ACCESS] = access
+    return draft

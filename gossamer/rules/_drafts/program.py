@@ -1,0 +1,226 @@
+"""Load a rule class for an experiment: translated if that is possible, and otherwise as a draft."""
+
+from __future__ import annotations
+
+import ast
+import copy
+import sys
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Final, Self
+
+import numpy as np
+
+from gossamer.rules._drafts.declarations import Declarations
+from gossamer.rules._drafts.interface import with_interface
+from gossamer.rules._drafts.runner import Runner, metric_type
+from gossamer.rules._drafts.siblings import sibling_texts
+from gossamer.rules._drafts.usage import usage_of
+from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._reading.file import class_of_run, read_text
+from gossamer.rules._reading.texts import ClassText
+from gossamer.rules._reading.without_running import is_trusted
+from gossamer.rules._table import BY_SAMPLE, ENTRIES, PLANS
+from gossamer.rules.author import Rules, State
+from gossamer.rules.declare import TYPE_NAMES, Declared
+from gossamer.rules.errors import RulesError, RulesProblem, Source
+from gossamer.rules.node import Node
+from gossamer.rules.program import Option, Program, Role, hash_of, load_with
+
+_UNLIMITED: Final = 2**62  # steps
+_DRAFTS: Final[dict[tuple[Path, str, int], Draft]] = {}
+_FOLDERS: Final[set[str]] = set()  # that were put on the import path
+
+
+class Draft(Program):
+    """A class that only the simulator can run. Its `read` holds nothing but the metrics, which a node reports."""
+
+    def __init__(self, path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem]) -> None:
+        self._text, self._hash = text, draft_hash(path, name, text)
+        cls, source = class_of_run(path, text, name), Source.of(path.name, text)
+        classes = [n for n in ast.walk(ast.parse(text)) if isinstance(n, ast.ClassDef) and n.name == cls.__name__]
+        written = classes[-1] if classes else ast.parse(f"class {name}: ...").body[0]
+        assert isinstance(written, ast.ClassDef)
+        usage = usage_of(cls, {str(path): text})
+        self.declared = declared = Declarations(cls, role, usage, ClassText(source, written, {}, str(path)))
+        if mistakes := declared.mistakes():
+            raise RulesError(mistakes)
+        reported = {key: Declared("kept", metric_type(one), metric=True) for key, one in declared.fields.items()
+                    if one.metric}  # fmt: skip
+        super().__init__(ReadClass(cls, source, reported, {}, texts=(declared.text,)), role, f"{path}:{name}", path)
+        self._class_name, self.obstacles = name, tuple(obstacles)
+        self.entries = frozenset({*declared.entries, "begin_round"})  # The first round calls `__init__`.
+        self.uses = frozenset(usage.places)
+        self.needs = needs_of(self.uses, self.entries, "send_all" in self.uses and "send" not in self.uses)
+        self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
+        self.sets_steps_at = declared.line_of("begin_round") if "set local_steps" in self.uses else None
+        self.sets_samples = "set samples" in self.uses
+
+    def __reduce__(self) -> Any:
+        return _again, (self.path, self._class_name, self._text, self.role, self.obstacles)
+
+    @cached_property
+    def hash(self) -> int:
+        """A nonzero 32-bit hash of the text of the file, and of the modules beside it that it imports."""
+        return self._hash
+
+    @cached_property
+    def _blamed(self) -> dict[str, str]:
+        changing = [name for name in self.declared.entries if "set w" in ENTRIES[name].may]
+        changing = changing if self.role == "policy" else [name for name in changing if name == "see_gradient"]
+        return {name: self.declared.line_of(name) for name in changing}
+
+    @cached_property
+    def warnings(self) -> tuple[RulesProblem, ...]:
+        """None, since only the translator looks for them."""
+        return ()
+
+    @cached_property
+    def options(self) -> tuple[Option, ...]:
+        """The options that an experiment can set."""
+        fields = [(name, one) for name, one in self.declared.fields.items() if one.home == "option"]
+        return tuple(Option(name, _option_type(one), one.value, one.low, one.high) for name, one in fields)
+
+    def most_sends(self, values: Mapping[str, Any], peers: int) -> None:
+        """Return None, since the text does not show it."""
+
+    def anew(self) -> Self:
+        """Return the class for another simulation, whose file runs again, so that its global variables start anew."""
+        fresh = copy.copy(self)
+        vars(fresh).pop("_class", None)
+        return fresh
+
+    def __copy__(self) -> Self:
+        twin = object.__new__(type(self))
+        vars(twin).update(vars(self))
+        return twin
+
+    @cached_property
+    def _class(self) -> type[Rules]:
+        assert self.path is not None
+        return with_interface(class_of_run(self.path, self._text, self._class_name), self.declared.usage.hidden)
+
+    def runner(self, values: Mapping[str, Any]) -> Runner:
+        """Return one node's instance of the class."""
+        return Runner(self._class, self.declared, values)
+
+    def _planner(self, known: Mapping[str, Any], values: Mapping[str, Any], state: State) -> Rules:
+        core = _Planning()
+        core._state = state
+        vars(core).update(known, layers=len(state.layers), w=np.zeros(known["parameters"], np.float32))
+        core.packs = max(self.declared.usage.packs, state.parts)
+        cls = self.declared.cls
+        if all(getattr(cls, name) is getattr(Rules, name) for name in PLANS):
+            return core
+        return Runner(with_interface(cls, self.declared.usage.hidden), self.declared, values).planner(core)
+
+    def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
+        runner = self.runner(values)
+
+        def method(entry: str) -> Any:
+            def call(core: Rules, *given: Any) -> np.float32 | None:
+                core._state.steps = _UNLIMITED
+                if entry == "begin_round":
+                    runner.new_round()
+                result = runner.call(core, entry, *given)
+                vars(core).update(runner.metrics)
+                return result
+
+            return call
+
+        return Node(type("Core", (Rules,), {name: method(name) for name in self.entries}), self.read, {}, facts, state,
+                    self._blamed)  # fmt: skip
+
+
+class _Planning(Rules):
+    """The node of a draft's `__init__` before the methods that plan memory."""
+
+    packs: int
+    node = round = samples = batch = local_steps = np.uint32(1)
+    rate = first_rate = floor = weight_decay = success = validation_loss = charge = np.float32(1)
+    lies = False
+
+    def most_messages(self) -> int:
+        return max(1, int(self.peers_max)) * self.packs
+
+
+def _option_type(declared: Declared) -> str:
+    if declared.size is not None:
+        return "rounds"
+    return TYPE_NAMES.get(declared.type) or str(getattr(declared.type, "__name__", declared.type))
+
+
+def draft_hash(path: Path, name: str, text: str) -> int:
+    """Return the hash of a class as a draft, without running its file."""
+    return hash_of(repr(("draft", name, text.rstrip(), list(sibling_texts(path, text).values()))))
+
+
+def load_or_draft(
+    addition: str, source: str, folder: Path, role: Role, run: bool, recorded: int, text: str | None = None
+) -> Program:
+    """Do what `load_with` does, but return a `Draft` for a class that is not translated, or was `recorded` as one."""
+    file, _, name = source.rpartition(":")
+    path = (folder / file).resolve()
+    text = read_text(path, source) if text is None else text
+    key = path, role, draft_hash(path, name, text)
+    may_run, was_draft = run or is_trusted(path), recorded == key[2]
+    if was_draft and not may_run:
+        what = f"{name} runs as ordinary Python, and rule files in a run's or fleet's folder are only read"
+        raise RulesError([RulesProblem(path.name, 0, 0, 0, "", what, trusting(path))])
+    if may_run:
+        _allow_imports(path, text)
+    if not (may_run and key in _DRAFTS):
+        try:
+            translated = load_with(addition, source, folder, role, run, recorded, text)
+        except RulesError as refusal:
+            if not may_run:
+                raise
+            try:
+                _DRAFTS[key] = Draft(path, name, text, role, refusal.problems)
+            except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python cannot read it either.
+                raise refusal from None
+        else:
+            if not was_draft:
+                return translated
+            what = f"{name} was recorded before it could be translated"
+            return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")])
+    return _DRAFTS[key]
+
+
+def _again(path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem]) -> Draft:
+    _allow_imports(path, text)
+    return Draft(path, name, text, role, obstacles)
+
+
+def _allow_imports(path: Path, text: str) -> None:
+    """Let a file import the modules beside it, as a script can, rather than those beside another rule file."""
+    folder = str(path.parent)
+    if not (siblings := sibling_texts(path, text)) or sys.path[:1] == [folder]:
+        return
+    names = {file.relative_to(folder).parts[0].removesuffix(".py") for file in siblings}
+    for name, module in list(sys.modules.items()):
+        if name.partition(".")[0] in names:
+            homes = map(str, Path(getattr(module, "__file__", None) or "").parents)
+            if (_FOLDERS - {folder}).intersection(homes):
+                del sys.modules[name]
+    _FOLDERS.add(folder)
+    sys.path[:] = [folder, *(one for one in sys.path if one != folder)]
+
+
+def trusting(path: Path) -> str:
+    """Say how to allow a file to run."""
+    return f"read the file, and if you trust it, repeat the command with GOSSAMER_TRUST={path.parent}"
+
+
+def needs_of(used: frozenset[str], entries: frozenset[str], to_all: bool) -> dict[str, bool]:
+    """Return what the core has to do for a class."""
+    return {
+        "needs_senders": "sender" in used,
+        "needs_targets": not used.isdisjoint((*BY_SAMPLE, "backward")),
+        "needs_logits": "logits" in used,
+        "needs_logit_gradient": not used.isdisjoint(("logit_gradient", "backward")),
+        "needs_start": "start" in used and "merge" in entries,
+        "tells_lies": "lies" in used,
+        "sends_to_all": to_all,
+    }

@@ -1,0 +1,134 @@
+"""Call the methods of one node's draft, in either engine, and report its errors with the author's traceback."""
+
+from __future__ import annotations
+
+import traceback
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from gossamer.errors import CoreError
+from gossamer.rules._drafts.declarations import Declarations, length_of, names_in, sides_of
+from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
+from gossamer.rules._table import ENTRIES
+from gossamer.rules.author import Rules
+from gossamer.rules.declare import Declared
+from gossamer.spec.constants import CORE_ERRORS
+
+_OURS: Final = str(Path(__file__).parent)
+
+
+class Runner:
+    """One node's instance of a draft. It is made in the node's first call, so that `__init__` can read the node."""
+
+    def __init__(self, cls: type[Rules], declared: Declarations, values: Mapping[str, Any]) -> None:
+        self._declared, self._values = declared, values
+        self._access = Access(declared.role, declared.usage.places)
+        self._draft = instance_of(cls, self._access)
+        self.has_begun = False
+        self._is_new_round = True
+        self._peers: list[int] = []
+        fields = declared.fields.items()
+        self._scratch = [name for name, one in fields if one.home == "scratch"]
+        self._kept = [name for name, one in fields if one.home == "kept"]
+        self._by_peers = [name for name, one in fields if one.home != "option" and _names_peers(one)]
+        self._metrics = [name for name, one in fields if one.metric]
+        self.metrics: dict[str, Any] = {}  # their values after the last call
+
+    def new_round(self) -> None:
+        """Note that a round begins. This runs none of the author's code."""
+        self._is_new_round, self._access.has_ranked = True, False
+
+    def call(self, core: Rules, entry: str, *given: Any) -> np.float32 | None:
+        """Call a method on this node, if the class defines it. Raises CoreError."""
+        access = self._access
+        access.core = core
+        try:
+            with np.errstate(all="ignore"):
+                self._prepare()
+                result = self._call(entry, given) if entry in self._declared.entries else None
+                self.metrics = {name: self._metric(name) for name in self._metrics}
+                return result
+        except CoreError:  # It is the schedule's, whose `see_gradient` runs within the policy's `compute`.
+            raise
+        except Exception as error:
+            where = f"node {core.node}, round {core.round}"
+            said = f"{self._declared.cls.__name__}.{access.entry}\n{describe(error)}"
+            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, "correct it", said) from error
+        finally:
+            access.arrays = {}
+
+    def planner(self, core: Rules) -> Rules:
+        """Return the instance for the methods that plan memory, on a node that never runs."""
+        self._access.core = core
+        self._prepare()
+        return self._draft
+
+    def _call(self, entry: str, given: tuple[Any, ...]) -> np.float32 | None:
+        access, kinds = self._access, ENTRIES[entry].arguments
+        access.entry = entry
+        arguments = (np.float32(one) if kind == "f32" else int(one) for kind, one in zip(kinds, given, strict=True))
+        result = getattr(self._draft, entry)(*arguments)
+        changed = access.arrays.get("logit_gradient")
+        if changed is not None and "backward" not in self._declared.usage.places:
+            if not np.array_equal(changed, access.core.logit_gradient, equal_nan=True):
+                raise InterfaceError("changing `logit_gradient` has no effect", None, "call self.backward() after it")
+        access.write_back()
+        return np.float32(float(result)) if ENTRIES[entry].result == "f32" else None
+
+    def _prepare(self) -> None:
+        access, core = self._access, self._access.core
+        renewed = self._scratch if self._is_new_round else []
+        if self._by_peers and (peers := [int(core.peer(place)) for place in range(core.peers)]) != self._peers:
+            self._peers, renewed = peers, [*renewed, *self._by_peers]
+        self._is_new_round = False
+        if self.has_begun:
+            self._renew(renewed)
+            return
+        self.has_begun = True
+        for name, value in self._values.items():
+            is_float = self._declared.fields[name].type is np.float32
+            vars(self._draft)[name] = np.array(value, np.int64) if isinstance(value, tuple) else value
+            vars(self._draft).update({name: np.float32(value)} if is_float else {})
+        self._renew([*self._kept, *self._scratch])
+        self._draft.__init__()  # type: ignore[misc]
+        access.write_back()
+        access.arrays = {}
+
+    def _renew(self, names: list[str]) -> None:
+        core = self._access.core
+        for name in names:
+            one = self._declared.fields[name]
+            is_whole = one.type is int or one.type in (np.uint16, np.uint32)
+            if one.size is None:
+                vars(self._draft)[name] = int(one.value) if is_whole else one.type(one.value)
+                continue
+            facts = {fact: int(getattr(core, fact)) for fact in ("peers", "nodes", "parameters")}
+            known = facts | {"layers": len(core._state.layers), **self._values}
+            shape = [length_of(side, known) for side in sides_of(one)]
+            vars(self._draft)[name] = np.full(shape, one.value, np.int64 if is_whole else one.type)
+
+    def _metric(self, name: str) -> Any:
+        return metric_type(self._declared.fields[name])(np.asarray(getattr(self._draft, name)).item())
+
+
+def metric_type(declared: Declared) -> Any:
+    """Return the type in which a node reports a metric."""
+    return np.uint32 if declared.type in (np.uint32, bool) else np.float32
+
+
+def _names_peers(declared: Declared) -> bool:
+    return any("peers" in names_in(side) for side in sides_of(declared))
+
+
+def describe(error: BaseException) -> str:
+    """Return an error's traceback without the frames that lead to the author's code, and those within a verb."""
+    described = traceback.TracebackException.from_exception(error)
+    frames = list(described.stack)
+    while frames and frames[0].filename.startswith(_OURS):
+        del frames[0]
+    own = next((at for at, frame in enumerate(frames) if frame.filename.startswith(_OURS)), len(frames))
+    described.stack = traceback.StackSummary.from_list(frames[:own])
+    return "".join(described.format()).rstrip()

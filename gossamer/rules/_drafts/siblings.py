@@ -1,0 +1,34 @@
+"""Find the modules that lie beside a rule file and that it imports."""
+
+from __future__ import annotations
+
+import ast
+import linecache
+from functools import cache
+from pathlib import Path
+
+
+def sibling_texts(path: Path, text: str) -> dict[Path, str]:
+    """Return the text of each such module, also of those that they import. A package counts with all its files."""
+    found: dict[Path, str] = {}
+    waiting = list(_imported_names(text))
+    while waiting:
+        named = path.parent / waiting.pop()
+        files = sorted(named.rglob("*.py")) if (named / "__init__.py").is_file() else [named.with_suffix(".py")]
+        for file in files:
+            if file != path and file not in found and file.is_file():
+                linecache.checkcache(str(file))  # A study puts its copies of the modules into this cache.
+                found[file] = "".join(linecache.getlines(str(file)))
+                waiting += _imported_names(found[file])
+    return dict(sorted(found.items()))
+
+
+@cache
+def _imported_names(text: str) -> tuple[str, ...]:
+    try:
+        statements = list(ast.walk(ast.parse(text)))
+    except (SyntaxError, ValueError, RecursionError, MemoryError):  # Running the file reports these.
+        return ()
+    names = [alias.name for one in statements if isinstance(one, ast.Import) for alias in one.names]
+    names += [one.module for one in statements if isinstance(one, ast.ImportFrom) and one.module and not one.level]
+    return tuple({name.partition(".")[0] for name in names} - {"gossamer"})
