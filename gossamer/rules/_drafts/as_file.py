@@ -12,7 +12,7 @@ import sys
 import textwrap
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from functools import reduce
+from operator import attrgetter
 from types import FunctionType, ModuleType
 from typing import Any
 
@@ -150,7 +150,9 @@ class _Writer:
 
 
 def _found(module: str | None, dotted: str) -> Any:
-    return reduce(lambda owner, name: getattr(owner, name, ...), dotted.split("."), sys.modules.get(module or ""))
+    with suppress(AttributeError, KeyError):
+        return attrgetter(dotted)(sys.modules[module or ""])
+    return ...
 
 
 def _enclosed(function: FunctionType) -> Iterator[tuple[str, Any]]:

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from numbers import Real
 from typing import Any, Final
 
 import numpy as np
@@ -75,15 +76,15 @@ class Access:
         return self.arrays[name]
 
     def assign(self, name: str, value: ArrayLike) -> None:
-        """Let a name stand for another array."""
+        """Let a name stand for a copy of some values."""
         self.require("set w" if name == "w" else name)
         array, shape = np.asarray(value), getattr(self.core, name).shape
         if array.dtype.kind not in "biuf":
             raise InterfaceError(f"`{name}` takes real numbers, and not {type(value).__name__} of {array.dtype}")
         if array.ndim and array.shape != shape:
             raise InterfaceError(f"`{name}` has the shape {shape}, and cannot take an array of shape {array.shape}")
-        is_usable = array.ndim and array.dtype.kind == "f" and array.flags.writeable
-        self.arrays[name] = array if is_usable else np.full(shape, array, np.float32)
+        if array is not self.arrays.get(name):  # After `+=`, it is the same array.
+            self.arrays[name] = np.full(shape, array, np.float32)
 
     def write_back(self, *names: str) -> None:
         """Give the core what the draft has left in these arrays, or in all."""
@@ -296,15 +297,32 @@ def _array(name: str) -> property:
     return property(lambda draft: access_of(draft).array(name), assign)
 
 
+class _DeclaredArray:
+    """Let an assignment copy the values, as in a translated class. Reading finds the instance's attribute."""
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __set__(self, draft: Rules, value: Any) -> None:
+        old = vars(draft)[self._name]
+        if isinstance(value, np.ndarray):
+            value = value if value is old else value.copy()
+        elif isinstance(value, Real | list) and isinstance(old, np.ndarray):
+            with suppress(ValueError, TypeError):  # Anything that does not fit stays what it is.
+                value = np.full(old.shape, value, old.dtype)
+        vars(draft)[self._name] = value
+
+
 def _taken(name: str) -> InterfaceError:
     return InterfaceError(f"`{name}` is a built-in name of the node, and cannot be set", None, "choose another name")
 
 
-def with_interface(cls: type[Rules], hidden: Collection[str]) -> type[Rules]:
-    """Return a subclass of a draft that reaches a node, except by the names that the draft has for itself."""
+def with_interface(cls: type[Rules], hidden: Collection[str], arrays: Collection[str]) -> type[Rules]:
+    """Return a subclass of a draft that reaches a node, except by the `hidden` names. It has declared `arrays`."""
     members = {name: _fact(name) for name in FACTS} | {name: _array(name) for name in ARRAYS}
     shown = {name: member for name, member in members.items() if name not in hidden}
-    return type(cls)(cls.__name__, (cls, type("Node", (Interface,), shown)), {"__module__": cls.__module__})
+    own = {name: _DeclaredArray() for name in arrays} | {"__module__": cls.__module__}
+    return type(cls.__name__, (cls, type("Node", (Interface,), shown)), own)
 
 
 def instance_of(cls: type[Rules], access: Access) -> Rules:

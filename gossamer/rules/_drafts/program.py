@@ -99,7 +99,11 @@ class Draft(Program):
     @cached_property
     def _class(self) -> type[Rules]:
         assert self.path is not None
-        return with_interface(class_of_run(self.path, self._text, self._class_name), self.declared.usage.hidden)
+        return self._with_interface(class_of_run(self.path, self._text, self._class_name))
+
+    def _with_interface(self, cls: type[Rules]) -> type[Rules]:
+        arrays = [name for name, one in self.declared.fields.items() if one.home != "option" and one.size is not None]
+        return with_interface(cls, self.declared.usage.hidden, arrays)
 
     def runner(self, values: Mapping[str, Any]) -> Runner:
         """Return one node's instance of the class."""
@@ -113,7 +117,7 @@ class Draft(Program):
         cls = self.declared.cls
         if all(getattr(cls, name) is getattr(Rules, name) for name in PLANS):
             return core
-        return Runner(with_interface(cls, self.declared.usage.hidden), self.declared, values).planner(core)
+        return Runner(self._with_interface(cls), self.declared, values).planner(core)
 
     def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
         runner = self.runner(values)

@@ -140,7 +140,7 @@ class _Search:
         if file not in self._files:
             linecache.checkcache(file)
             text = self._texts.get(file) or "".join(linecache.getlines(file))
-            definitions = defaultdict(list)
+            definitions: dict[int, list[ast.AST]] = defaultdict(list)
             for n in ast.walk(ast.parse(text)):
                 if isinstance(n, ast.FunctionDef | ast.Lambda):
                     definitions[min(one.lineno for one in (n, *getattr(n, "decorator_list", ())))].append(n)
@@ -157,7 +157,7 @@ class _Search:
             if isinstance(n, ast.Name) and n.id not in local:
                 self._waiting.append((scope.get(n.id), "nobody"))
                 for name in {name for one in self._family for name in vars(one)} if n.id == "getattr" else ():
-                    self._follow_member(name)
+                    self._follow_member(name, with_parents=name == code.co_name)
             if not isinstance(n, ast.Attribute):
                 continue
             usage.mentioned.add(n.attr)

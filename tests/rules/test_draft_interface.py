@@ -1,0 +1,179 @@
+"""A class that runs as ordinary Python sees the same node as a translated one, in both engines."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+import gossamer as gs
+from gossamer.rules.methods import METHODS
+from tests.conformance.random_experiments import RULES
+from tests.messages import mentions
+from tests.rules.small_runs import ENGINES, SHARE, draft, rule, simulate, weights_of
+
+UNTRANSLATED = """
+class Mine(Parent):
+    def begin_round(self):
+        self.rounds_seen = {self.round}
+        getattr(super(), "begin_round", dict)()
+"""
+LAYERS = [{"kind": "dense", "width": 5}, {"kind": "batch_norm"}, {"kind": "dense", "width": 3}]
+LIARS = {"faults": {"liars": 1}}
+NEEDS = {
+    "fedbn": {"model": {"layers": LAYERS, "input": [1, 1, 4]}},
+    "pens": {"data": {"validation": 0.3}, "experiment": {"rounds": 6}},
+    "push_sum": {"topology": {"kind": "exponential"}},
+    "relay_sum": {"topology": {"kind": "star"}},
+    "krum": {"topology": {"kind": "full"}, "experiment": {"nodes": 6}, **LIARS},
+    "alie": LIARS,
+    "ipm": LIARS,
+}
+
+
+def assert_same_weights(translated, parent, folder, engine, **sections):
+    wanted = simulate(translated, folder / "translated", "numpy", **sections)
+    got = simulate(rule(folder, parent + UNTRANSLATED), folder / "draft", engine, **sections)
+    assert got.untranslated == ("Mine",) and not wanted.untranslated
+    assert np.allclose(weights_of(got), weights_of(wanted), rtol=0, atol=2e-6)
+    assert np.array_equal(got.columns["bytes_sent"], wanted.columns["bytes_sent"])
+    assert got.extra.keys() == wanted.extra.keys()
+    assert all(np.allclose(got.extra[name], wanted.extra[name], atol=1e-5) for name in got.extra)
+
+
+@pytest.mark.long(after=4)
+@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("name", sorted(METHODS, key=lambda name: name not in ("push_sum", "jwins")))
+def test_a_published_method_gives_the_same_weights_as_python(name, engine, tmp_path):
+    parent = f"from gossamer.rules.methods import {METHODS[name].partition(':')[2]} as Parent\n"
+    assert_same_weights(name, parent, tmp_path, engine, **NEEDS.get(name, {}))
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("source", ["pull_segments.py:PullSegments", "one_peer.py:OnePeer"])
+def test_an_example_gives_the_same_weights_as_python(source, engine, tmp_path):
+    file, name = source.split(":")
+    parent = f"{(RULES / file).read_text('utf-8')}\nParent = {name}\n"
+    assert_same_weights(str(RULES / source), parent, tmp_path, engine)
+
+
+LOSS = """
+class Parent(Rules):
+    def begin_round(self):
+        self.rate = self.first_rate / (1 + self.round)
+        self.local_steps = 1 + self.round % 2
+        self.samples = 20
+
+    def see_gradient(self):
+        self.targets = 0.9 * self.targets + 0.1 / 3
+        self.compute()
+        self.logit_gradient *= 1 + self.outputs + 0.01 * self.logits
+        self.backward()
+"""
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_a_schedule_as_python_works_beside_a_translated_policy(engine, tmp_path):
+    file = rule(tmp_path, LOSS + UNTRANSLATED).removesuffix("Mine")
+    wanted, got = (
+        simulate("dfedsam", tmp_path / name, engine, schedule={"policy": file + name}) for name in ("Parent", "Mine")
+    )
+    assert got.untranslated == ("Mine",) and got.extra["local_steps"][:, 0].tolist() == [1, 2, 1, 2]
+    assert np.allclose(weights_of(got), weights_of(wanted), rtol=0, atol=1e-6)
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_a_class_has_pythons_values_and_names_of_its_own(engine, tmp_path):
+    body = """
+    rank = option(int, -2)
+    mode = option(str, "mean")
+    beta = option(float, 0.5)
+    count = kept(u32, 0)
+    cube = kept(f32, 1.0, ("peers", 2, "layers"))
+    marks = scratch(u32, 3)
+
+    def __init__(self):
+        self.first, self.layers, self.history = self.w, ["own"], []
+
+    def merge(self):
+        self.count -= 1
+        self.marks += 1
+        self.order = sorted({self.peer(self.sender(m)) - 9 for m in range(self.messages)})
+        self.history.append(self.w)
+        moved = len({tuple(w) for w in [self.first, *self.history]})
+        self.w = np.zeros(self.parameters)
+        self.w[:9] = [self.count, self.rank, len(self.mode), self.beta, self.cube.sum(), self.marks.sum(), moved,
+                      len(self.layers), self.order[0]]
+    """
+    run = simulate(draft(tmp_path, body), tmp_path / "run", engine, policy={"mode": "trimmed"})
+    assert run.weights(0)[:9].tolist() == [-4, -2, 7, 0.5, 8, 3, 5, 1, -8]
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
+    text = """
+    def share_layers(node):
+        for layer in {0, 1}:
+            node.pack(layer, node.w * (layer + 1))
+            node.send_all()
+
+    class Mine(Rules):
+        def share(self):
+            share_layers(self)
+
+        def merge(self):
+            self.w[0] = self.messages
+    """
+    assert weights_of(simulate(rule(tmp_path, text), tmp_path / "run", engine))[:, 0].tolist() == [4] * 4
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize(
+    ("body", "words"),
+    [
+        ("def merge(self): self.message(self.messages)", ["Mine.merge", "line 12", "no such message"]),
+        ("def merge(self): self.gradient.sum()", ["merge cannot use `gradient`", "see_gradient can"]),
+        ("def merge(self): self.send_all()", ["merge cannot use `send`"]),
+        ("def merge(self): self.rate = 0.1", ["merge cannot set `rate`"]),
+        ("def merge(self): self.round = 1", ["`round` is a built-in name"]),
+        ("def merge(self): self.start += 1", ["self.start is read-only"]),
+        ("def merge(self): self.w = self.w[1:]", ["`w` has the shape (43,)", "(42,)"]),
+        ("def merge(self): self.w = None", ["`w` takes real numbers"]),
+        ("def merge(self): self.w = self.w * np.nan", ["mine.py:12", "NaN"]),
+        ("def see_loss(self, loss): self.w[{0}.pop()] = 1", ["see_loss cannot set `w`"]),
+        ("def share(self): self.pack(1.0, [0.0])", ["shorter than the model"]),
+        ("def share(self): self.send(0)", ["no longer packed"]),
+        ("def share(self): self.rank(); self.start", ["`start` is no longer available"]),
+        ("def share(self): self.order.sum()", ["call self.rank() first"]),
+        ("def begin_round(self): self.local_steps = -1", ["`local_steps` cannot be -1"]),
+        ("def see_gradient(self): self.logit_gradient *= 2", ["call self.backward()"]),
+        ("def merge(self): getattr(self, 'sender')(0)", ["does not show that it will use `sender`"]),
+    ],
+)
+def test_a_mistake_against_the_interface_stops_the_run(body, words, engine, tmp_path):
+    with pytest.raises(gs.GossamerError) as raised:
+        simulate(draft(tmp_path, body), tmp_path / "run", engine)
+    assert mentions(str(raised.value), "node 0", "round 0", *words)
+
+
+@pytest.mark.parametrize(
+    ("body", "words"),
+    [
+        ("def megre(self): pass", ["nobody calls `megre`", "`merge`"]),
+        ("def merge(self, messages): pass", ["does not take the arguments"]),
+        ("def __init__(self, beta): pass", ["needs arguments", "option("]),
+        ("peers = 3", ["`peers` is already a built-in name"]),
+        ("x = kept(f32, 0.0, 'weights')", ["`weights` is not a valid size"]),
+        ("def answer(self): self.pack_units(0, 0, 1, 1.0)", ["both `pack_units` and `pack`"]),
+        (f"parts = 3{SHARE}".replace("\n    ", "\n"), ["pack", "parts"]),
+    ],
+)
+def test_a_mistake_in_the_class_is_refused_before_the_run(body, words, tmp_path):
+    with pytest.raises(gs.ExperimentError) as raised:
+        simulate(draft(tmp_path, body), tmp_path / "run")
+    assert mentions(str(raised.value), *words)
+
+
+def test_private_training_refuses_a_python_class_that_reads_the_batch(tmp_path):
+    source = rule(tmp_path, "def peek(node): return {0: node.targets}\nclass Mine(Rules):\n  see_gradient = peek")
+    with pytest.raises(gs.ExperimentError, match="uses `targets`"):
+        simulate(source, tmp_path / "run", train={"dp_epsilon": 3.0}, data={"test_fraction": 0.2})
