@@ -108,6 +108,20 @@ def test_a_class_has_pythons_values_and_names_of_its_own(engine, tmp_path):
     assert run.weights(0)[:9].tolist() == [-4, -2, 7, 0.5, 8, 3, 5, 1, -8]
 
 
+def test_an_init_is_not_lost_in_translation(tmp_path):
+    text = """
+    class Mine(Rules):
+        level = kept(f32, 0.0)
+
+        def __init__(self):
+            self.level = 7.0
+
+        def merge(self):
+            self.w[0] = self.level
+    """
+    assert simulate(rule(tmp_path, text), tmp_path / "run").weights(0)[0] == 7
+
+
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
     text = """

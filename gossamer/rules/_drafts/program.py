@@ -5,9 +5,10 @@ from __future__ import annotations
 import ast
 import copy
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
+from types import FunctionType
 from typing import Any, Final, Self
 
 import numpy as np
@@ -19,7 +20,7 @@ from gossamer.rules._drafts.siblings import sibling_texts
 from gossamer.rules._drafts.usage import usage_of
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.file import class_of_run, read_text
-from gossamer.rules._reading.texts import ClassText
+from gossamer.rules._reading.texts import ClassText, problem_at
 from gossamer.rules._reading.without_running import is_trusted
 from gossamer.rules._table import BY_SAMPLE, ENTRIES, PLANS
 from gossamer.rules.author import Rules, State
@@ -29,6 +30,7 @@ from gossamer.rules.node import Node
 from gossamer.rules.program import Option, Program, Role, hash_of, load_with
 
 _UNLIMITED: Final = 2**62  # steps
+_CALLED_BY_PYTHON: Final = ("__init__", "__post_init__", "__setattr__", "__getattribute__")
 _DRAFTS: Final[dict[tuple[Path, str, int], Draft]] = {}
 _FOLDERS: Final[set[str]] = set()  # that were put on the import path
 
@@ -174,22 +176,33 @@ def load_or_draft(
         raise RulesError([RulesProblem(path.name, 0, 0, 0, "", what, trusting(path))])
     if may_run:
         _allow_imports(path, text)
-    if not (may_run and key in _DRAFTS):
+    if may_run and (known := _DRAFTS.get(key)) and (was_draft or not recorded):
+        return known
+    try:
+        translated = load_with(addition, source, folder, role, run, recorded, text)
+    except RulesError as refusal:
+        if not may_run:
+            raise
         try:
-            translated = load_with(addition, source, folder, role, run, recorded, text)
-        except RulesError as refusal:
-            if not may_run:
-                raise
-            try:
-                _DRAFTS[key] = Draft(path, name, text, role, refusal.problems)
-            except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python cannot read it either.
-                raise refusal from None
-        else:
-            if not was_draft:
-                return translated
-            what = f"{name} was recorded before it could be translated"
-            return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")])
-    return _DRAFTS[key]
+            _DRAFTS[key] = Draft(path, name, text, role, refusal.problems)
+        except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python cannot read it either.
+            raise refusal from None
+        return _DRAFTS[key]
+    if may_run and translated.hash != recorded and (obstacles := list(_left_out(translated.read))):
+        _DRAFTS[key] = Draft(path, name, text, role, obstacles)
+        return _DRAFTS[key]
+    if was_draft:
+        what = f"{name} was recorded before it could be translated"
+        return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")])
+    return translated
+
+
+def _left_out(read: ReadClass) -> Iterator[RulesProblem]:
+    """Yield the methods that Python itself would call for an effect, and that a translation would miss."""
+    for name in _CALLED_BY_PYTHON:
+        method = getattr(read.cls, name, None)
+        if isinstance(method, FunctionType) and set(method.__code__.co_names) - {"super", name}:
+            yield problem_at(read.texts, name, f"`{name}` is not translated", "declare fields with kept(...) instead")
 
 
 def _again(path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem]) -> Draft:
