@@ -5,6 +5,7 @@ run.json          place, engine, versions, times, facts, warnings, references
 metrics.jsonl     one row a node a round (`gossamer.place.Row` and the round); NaN is null
 events.jsonl      what happened when
 weights.npy       the last round's weights, [P, N] float32; if the run finished or its rules failed, and they are known
+round_weights.f32 the weights after each round, if a class ran as ordinary Python; its port is checked against them
 model.npz         what the model's inputs and outputs mean, its frozen parameters, and a few samples for exports
 workload.json     what each node's units of work cost on a board, from which seconds and joules are modelled
 state/            belongs to the place
@@ -41,6 +42,7 @@ from gossamer import __version__
 from gossamer._reader import Run, RunReader, read_run
 from gossamer._results.classes import ClassScores
 from gossamer._results.corrections import REVISION
+from gossamer._results.drafts import RoundWeights
 from gossamer._results.longer import is_longer
 from gossamer._results.own_files import REPORT, has_record, is_free
 from gossamer._results.recorded import (
@@ -72,7 +74,7 @@ from gossamer._util.files import whole_file, write_whole
 from gossamer.errors import RunError, close_it
 from gossamer.experiment import Experiment
 from gossamer.experiment._kept_files import ORIGIN, with_kept_files
-from gossamer.place import Row
+from gossamer.place import Place, Row
 from gossamer.report import check_page
 from gossamer.spec.constants import WIRE_VERSION
 from gossamer.timing._workload import Workload
@@ -276,6 +278,22 @@ class Recorder:
         """Keep the name of the number that a fleet answers with. Its recorded layers are padded (SPEC.md 16.18)."""
         self._info["target"] = name
         self._save_info()
+
+    def note_untranslated(self, names: Sequence[str]) -> None:
+        """Keep `Run.untranslated`."""
+        if names:
+            self._info["untranslated"] = list(names)
+            self._save_info()
+
+    def keep_round_weights(self, place: Place) -> None:
+        """Keep the weights of the round that is appended next, if a port can be checked against them."""
+        head = self.experiment.experiment
+        if "untranslated" not in self._info or head.pace != "lockstep":
+            return
+        file = RoundWeights.in_folder(self.folder, self.experiment)
+        if file.is_small(head.rounds) and (weights := place.weights()) is not None:
+            with _writing(file.path):
+                file.write(self.committed, weights)
 
     def note_warnings(self, warnings: Sequence[str]) -> None:
         """Keep the warnings about the experiment, for `Run.warnings` and the report."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import cast
 
-from gossamer._results import comparison
 from gossamer._results.comparison import Comparison
 from gossamer.record import Run, read_run
+from gossamer.runs.porting import compare_runs
 
 
 class Comparisons(list[Comparison]):
@@ -20,7 +20,7 @@ class Comparisons(list[Comparison]):
 
     @property
     def agree(self) -> bool:
-        """Whether all runs are identical; for free-running nodes, whether their scores are within the tolerance."""
+        """Whether all runs are identical; for a draft and its port, or free-running nodes, within the tolerance."""
         return all(found.agrees for found in self)
 
     def __str__(self) -> str:
@@ -33,10 +33,13 @@ class Comparisons(list[Comparison]):
     def _repr_html_(self) -> str:
         from gossamer.report import framed, render
 
-        return framed(render(self.runs))
+        return framed(render(self.runs, self))
 
 
 def compare(first: Run | Path | str, second: Run | Path | str, *others: Run | Path | str) -> Comparisons:
-    """Compare runs or run folders bit for bit, and find their first difference. Raises GossamerError."""
+    """Compare runs or run folders bit for bit, and find their first difference.
+
+    A translated class is held against its Python draft within a tolerance. Raises GossamerError.
+    """
     runs = [run if isinstance(run, Run) else read_run(Path(run)) for run in (first, second, *others)]
-    return Comparisons(comparison.compare(runs))
+    return Comparisons(compare_runs(runs))

@@ -13,6 +13,9 @@ from numpy.typing import NDArray
 from gossamer._results.recorded import Recorded, different_keys
 
 _TOLERANCE: Final = 0.01
+PORT_TOLERANCE: Final = (
+    2e-6  # What a port may differ from its draft in one round, as a share of a node's largest weight.
+)
 
 
 @dataclass(frozen=True)
@@ -63,6 +66,19 @@ class FreeDifference:
 
 
 @dataclass(frozen=True)
+class PortCheck:
+    """How far a translated class is from its draft, after rounds that it began with the draft's weights.
+
+    Differences are shares of the largest weight of the draft's node.
+    """
+
+    difference: float = math.nan  # That of `Comparison.parting`, or else the largest.
+    sensitive: int = 0  # The node-rounds beyond the tolerance in which rounding alone moves the port about as far.
+    obstacle: str | None = None  # Why the check could not be made.
+    tolerance: float = PORT_TOLERANCE
+
+
+@dataclass(frozen=True)
 class Comparison:
     """The comparison of two runs."""
 
@@ -73,13 +89,19 @@ class Comparison:
     keys: dict[str, tuple[Any, Any]]
     """The options that differ between the experiments, with both values."""
     equal: NDArray[np.bool_]
-    """For each round that both runs have, whether all weights of all nodes are identical."""
+    """For each round that both runs have, whether all weights of all nodes are identical, or a `port` agrees so far."""
     parting: Parting | None
     """Where the weights first differ; None if they never do."""
     differences: tuple[Difference, ...]
     """The first difference in each recorded figure other than the weights."""
     free: FreeDifference | None
     """The difference in the scores of runs that cannot be compared bit for bit."""
+    port: PortCheck | None = None
+    """Set if a translated class was held against its Python draft, so that `parting` allows for rounding.
+
+    It has the `tolerance`, the `difference` found, the number of `sensitive` node-rounds in which rounding explains a
+    larger one, and the `obstacle` if the check could not be made.
+    """
 
     @property
     def rounds(self) -> int:
@@ -189,7 +211,10 @@ def _should_be_equal(first: Recorded, second: Recorded) -> bool:
     """Tell whether runs are compared bit for bit: in lockstep, or if an emulation has the other's virtual clock."""
     if first.clock != second.clock or first.in_real_time:
         return False
-    return first.clock is None or "emu" in (first.info["place"], second.info["place"])
+    if first.clock is None:
+        return True
+    has_draft = bool(first.untranslated or second.untranslated)  # Its clock leaves out its own computing.
+    return not has_draft and "emu" in (first.info["place"], second.info["place"])
 
 
 def _scored_rounds(first: Recorded, second: Recorded, rounds: int) -> int:

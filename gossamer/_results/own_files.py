@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
+from gossamer._results.drafts import ROUND_WEIGHTS
 from gossamer._results.recorded import (
     EVENTS,
     EXPERIMENT,
@@ -23,7 +24,7 @@ from gossamer.errors import GossamerError
 
 REPORT: Final = "report.html"
 _AT_THE_START: Final = frozenset({EXPERIMENT, RUN, METRICS, LOCK, STATE, GIVEN})
-_BEFORE_THE_FIRST_ROUND: Final = _AT_THE_START | {EVENTS, WORKLOAD, MODEL, "nodes"}
+_BEFORE_THE_FIRST_ROUND: Final = _AT_THE_START | {EVENTS, WORKLOAD, MODEL, ROUND_WEIGHTS, "nodes"}
 
 
 def has_record(folder: Path) -> bool:

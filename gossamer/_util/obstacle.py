@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-OF_EXPERIMENTS: Final = ("ram", "flash", "clock", "period", "radio", "battery", "firmware")
+OF_EXPERIMENTS: Final = ("ram", "flash", "clock", "period", "radio", "battery", "firmware", "draft")
 OF_FLEETS: Final = ("ram", "flash", "stack", "pin", "radio")
 
 

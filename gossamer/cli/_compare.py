@@ -6,13 +6,14 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer._results.comparison import Comparison, compare
+from gossamer._results.comparison import Comparison
 from gossamer._results.logs import merged
 from gossamer._results.recorded import correction_warnings
 from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_run
 from gossamer.report import check_page, comparison_text, describe, render, write_page
+from gossamer.runs import porting
 from gossamer.runs._judging.junit import Case, check_junit, write_junit
 from gossamer.track import Tracker
 
@@ -28,12 +29,12 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
     if junit is not None:
         check_junit(junit)
     runs = [read_run(folder) for folder in folders]
-    comparisons = compare(runs)
+    comparisons = porting.compare_runs(runs)
     print(comparison_text(runs, comparisons, with_notes=False))  # `run` has printed the notes.
     for run in runs:
         warn_of_corrections(run)
     again = f"gossamer report {quoted(*folders)}"
-    print(f"\nreport: {f'write it with `{again}`' if report is None else save_report(runs, report)}")
+    print(f"\nreport: {f'write it with `{again}`' if report is None else save_report(runs, comparisons, report)}")
     if junit is not None:
         write_junit(junit, "gossamer compare", [_junit_case(comparison) for comparison in comparisons])
     return comparisons
@@ -56,7 +57,7 @@ def _junit_case(comparison: Comparison) -> Case:
 def report_runs(folders: Sequence[Path], out: Path | None) -> None:
     """Write the HTML report and print its path."""
     runs = [read_run(folder) for folder in folders]
-    print(f"report: {save_report(runs, out or _usual_place(folders))}")
+    print(f"report: {save_report(runs, porting.compare_runs(runs), out or _usual_place(folders))}")
 
 
 def _usual_place(folders: Sequence[Path]) -> Path:
@@ -69,10 +70,10 @@ def _usual_place(folders: Sequence[Path]) -> Path:
     return first.parent / f"{'-'.join(['compare', *names[:_NAMED], *more])}.html"
 
 
-def save_report(runs: Sequence[Run], path: Path) -> str:
+def save_report(runs: Sequence[Run], comparisons: Sequence[Comparison], path: Path) -> str:
     """Write the report; return where it is, and whether another had to go. Raises RunError: the file is no report."""
     check_page(path)
-    text = render(runs)
+    text = render(runs, comparisons)
     before = path.read_bytes() if path.exists() else b""
     write_page(text, path)
     return f"{path}, replacing an earlier report" if before and before != text.encode() else str(path)

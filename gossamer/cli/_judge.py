@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._results.comparison import Comparison, mean
+from gossamer._results.drafts import untranslated_note
 from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded
 from gossamer.timing import Cost
@@ -40,6 +41,8 @@ def describe_run(run: Recorded) -> dict[str, Any]:
         "bytes_sent": run.bytes_sent,
         "seconds": run.info["seconds"],
         **_describe_cost(run.cost),
+        "untranslated": run.untranslated,
+        **({"untranslated_note": untranslated_note(run.untranslated)} if run.untranslated else {}),
         "warnings": run.warnings,
     }
 
@@ -78,6 +81,7 @@ def describe_comparisons(comparisons: Sequence[Comparison]) -> dict[str, Any]:
                 "rounds": found.rounds,
                 "equal_rounds": found.equal_rounds,
                 "parting": None if found.parting is None else asdict(found.parting),
+                "port": None if found.port is None else asdict(found.port),
                 f"{found.first.metric.name}_difference": found.score_difference,
                 "scored_rounds": found.scored_rounds,
                 "final_difference": found.final_difference,

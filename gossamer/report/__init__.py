@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from html import escape
 from pathlib import Path
 
-from gossamer._results.comparison import compare
+from gossamer._results.comparison import Comparison, compare
 from gossamer._results.recorded import Recorded
 from gossamer._util.files import write_whole
 from gossamer._util.outputs import check_outputs, starting_with
@@ -44,6 +44,7 @@ from gossamer.report._paper import (
     write_figures,
     write_run_figures,
 )
+from gossamer.report._ports import port_text
 from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
 from gossamer.report._scatter import Scatter
 from gossamer.report._spread import Spread, SpreadBoard
@@ -110,6 +111,7 @@ __all__ = [
     "log_axes",
     "measured_chart",
     "percent",
+    "port_text",
     "read_boards",
     "read_bursts",
     "render",
@@ -131,9 +133,9 @@ __all__ = [
 is_page = starting_with(rb'<!doctype html><html lang="en"><head><meta charset="utf-8"><title>[^<]* - Gossamer</title>')
 
 
-def render(runs: Sequence[Recorded]) -> str:
-    """Return the page; runs after the first are compared with it."""
-    return page(runs, compare(runs))
+def render(runs: Sequence[Recorded], comparisons: Sequence[Comparison] | None = None) -> str:
+    """Return the page. Without `comparisons`, the runs after the first are compared with it bit for bit."""
+    return page(runs, compare(runs) if comparisons is None else comparisons)
 
 
 def framed(page: str) -> str:

@@ -10,6 +10,7 @@ from gossamer._results.comparison import Comparison
 from gossamer._util.text import counted
 from gossamer.report._assets import COLORS
 from gossamer.report._numbers import option_text, score_change, score_changes, tolerance_text
+from gossamer.report._ports import port_text
 
 
 def run_mark(name: str, number: int) -> str:
@@ -53,6 +54,11 @@ def _verdict(first: str, second: str, comparison: Comparison) -> tuple[str, str,
             f"The largest gap is {score_change(metric, free.farthest)}, in round {free.farthest_round}."
         )
         return ("", "They agree", text) if free.agrees else (" parts", "They differ", text)
+    if (port := comparison.port) is not None:
+        text = f"{port_text(comparison, port)}. {second} relative to {first}: {_changes(comparison)}."
+        if port.obstacle is not None:
+            return " other", "Not checked", text
+        return ("", "They agree", text) if comparison.agrees else (" parts", "They differ", text)
     if comparison.agrees:
         nodes = counted(comparison.second.nodes, "node")
         return "", "Identical", f"{second} and {first} have bit-identical weights on {nodes} over {rounds}."
@@ -74,9 +80,14 @@ def _changes(comparison: Comparison) -> str:
     return ", ".join(words)
 
 
+def is_by_bits(comparison: Comparison) -> bool:
+    """Tell whether two runs are expected to have the same bits."""
+    return comparison.free is None and comparison.port is None and not comparison.keys
+
+
 def agreement(names: Sequence[str], comparisons: Sequence[Comparison]) -> str:
     """Show in which rounds the lockstep runs that have the first one's settings also have its weights."""
-    alike = [(name, c) for name, c in zip(names[1:], comparisons, strict=False) if c.free is None and not c.keys]
+    alike = [(name, c) for name, c in zip(names[1:], comparisons, strict=False) if is_by_bits(c)]
     if not alike:
         return ""
     rounds = max(comparisons[0].first.rounds, *(comparison.second.rounds for _, comparison in alike))

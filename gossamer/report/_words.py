@@ -9,12 +9,14 @@ from typing import Any
 import numpy as np
 
 from gossamer._results.comparison import Comparison, FreeDifference, mean
+from gossamer._results.drafts import untranslated_note
 from gossamer._results.guarantee import recorded_guarantee
 from gossamer._results.recorded import Recorded, place_text
 from gossamer._util.quantities import significant
 from gossamer._util.text import aligned, counted
 from gossamer.experiment import ranges
 from gossamer.report._numbers import score_change, score_changes, tolerance_text
+from gossamer.report._ports import port_text
 from gossamer.report._stages import stage_lines
 
 _KEYS_SHOWN = 12
@@ -69,7 +71,8 @@ def _figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], 
         for row, cost in zip(rows[1:], costs, strict=True):
             row.append("-" if cost is None else significant(cost.seconds))
     notes = [f"note: {run.folder}: {text}" for run in runs if run.cost is not None for text in run.cost.notes]
-    return "\n".join([*aligned(rows, left={0, 1, 4}), *(notes if with_notes else ())])
+    drafts = [f"note: {run.folder}: {untranslated_note(run.untranslated)}" for run in runs if run.untranslated]
+    return "\n".join([*aligned(rows, left={0, 1, 4}), *drafts, *(notes if with_notes else ())])
 
 
 def comparison_text(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *, with_notes: bool = True) -> str:
@@ -91,6 +94,9 @@ def describe(comparison: Comparison) -> list[str]:
         lines += [f"    and {more} more"] if more else []
     if comparison.free is not None:
         lines += _describe_free(comparison, comparison.free)
+    elif comparison.port is not None:
+        lines.append(port_text(comparison, comparison.port))
+        lines.append(f"  {score_changes(comparison)}, {_bytes_change(comparison)}")
     elif comparison.agrees:
         lines.append(
             f"{first} = {second}: the same bits in every weight of all {comparison.second.nodes} nodes "
@@ -105,7 +111,7 @@ def describe(comparison: Comparison) -> list[str]:
             who = "  their weights" if comparison.keys else f"{first} and {second}"
             lines.append(f"{who} differ after {comparison.equal_rounds} equal rounds: {comparison.parting}")
         lines.append(f"  {score_changes(comparison)}, {_bytes_change(comparison)}")
-    if comparison.differences and comparison.free is None and not comparison.keys:
+    if comparison.differences and comparison.free is None and comparison.port is None and not comparison.keys:
         more = len(comparison.differences) - _DIFFERENCES_SHOWN
         lines.append("  other figures differ, too:" if comparison.parting else "  other figures differ:")
         lines += [f"    {difference}" for difference in comparison.differences[:_DIFFERENCES_SHOWN]]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -24,7 +24,15 @@ _UNKNOWN: Final = "a node's memory was not checked, because that needs a C compi
 
 def unmet_needs(job: Job) -> list[Obstacle]:
     """Return the findings about the options and the memory. Raises GossamerError."""
+    if job.untranslated:
+        return needs_of_draft(job.experiment, job.untranslated)
     return [*unhonoured_options(job.experiment), *_of_memory(job)]
+
+
+def needs_of_draft(experiment: Experiment, untranslated: Sequence[str]) -> list[Obstacle]:
+    """Return the findings about an experiment with classes that run as ordinary Python. Their memory is unknown."""
+    what = f"boards cannot run {' and '.join(untranslated)} yet; `gossamer experiment check` lists what must change"
+    return [Obstacle("draft", what, has_figures=False), *unhonoured_options(experiment)]
 
 
 def _room(experiment: Experiment) -> tuple[str, int]:

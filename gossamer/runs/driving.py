@@ -107,6 +107,7 @@ def drive(
     with follow(rounds, first) as progress:
         for number in range(first, rounds):
             rows = place.round(number)
+            recorder.keep_round_weights(place)
             recorder.append(rows)
             progress.advance(recorder.committed, rows)
             now_s = time.monotonic()

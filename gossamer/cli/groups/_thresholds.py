@@ -47,7 +47,7 @@ EqualTo = Annotated[
     Path | None,
     typer.Option(
         metavar="RUN",
-        help="Exit with code 4 unless the result is identical to this run, bit for bit.",
+        help="Exit with code 4 unless the result is identical to this run, or within the tolerance of a draft.",
         show_default=False,
     ),
 ]

@@ -59,7 +59,7 @@ def compare(
 ) -> None:
     """Check whether runs are identical, bit for bit.
 
-    The exit code is 1 if they differ.
+    A translated class is held against its Python draft within a tolerance. The exit code is 1 if the runs differ.
     """
     from gossamer.cli._compare import compare_runs
     from gossamer.cli._judge import aside, describe_comparisons, print_object

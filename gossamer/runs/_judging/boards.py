@@ -22,6 +22,7 @@ _SUBJECTS: Final = {
     "radio": "the radio's speed",
     "battery": "batteries",
     "firmware": "settings that the firmware lacks",
+    "draft": "classes that run only as Python",
     "stack": "the application's stacks",
     "pin": "its pins",
 }

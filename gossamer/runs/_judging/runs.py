@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from gossamer._results.comparison import compare, mean
+from gossamer._results.comparison import mean
 from gossamer._results.corrections import named
 from gossamer._results.recorded import corrections_of
 from gossamer._results.restarts import describe_restarts, unscheduled_restarts
@@ -15,11 +15,13 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.record import Run, different_keys, read_events
+from gossamer.report import port_text
 from gossamer.runs._judging.boards import board_checks, obstacles_in_rounds
 from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
 from gossamer.runs._judging.thresholds import Thresholds
 from gossamer.runs._judging.verdict import FAILED_EXIT, LOST_EXIT, UNFINISHED_EXIT, Check, Verdict
-from gossamer.runs._needs import unmet_needs
+from gossamer.runs._needs import needs_of_draft, unmet_needs
+from gossamer.runs.porting import compare_runs
 
 DIFFERS: Final = "differs_from_simulator"  # A fact of a run's record.
 
@@ -62,8 +64,11 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, jo
 def _check_boards(run: Run, accepted: Sequence[str] | None, job: Job | None) -> list[Check]:
     from gossamer import models
 
-    job = job or models.prepare(run.experiment)
-    return board_checks([*unmet_needs(job), *obstacles_in_rounds(run)], accepted)
+    if run.untranslated:  # Preparing its experiment would run the folder's Python.
+        needs = needs_of_draft(run.experiment, run.untranslated)
+    else:
+        needs = unmet_needs(job or models.prepare(run.experiment))
+    return board_checks([*needs, *obstacles_in_rounds(run)], accepted)
 
 
 def lost_nodes(run: Run) -> list[int]:
@@ -153,10 +158,12 @@ def _check_equal(other: Run, run: Run) -> Check:
     if _was_simulated_with_its_secret(run) and not different_keys(other.experiment, run.experiment):
         message = f"the same bits as the simulator with this run's secret noise, which --equal-to {other.folder} lacks"
         return Check("--equal-to", True, message)
-    (found,) = compare([other, run])
+    (found,) = compare_runs([other, run])
     same = "the same bits" if found.free is None else f"the same final {run.metric.label}, within the tolerance,"
     message = f"{same} as --equal-to {other.folder}"
     caveat = f"{found.caveat}: " if found.caveat else ""
+    if found.port is not None and (other.rounds == run.rounds or not found.agrees):
+        return Check("--equal-to", found.agrees, f"{caveat}--equal-to: {port_text(found, found.port)}")
     if found.agrees and other.rounds == run.rounds:
         return Check("--equal-to", True, f"{caveat}{message}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
     if found.agrees:

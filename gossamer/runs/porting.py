@@ -1,0 +1,225 @@
+"""Hold a translated class, the port, against the run of its Python draft.
+
+The two round differently, and training amplifies that until whole runs differ as much as a mistake would make them. So
+the port is simulated again, and begins each round with the draft's weights. It keeps its own state, whose mistakes
+show as soon as they reach the weights. What is compared is then the effect of a single round.
+
+Even in one round, a last bit can decide a ReLU, a quantization step or a ranking. Where the port is beyond the
+tolerance, further copies of it therefore begin each round with slightly disturbed weights. If the draft took the other
+side of such a decision, the port was close to it, and some of the copies take that side too. A difference counts as
+rounding if those copies move about as far.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._results.comparison import PORT_TOLERANCE, Comparison, Parting, PortCheck, compare
+from gossamer._results.drafts import ROUND_WEIGHTS_MIB_MAX, RoundWeights
+from gossamer._results.recorded import EXPERIMENT, Recorded
+from gossamer.errors import GossamerError, RunError
+from gossamer.job import Job
+from gossamer.runs.jobs import prepare
+from gossamer.spec.nn import F32, Bool
+from gossamer.twin_sim.steered import Steered, steered
+
+F64 = NDArray[np.float64]
+
+_DISTURBANCE: Final = 1e-6  # The standard deviation, relative to each weight. That is about ten last bits.
+_COPIES: Final = 8
+_ROUNDS_BEFORE: Final = 2  # A difference in a node's state may reach its weights this much later.
+_MEDIAN_TOLERANCE: Final = PORT_TOLERANCE / 4
+_DRIFT: Final = PORT_TOLERANCE / 2  # A larger gap is more than one round's rounding.
+_MARGIN: Final = 3.0  # A difference may be this many times that of the farthest copy.
+
+
+def compare_runs(runs: Sequence[Recorded]) -> list[Comparison]:
+    """Compare every run after the first with the first: a port with its draft within a tolerance, others by bits."""
+    return [_with_port_check(found) if _is_draft_and_port(found) else found for found in compare(runs)]
+
+
+def _is_draft_and_port(found: Comparison) -> bool:
+    if found.parting is None or found.free is not None or found.first.of_fleet or found.second.of_fleet:
+        return False
+    is_same_model = found.first.experiment.network.parameters == found.second.experiment.network.parameters
+    return is_same_model and bool(found.first.untranslated) != bool(found.second.untranslated)
+
+
+def _with_port_check(found: Comparison) -> Comparison:
+    draft, port = (found.first, found.second) if found.first.untranslated else (found.second, found.first)
+    try:
+        with ExitStack() as stack:
+            wanted = stack.enter_context(_weights_of_draft(draft, found.rounds))
+            parting, check = _Checker(port, wanted, stack).check(found.rounds)
+    except (GossamerError, OSError) as error:
+        return replace(found, port=PortCheck(obstacle=str(error)))
+    equal = np.arange(found.rounds) < (found.rounds if parting is None else parting.round)
+    return replace(found, equal=equal, parting=parting, port=check)
+
+
+def _job_of(run: Recorded) -> Job:
+    """Load a run's experiment from its folder, whose Python files run only if the user trusts it."""
+    return prepare(run.folder / EXPERIMENT, (), lambda warning: None, resumed=run.folder)
+
+
+@contextmanager
+def _weights_of_draft(draft: Recorded, rounds: int) -> Iterator[RoundWeights]:
+    """Yield the weights that a draft's run has kept, or else simulate it again."""
+    crcs = draft.columns["weights_crc"][:rounds].tolist()
+    if (kept := RoundWeights.in_folder(draft.folder, draft.experiment)).has(crcs):
+        yield kept
+        return
+    try:
+        job = _job_of(draft)
+    except GossamerError as error:
+        what = (
+            f"lacks the weights of each round, which a run keeps only up to {ROUND_WEIGHTS_MIB_MAX} MiB, so it must be "
+            f"simulated again: {error}"
+        )
+        raise RunError(what, str(draft.folder)) from error
+    with _temporary_weights(draft) as computed:
+        with steered(job) as simulation:
+            for number in range(rounds):
+                _check_repeated(draft, number, simulation.step())
+                computed.write(number, simulation.weights())
+        yield computed
+
+
+@contextmanager
+def _temporary_weights(run: Recorded) -> Iterator[RoundWeights]:
+    with TemporaryDirectory(prefix="gossamer-") as folder:
+        yield RoundWeights.in_folder(Path(folder), run.experiment)
+
+
+def _check_repeated(run: Recorded, number: int, crcs: list[int]) -> None:
+    """Raise RunError unless a simulation has the weights that a run recorded."""
+    if (nodes := np.flatnonzero(run.columns["weights_crc"][number] != crcs)).size:
+        what = f"a simulation of its experiment has other weights in round {number}, node {nodes[0]}"
+        raise RunError(what, str(run.folder), "run it again, without lost nodes, secret noise or unseeded draws")
+
+
+class _Copy:
+    """A simulation of the port that begins each round with the draft's weights, disturbed from some round on.
+
+    It is started when it is first needed, and runs only as far as it is needed.
+    """
+
+    def __init__(
+        self, start: Callable[[], Steered], wanted: RoundWeights, found: RoundWeights, index: int, disturbed_from: int
+    ) -> None:
+        self._simulation = cache(start)
+        self._wanted = wanted
+        self._found = found
+        self._pair, self._is_opposite = divmod(index, 2)
+        self._disturbed_from = disturbed_from
+
+    def advance(self, last: int) -> Iterator[F64]:
+        """Run the missing rounds up to `last`, and yield the gaps to the undisturbed port after each."""
+        simulation = self._simulation()
+        for number in range(simulation.rounds_done, last + 1):
+            start = self._wanted.read(number - 1) if number else simulation.weights()
+            simulation.step(self._disturbed(start, number) if number >= self._disturbed_from else start)
+            yield _gaps(simulation.weights(), self._found.read(number))
+
+    def _disturbed(self, weights: F32, number: int) -> F32:
+        """Disturb all nodes alike, which keeps ties between them, and opposite to the other copy of the pair."""
+        noise = np.random.default_rng([self._pair, number]).normal(0, _DISTURBANCE, (len(weights), 1))
+        return (weights * (1 - noise if self._is_opposite else 1 + noise)).astype(np.float32)
+
+
+class _Checker:
+    """Hold a port against a draft. Gaps are absolute differences [P, N], as shares of each node's largest weight."""
+
+    def __init__(self, port: Recorded, wanted: RoundWeights, stack: ExitStack) -> None:
+        job = _job_of(port)
+        self._port = port
+        self._wanted = wanted
+        self._found = stack.enter_context(_temporary_weights(port))
+        self._start: Callable[[], Steered] = lambda: stack.enter_context(steered(job))
+        self._tensors = [(name, place) for name, place in port.experiment.network.tensors if place.stop > place.start]
+        self._early_copies = self._copies(disturbed_from=0)
+        self._late_copies: list[_Copy] = []
+        self._farthest = 0.0  # The largest gap that an early copy has had.
+        self._farthest_medians = np.zeros(len(self._tensors))  # Likewise for the late copies' medians.
+        self._has_drifted = np.zeros(port.nodes, np.bool_)  # In the previous round.
+
+    def check(self, rounds: int) -> tuple[Parting | None, PortCheck]:
+        """Return the first difference that rounding does not explain, and the figures. Raises GossamerError."""
+        repeating, following = self._start(), self._start()
+        largest, sensitive = 0.0, 0
+        for number in range(rounds):
+            _check_repeated(self._port, number, repeating.step())
+            following.step(self._wanted.read(number - 1) if number else None)
+            found = following.weights()
+            self._found.write(number, found)
+            gaps = _gaps(found, self._wanted.read(number))
+            if (differing := np.flatnonzero(~self._is_rounding(number, gaps))).size:
+                node = int(differing[0])
+                tensor = next(name for name, place in self._tensors if gaps[:, node].argmax() < place.stop)
+                return Parting(number, node, tensor, len(differing)), PortCheck(float(gaps[:, node].max()), sensitive)
+            largest = max(largest, float(gaps.max()))
+            sensitive += int((gaps.max(axis=0) > PORT_TOLERANCE).sum())
+        return None, PortCheck(largest, sensitive)
+
+    def _copies(self, disturbed_from: int) -> list[_Copy]:
+        return [_Copy(self._start, self._wanted, self._found, index, disturbed_from) for index in range(_COPIES)]
+
+    def _is_rounding(self, number: int, gaps: F64) -> Bool:
+        """Tell for each node whether its gaps are within the tolerance, or like those of disturbed copies."""
+        largest = gaps.max(axis=0)
+        is_rounding: Bool = largest <= PORT_TOLERANCE
+        if not is_rounding.all():
+            is_bounded = largest <= self._largest_bound(number, largest.max())
+            is_rounding |= is_bounded & self._has_small_medians(number, np.where(is_rounding, 0, gaps))
+        self._has_drifted = largest > _DRIFT
+        return is_rounding
+
+    def _largest_bound(self, number: int, needed: float) -> float:
+        """Return the bound of any single gap. Large gaps are rare events, so all nodes and rounds so far count."""
+        for copy in self._early_copies:
+            if needed <= _MARGIN * self._farthest:
+                break
+            for gaps in copy.advance(number):
+                self._farthest = max(self._farthest, float(gaps.max()))
+        return _MARGIN * self._farthest
+
+    def _has_small_medians(self, number: int, gaps: F64) -> Bool:
+        """Bound the median gap of each tensor too, which finds a small mistake in many weights.
+
+        These copies are disturbed only from shortly before the first difference, so that their state does not drift
+        while the port's is exact. They then meet the same close decisions as the port, and bound it node by node and
+        round by round. A node whose state has drifted meets other ones, so all nodes and rounds count for it.
+        """
+        self._late_copies = self._late_copies or self._copies(disturbed_from=number - _ROUNDS_BEFORE)
+        medians = self._medians(gaps)
+        present = np.zeros_like(medians)
+
+        def is_small() -> Bool:
+            moved = np.where(self._has_drifted, self._farthest_medians[:, None], present)
+            return np.asarray((medians <= _MEDIAN_TOLERANCE + _MARGIN * moved).all(axis=0))
+
+        for copy in self._late_copies:
+            if is_small().all():
+                break
+            by_round = np.array([self._medians(moved) for moved in copy.advance(number)])
+            present = np.maximum(present, by_round[-1])
+            self._farthest_medians = np.maximum(self._farthest_medians, by_round.max(axis=(0, 2)))
+        return is_small()
+
+    def _medians(self, gaps: F64) -> F64:
+        """Return the median gap of each tensor and node, [tensors, N]."""
+        return np.array([np.median(gaps[place], axis=0) for _, place in self._tensors])
+
+
+def _gaps(weights: F32, reference: F32) -> F64:
+    scale = np.maximum(np.abs(reference).max(axis=0), np.finfo(np.float32).tiny)
+    return np.asarray(np.abs(weights.astype(np.float64) - reference) / scale)
