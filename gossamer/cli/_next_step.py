@@ -24,6 +24,8 @@ def after_run(request: RunRequest, run: Run) -> str:
     """Return the command that gives the same bits closer to the hardware, or else one that uses the run."""
     from gossamer._results.recorded import WEIGHTS
 
+    if run.untranslated:
+        return quoted("gossamer", "experiment", "check", request.experiment, *_set_options(request.overrides))
     where = _NEXT_PLACE.get(request.on)
     is_supported = IS_LINUX if where == "emu" else not IS_WINDOWS
     is_portable = run.experiment.experiment.pace == "lockstep" and not run.experiment.virtual_only
