@@ -13,12 +13,12 @@ rounding if those copies move about as far.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,7 +30,9 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.job import Job
 from gossamer.runs.jobs import prepare
 from gossamer.spec.nn import F32, Bool
-from gossamer.twin_sim.steered import Steered, steered
+
+if TYPE_CHECKING:
+    from gossamer.twin_sim.steered import Steered
 
 F64 = NDArray[np.float64]
 
@@ -71,6 +73,12 @@ def _job_of(run: Recorded) -> Job:
     return prepare(run.folder / EXPERIMENT, (), lambda warning: None, resumed=run.folder)
 
 
+def _simulation(job: Job) -> AbstractContextManager[Steered]:
+    from gossamer.twin_sim.steered import steered  # Other comparisons need not load the engines.
+
+    return steered(job)
+
+
 @contextmanager
 def _weights_of_draft(draft: Recorded, rounds: int) -> Iterator[RoundWeights]:
     """Yield the weights that a draft's run has kept, or else simulate it again."""
@@ -87,7 +95,7 @@ def _weights_of_draft(draft: Recorded, rounds: int) -> Iterator[RoundWeights]:
         )
         raise RunError(what, str(draft.folder)) from error
     with _temporary_weights(draft) as computed:
-        with steered(job) as simulation:
+        with _simulation(job) as simulation:
             for number in range(rounds):
                 _check_repeated(draft, number, simulation.step())
                 computed.write(number, simulation.weights())
@@ -144,7 +152,7 @@ class _Checker:
         self._port = port
         self._wanted = wanted
         self._found = stack.enter_context(_temporary_weights(port))
-        self._start: Callable[[], Steered] = lambda: stack.enter_context(steered(job))
+        self._start: Callable[[], Steered] = lambda: stack.enter_context(_simulation(job))
         self._tensors = [(name, place) for name, place in port.experiment.network.tensors if place.stop > place.start]
         self._early_copies = self._copies(disturbed_from=0)
         self._late_copies: list[_Copy] = []
