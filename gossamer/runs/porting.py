@@ -41,6 +41,7 @@ _COPIES: Final = 8
 _ROUNDS_BEFORE: Final = 2  # A difference in a node's state may reach its weights this much later.
 _MEDIAN_TOLERANCE: Final = PORT_TOLERANCE / 4
 _DRIFT: Final = PORT_TOLERANCE / 2  # A larger gap is more than one round's rounding.
+_UNSTABLE: Final = 0.01
 _MARGIN: Final = 3.0  # A difference may be this many times that of the farthest copy.
 
 
@@ -158,7 +159,7 @@ class _Checker:
         self._late_copies: list[_Copy] = []
         self._farthest = 0.0  # The largest gap that an early copy has had.
         self._farthest_medians = np.zeros(len(self._tensors))  # Likewise for the late copies' medians.
-        self._has_drifted = np.zeros(port.nodes, np.bool_)  # In the previous round.
+        self._previous = np.zeros(port.nodes)  # Each node's largest gap in the previous round.
 
     def check(self, rounds: int) -> tuple[Parting | None, PortCheck]:
         """Return the first difference that rounding does not explain, and the figures. Raises GossamerError."""
@@ -172,11 +173,22 @@ class _Checker:
             gaps = _gaps(found, self._wanted.read(number))
             if (differing := np.flatnonzero(~self._is_rounding(number, gaps))).size:
                 node = int(differing[0])
+                self._check_stable(number, node)
                 tensor = next(name for name, place in self._tensors if gaps[:, node].argmax() < place.stop)
                 return Parting(number, node, tensor, len(differing)), PortCheck(float(gaps[:, node].max()), sensitive)
-            largest = max(largest, float(gaps.max()))
-            sensitive += int((gaps.max(axis=0) > PORT_TOLERANCE).sum())
+            self._previous = gaps.max(axis=0)
+            largest = max(largest, float(self._previous.max()))
+            sensitive += int((self._previous > PORT_TOLERANCE).sum())
         return None, PortCheck(largest, sensitive)
+
+    def _check_stable(self, number: int, node: int) -> None:
+        """Raise RunError if rounding had already moved a node so far that a difference shows no mistake."""
+        if self._previous[node] > _UNSTABLE:
+            what = (
+                f"they part in round {number}, node {node}, but the method is unstable: rounding alone had moved that "
+                f"node by {self._previous[node]:.2g} of its largest weight in the round before"
+            )
+            raise RunError(what, mend="compare them with plain SGD, 32 bits, a lower rate or fewer rounds")
 
     def _copies(self, disturbed_from: int) -> list[_Copy]:
         return [_Copy(self._start, self._wanted, self._found, index, disturbed_from) for index in range(_COPIES)]
@@ -188,7 +200,6 @@ class _Checker:
         if not is_rounding.all():
             is_bounded = largest <= self._largest_bound(number, largest.max())
             is_rounding |= is_bounded & self._has_small_medians(number, np.where(is_rounding, 0, gaps))
-        self._has_drifted = largest > _DRIFT
         return is_rounding
 
     def _largest_bound(self, number: int, needed: float) -> float:
@@ -212,7 +223,7 @@ class _Checker:
         present = np.zeros_like(medians)
 
         def is_small() -> Bool:
-            moved = np.where(self._has_drifted, self._farthest_medians[:, None], present)
+            moved = np.where(self._previous > _DRIFT, self._farthest_medians[:, None], present)
             return np.asarray((medians <= _MEDIAN_TOLERANCE + _MARGIN * moved).all(axis=0))
 
         for copy in self._late_copies:

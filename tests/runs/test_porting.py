@@ -179,6 +179,36 @@ def test_rounding_that_grows_passes_and_hides_no_late_mistake(project):
         assert gs.compare(draft, wrong)[0].parting.round == 50
 
 
+CHAOS = """
+from gossamer.rules import f32, kept
+
+class Chaos({parent}):
+    x = kept(f32, 0.0)
+
+    def begin_round(self):
+        if self.round == 1:
+            self.x = min(abs(self.w[801]), 0.9)
+        for _ in range(12):
+            self.x = {step}
+        self.w[0] = self.x  # The first pixel is always zero.
+"""
+
+
+@pytest.mark.long
+def test_an_unstable_method_is_not_blamed_for_a_difference(project):
+    Path("draft.py").write_text(DRAFT + CHAOS.format(parent="Draft", step="3.9 * self.x * (1 - self.x)"))
+    Path("port.py").write_text(PORT + CHAOS.format(parent="Port", step="3.9 * (self.x - self.x * self.x)"))
+    draft = run_port(project, "draft", {"policy.name": f"{Path('draft.py').resolve()}:Chaos"})
+    chaos = {"policy.name": f"{Path('port.py').resolve()}:Chaos"}
+    (found,) = gs.compare(draft, run_port(project, "right", chaos))
+    assert found.agrees and found.port.difference > 0.1
+    early = run_port(project, "early", {**chaos, "policy.mistake": MISTAKES["factor"], "policy.since": 1})
+    assert gs.compare(draft, early)[0].parting.round == 1
+    late = run_port(project, "late", {**chaos, "policy.mistake": MISTAKES["sign"], "policy.since": 9})
+    (found,) = gs.compare(draft, late)
+    assert not found.agrees and mentions(found.port.obstacle, "round 9, node 3", "unstable")
+
+
 def test_the_commands_name_the_tolerance_and_the_first_difference(project, draft, port, capsys):
     code, out, _ = printed(capsys, "compare", draft.folder, port.folder, "--json", "--report", "good.html")
     (good,) = json.loads(out)["comparisons"]
