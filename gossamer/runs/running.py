@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from gossamer._results.classes import stored_class_scores
 from gossamer._results.constant import constant_score
+from gossamer._results.drafts import untranslated_note
 from gossamer._results.extra_columns import node_means
 from gossamer._results.recorded import last_scores_of, place_text, untested_nodes_of
 from gossamer._results.references import constant_meaning, labelled
@@ -145,6 +146,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 watcher.say(job.privacy.describe())
             for warning in (untold := [*request.untold, *privacy_warnings(job)]):
                 watcher.warn(warning)
+            recorder.note_untranslated(job.untranslated)
             recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *untold])
             if (constant := constant_score(job, job.test_x, job.test_y)) is not None:
                 recorder.note_references({"constant": constant})
@@ -404,6 +406,8 @@ def _conclude(run: Run, watcher: Watcher) -> None:
             watcher.conclude(in_words(event["round"], event["event"], event))
     for line in cost_lines(run.cost) if run.cost is not None else ():
         watcher.conclude(line)
+    if run.untranslated:
+        watcher.conclude(untranslated_note(run.untranslated))
     for text in run.cost.notes if run.cost is not None else ():
         watcher.say(f"note: {text}")
     for text in run.warnings:
