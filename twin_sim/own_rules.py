@@ -230,6 +230,7 @@ class OwnRules(Policy):
         """Let every node share; return what they send, and what they ask others for."""
         self._merging = np.zeros(len(state.degree), np.bool_)
         self._sources: list[I64] = []  # of the columns of what `share` packed, and of what `answer` did
+        self._have_zero_gaps: list[bool] = []  # the same columns
         sent = self._say(state, "share", state.sending)
         asked = [
             (number, int(state.peers[place, number]), part)
@@ -280,6 +281,7 @@ class OwnRules(Policy):
         part = np.full((len(state.w), len(who)), -1, np.int16)
         weight = np.empty(len(who), np.float32)
         messages = [packed[number][depth] for number in who]
+        self._have_zero_gaps += [message.has_zero_gaps for message in messages]
         plain = state.w.copy()
         for column, (number, message) in enumerate(zip(who, messages, strict=True)):
             weight[column] = message.weight
@@ -312,7 +314,7 @@ class OwnRules(Policy):
         if "heard" not in self._programs[-1].entries:
             return
         for number, column, field in zip(arrivals.dst, arrivals.src, arrivals.weight, strict=True):
-            if np.isfinite(field) and field >= 0:
+            if np.isfinite(field):
                 self._call(self._sharing[number], number, "heard", _place(state, number, sources[column]), field)
 
     def merge_waiting(self, state: Round, arrivals: Arrivals, evicted: I64) -> None:
@@ -328,7 +330,8 @@ class OwnRules(Policy):
                 sent = covers if lost is None else covers | lost
                 whole = len(covers) if self._rules.indexed else np.count_nonzero(sent)
                 share = float(np.float32(np.count_nonzero(covers)) / np.float32(whole))
-                waiting.append(Message(sender, arrivals.weight[row], arrivals.values[:, column], covers, lost, share))
+                field, values = arrivals.weight[row], arrivals.values[:, column]
+                waiting.append(Message(sender, field, values, covers, lost, share, self._have_zero_gaps[column]))
             self._call(self._sharing[number], number, "merge", waiting)
 
     def _weights(self, entry: str, nodes: I64, given: F32) -> F32:

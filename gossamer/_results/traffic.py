@@ -94,9 +94,6 @@ def _of_receivers(experiment: Experiment, total: Mapping[str, int], own: bool, o
         if policy.max_norm is not None:
             cause += f" or exceeded policy.max_norm ({policy.max_norm:g})"
             fix += ", or raise policy.max_norm"
-        if own:
-            cause += ", or their weight was negative"
-            fix += ", and pack weights of 0 or more"
         return [f"{rejected:,} of {arrived:,} messages were rejected: {cause}; {fix}"]
     planned = not of_fleet and (own or experiment.experiment.pace == "free")
     if evicted > arrived * (_UNPLANNED if planned else 0.5):

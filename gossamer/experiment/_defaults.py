@@ -9,6 +9,7 @@ from typing import Any, Final, TypeVar
 from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames
 from gossamer.experiment._privacy import DEFAULT_CLIP, DEFAULT_DELTA
 from gossamer.experiment._radio_choice import DEFAULT_KIND, takes_default_radio
+from gossamer.experiment._rules_plan import has_own_attack
 from gossamer.experiment._section import Section
 from gossamer.experiment._sections import EmuSection
 from gossamer.experiment._setup import Setup
@@ -30,7 +31,12 @@ def with_network_and_clock(sections: Mapping[str, Section], tables: Mapping[str,
 
 
 def with_sharing_defaults(experiment: _Setup) -> _Setup:
-    """Make frames independent where they can be. Nodes that stand for a fleet's boards share as those do."""
+    """Make frames independent where they can be. Nodes that stand for a fleet's boards share as those do.
+
+    Liars send what they pack if the rules carry out an attack of their own.
+    """
+    if experiment.faults.liars and has_own_attack(experiment):
+        experiment = filled(experiment, {"faults.lie": "none"})
     if experiment.data.kind == "fleet":
         return filled(experiment, {"policy.max_norm": FLEET_MAX_NORM})
     return filled(experiment, {"policy.frames": "independent" if can_have_independent_frames(experiment) else "joined"})

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from gossamer.rules import Plan, Program
 
 
-_EVERYBODY_MESSAGES: Final = 20  # in a round, where any node may send to any other
+_EVERYBODY_MESSAGES: Final = 20  # senders in a round, where each node picks its receivers among all others
 _PLACES_MAX: Final = 65535
 
 
@@ -49,16 +49,20 @@ def misplanned(experiment: Setup) -> Iterator[Finding]:
     if not named:
         return
     from gossamer.rules import RulesError
+    from gossamer.rules._checking.packing import mispacked
 
     yield from unmet_requirements(experiment)
     peers_max = experiment.plan().peers_max
     for name in named:
         try:
-            plan_of(experiment, name, peers_max)
+            problems = list(
+                mispacked(getattr(experiment, name).program.read, plan_of(experiment, name, peers_max).parts)
+            )
         except RulesError as error:
-            for problem in error.problems:
-                where = f"{problem.file}:{problem.line}: " if problem.line else ""
-                yield (name, TAGS[name]), where + problem.what, problem.mend
+            problems = list(error.problems)
+        for problem in problems:
+            where = f"{problem.file}:{problem.line}: " if problem.line else ""
+            yield (name, TAGS[name]), where + problem.what, problem.mend
     yield from unmet(experiment)
 
 
@@ -77,18 +81,20 @@ def rules_warnings(experiment: Setup) -> Iterator[str]:
 
 
 def _unmeant_lies(experiment: Setup) -> Iterator[str]:
-    """Warn if liars attack in two ways at once, or in none."""
-    faults, program = experiment.faults, experiment.policy.program
-    if not faults.liars:
-        return
-    if program is None or "lies" not in program.uses:
-        if faults.lie == "none":
-            yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose a lie'
-    elif faults.lie != "none" and "own values" not in program.uses:
-        yield (
-            f"faults.lie: {program.name} has its own attack, but the weights that liars send are also falsified "
-            f'by "{faults.lie}"; set faults.lie = "none" to leave only the class\'s attack'
-        )
+    """Warn if liars do not attack."""
+    if experiment.faults.liars and experiment.faults.lie == "none" and not reads_lies(experiment):
+        yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose a lie'
+
+
+def reads_lies(experiment: Setup) -> bool:
+    """Tell whether the class of [policy] or [schedule] asks whether its node lies."""
+    return any(program and "lies" in program.uses for program in (getattr(experiment, name).program for name in TAGS))
+
+
+def has_own_attack(experiment: Setup) -> bool:
+    """Tell whether liars need no `faults.lie`. The published defences meet that lie unless their options replace it."""
+    policy = experiment.policy.program
+    return reads_lies(experiment) and not (policy and {"alie", "ipm"} <= {option.name for option in policy.options})
 
 
 def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:
@@ -115,14 +121,21 @@ def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:
 
 
 def most_messages(experiment: Setup, peers_max: int) -> int:
-    """Return how many messages a round can bring a node; those beyond push out the oldest."""
+    """Return how many messages a round can bring a node; one more stops a run in lockstep."""
     return _most_messages(experiment, plan_of(experiment, "policy", peers_max), peers_max)
 
 
 def _most_messages(experiment: Setup, plan: Plan, peers_max: int) -> int:
+    from gossamer.rules._checking.sends import sends_to_each
+
+    program, shown = experiment.policy.program, 0
     everybody = getattr(experiment.policy, "everybody", False)
     senders = min(peers_max, _EVERYBODY_MESSAGES) if everybody else peers_max
-    return min(max(1, plan.messages or senders * plan.parts), _PLACES_MAX)
+    if program is not None and not plan.messages:
+        facts = {"layers": len(experiment.network.trainable), "peers_max": peers_max}
+        to_each, besides = sends_to_each(program.read.methods, facts | experiment.own_values("policy"))
+        shown = peers_max * to_each + senders * besides
+    return min(plan.messages or max(1, senders * plan.parts, shown), _PLACES_MAX)
 
 
 def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:

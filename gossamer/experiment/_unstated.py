@@ -102,7 +102,7 @@ def unstated(experiment: Setup, revision: int | None = None) -> dict[str, Any]:
 def former_defaults(experiment: Setup) -> dict[str, Any]:
     """Return the values that the options which an experiment does not state had before `NEW_DEFAULTS_REVISION`."""
     table = unstated(experiment)
-    former = {key: table[key] for key in _CHANGED} | {"policy.max_norm": FORMER_MAX_NORM}
+    former = {key: table[key] for key in _CHANGED} | {"policy.max_norm": FORMER_MAX_NORM, "faults.lie": "flip"}
     if experiment.radio.throughput_kbps is not None:
         del former["radio.kind"]
 

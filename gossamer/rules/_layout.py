@@ -9,7 +9,7 @@ from typing import Any, Final, TypeGuard
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._checking.sends import sends_to_all
+from gossamer.rules._checking.sends import sends_to_all, sparse_packs
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._table import BY_SAMPLE, PACKS
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
@@ -96,6 +96,8 @@ def needs(read: ReadClass) -> dict[str, bool]:
         "needs_start": "start" in used and "merge" in read.entries,
         "tells_lies": "lies" in used,
         "sends_to_all": sends_to_all(read.methods),
+        "fills_gaps": "message" in used,
+        "has_zero_gaps": "message" in used and any(is_own for *_, is_own in sparse_packs(read.methods)),
     }
 
 
@@ -143,6 +145,8 @@ def count(size: tree.Expr, known: Mapping[str, int]) -> int:
     match size:
         case tree.Literal(value=value):
             return int(value)
+        case tree.Fact(name="places"):  # Memory is planned for the node with the most.
+            return int(known["peers_max"])
         case tree.Option(name=name) | tree.Fact(name=name):
             return int(known[name])
         case tree.Binary(op=op, left=left, right=right):
@@ -155,6 +159,9 @@ def count(size: tree.Expr, known: Mapping[str, int]) -> int:
 
 def by_peers(read: ReadClass) -> Iterator[str]:
     """Yield the kept arrays that start anew when the list of peers changes."""
-    for name in arrays(read, "kept"):
-        if any(isinstance(part, tree.Fact) and part.name == "peers_max" for part in tree.inside(read.sizes[name])):
-            yield name
+    return (name for name in arrays(read, "kept") if has_places(read.sizes[name]))
+
+
+def has_places(size: tree.Expr) -> bool:
+    """Tell whether a size names "peers", which is the fact `places` in the tree."""
+    return any(isinstance(part, tree.Fact) and part.name == "places" for part in tree.inside(size))

@@ -12,6 +12,7 @@ from typing import Any, ClassVar, Final, Protocol
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.rules._bindings import ASSIGNED_BY, at_home
 from gossamer.rules._common_draws import hash_key, normals
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.functions import log, sqrt, unit
@@ -34,6 +35,7 @@ class Packed:
     weight: np.float32
     values: F32 | None = None  # [P], as they were at that moment; None: the weights, which the class never changes
     own: bool = False  # whether they are an array that the class gave
+    has_zero_gaps: bool = False  # whether that array is not `w`
 
     def coordinates(self, parameters: int, parts: int) -> slice | U32:
         """Return the coordinates that it holds."""
@@ -55,6 +57,7 @@ class Message:
     covers: NDArray[np.bool_]
     lost: NDArray[np.bool_] | None = None
     arrived: float = 1.0
+    has_zero_gaps: bool = False  # as it was packed
 
 
 class Engine(Protocol):
@@ -104,6 +107,10 @@ class State:
     local_steps_max: int = LOCAL_STEPS_MAX
     prints: bool = False  # whether `print` has an effect
     batch_outputs: np.uint32 = field(default=np.uint32(0), kw_only=True)  # the length of `outputs`
+    places: np.uint32 = field(default=np.uint32(0), kw_only=True)  # the size "peers" of arrays
+    homes: dict[str, F32] = field(default_factory=dict, kw_only=True, compare=False, repr=False)  # the engine's arrays
+    # What the C form of the class puts into the gaps of every message; None if it has no such limit.
+    has_zero_gaps: bool | None = field(default=None, kw_only=True)
     engine: Engine = field(init=False, compare=False, repr=False)
 
 
@@ -198,7 +205,8 @@ class Rules:
     def most_messages(self) -> int | None:
         """Return the maximum number of messages that a node receives per round (docs/experiments/rules.md).
 
-        The default, None, means `parts` messages per peer. Like `largest_part`, it runs on the PC.
+        The default, None, means as many per peer as the text shows, and at least `parts`. Like `largest_part`, it runs
+        on the PC.
         """
         return None
 
@@ -272,12 +280,14 @@ class Rules:
         If a policy calls it, the schedule's `see_gradient` then sees the new gradient.
         """
         _charge(self, "compute")
-        self._state.engine.compute()
+        with at_home(self, self._state.homes, ASSIGNED_BY["compute"]):
+            self._state.engine.compute()
 
     def backward(self) -> None:
         """Backpropagate `logit_gradient`, and set `gradient` to the mean over this step's batch."""
         _charge(self, "compute")
-        self._state.engine.backward()
+        with at_home(self, self._state.homes, ASSIGNED_BY["backward"]):
+            self._state.engine.backward()
 
     def validate(self) -> Any:
         """Return the validation loss of `w`, and set `validated_success`.
@@ -286,7 +296,8 @@ class Rules:
         """
         _charge(self, "validate")
         self._state.holds = False
-        return self._state.engine.validate()
+        with at_home(self, self._state.homes):
+            return self._state.engine.validate()
 
     def read(self, message: Any, out: F32) -> Any:
         """Copy the values of a waiting message into `out`, and return the message's weight field.
@@ -304,8 +315,11 @@ class Rules:
         return found.field
 
     def message(self, message: Any) -> F32:
-        """Return a new array with the values of a waiting message, and the node's own weights where it has none."""
-        values = self.w.copy()
+        """Return a new array with the values of a waiting message.
+
+        The gaps in a message of `w` hold the node's own weights, and those in a message of another array are zeros.
+        """
+        values = np.zeros_like(self.w) if _waiting(self, message).has_zero_gaps else self.w.copy()
         Rules.read(self, message, values)
         return values
 
@@ -357,11 +371,13 @@ class Rules:
     def pack(self, weight: Any, values: F32 | None = None) -> Any:
         """Pack all parameters into a message with this weight field, and return the message's number for `send`.
 
-        A class with several `parts` gets only the first, and should use `pack_part`.
+        A class with several `parts` must use `pack_part` instead.
 
         Every pack method accepts an array `values` to pack instead of `w`. It overwrites the packed elements of that
         array with the values that a receiver will read after quantization.
         """
+        if self._state.parts > 1:
+            raise RulesFaultError("WHOLE")
         return self.pack_part(0, weight) if values is None else self.pack_part(0, weight, values)
 
     def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> Any:
@@ -389,6 +405,10 @@ class Rules:
         state, total = self._state, int(self.parameters)
         if count > state.largest_part:
             raise RulesFaultError("LARGE")
+        packed.has_zero_gaps = values is not None and values.ctypes.data != self.w.ctypes.data
+        is_sparse = packed.units is not None or state.parts > 1
+        if is_sparse and state.has_zero_gaps not in (None, packed.has_zero_gaps):
+            raise RulesFaultError("GAPS")
         if values is not None:
             if len(values) < total:
                 raise RulesFaultError("SHORT")

@@ -51,9 +51,10 @@ def kept(type: Any, value: Any = 0, size: Size = None, *, metric: bool = False) 
     """Declare state that persists across rounds and in checkpoints: a value, or an array of `size` such values.
 
     `size` is a number, or sums and products of numbers, options, "peers", "nodes", "layers" and "parameters", such as
-    "2 * peers + 1". A pair of sizes, such as ("peers", "parameters"), gives rows and columns. An array whose size
-    depends on peers is reset when the node's peers change. A single value with `metric` is recorded after each round,
-    as a column of the run's metrics.
+    "2 * peers + 1". A pair of sizes, such as ("peers", "parameters"), gives rows and columns. "peers" is the number of
+    this node's peers, and such an array is reset when they change. If the class uses `sender` or `heard`, it also
+    counts the nodes that only send to this one, on a directed graph. A single value with `metric` is recorded after
+    each round, as a column of the run's metrics.
     """
     return Declared("kept", type, value or _zero(type), size, metric=metric)
 

@@ -8,12 +8,14 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.rules._layout import arrays, by_peers, count, metrics, singles
+from gossamer.rules._bindings import WITH_HOME, return_home
+from gossamer.rules._layout import arrays, by_peers, count, has_places, metrics, singles
 from gossamer.rules._reading.classes import ReadClass, has_own
 from gossamer.rules._table import ARRAYS, FACTS, YIELDING
 from gossamer.rules.author import Engine, Packed, Rules, State, begin_steps, settled
 from gossamer.rules.declare import Declared
 from gossamer.rules.errors import RulesFaultError
+from gossamer.spec.topology import source_at
 
 
 class Node:
@@ -27,7 +29,13 @@ class Node:
         facts: Mapping[str, int],
         state: State,
         blamed: Mapping[str, str] | None = None,
+        needs: Mapping[str, bool] | None = None,
     ) -> None:
+        needs = needs or {}
+        self._meets_sources = needs.get("needs_senders", False) or "heard" in read.entries
+        self._by_places = [name for name, size in read.sizes.items() if has_places(size)]
+        state.places = np.uint32(facts["peers_max"])
+        state.has_zero_gaps = needs["has_zero_gaps"] if needs.get("fills_gaps") else None
         self._read, self._state, self._blamed = read, state, blamed or {}
         self._hidden = {name for name in YIELDING if has_own(read.cls, name)}
         self._budget = 0
@@ -47,6 +55,8 @@ class Node:
         for name, value in facts.items():
             if name not in self._hidden:
                 setattr(self._rules, name, value if name in ARRAYS else _TYPES[FACTS[name]](value))
+                if name in WITH_HOME:
+                    self._state.homes[name] = value
 
     def connect(self, engine: Engine, peer_ids: Sequence[int]) -> None:
         """Set the node's peers, and the engine that processes samples and messages for its rules."""
@@ -69,6 +79,8 @@ class Node:
         `merge` takes the list of waiting messages. Raises RulesFaultError, with the file and the line.
         """
         self._state.waiting = ()
+        if self._by_places:
+            self._fit(self._places())
         if name == "merge":
             self._state.waiting, values = values[0], ()
             self.begin(messages=len(self._state.waiting))
@@ -88,6 +100,7 @@ class Node:
             raise RulesFaultError(fault.name, fault.where or self._line_of(fault)) from fault
         except IndexError as error:
             raise RulesFaultError("INDEX", self._line_of(error)) from error
+        return_home(self._rules, self._state.homes)
         if was_finite and name == "see_gradient":  # an overflow there is left to the check for divergence
             if any(np.isnan(array).any() for array in self._guarded(name)):
                 raise RulesFaultError("GRADIENT", blamed)
@@ -96,6 +109,24 @@ class Node:
         if name == "begin_round" and (self.chosen_steps or 0) > self._state.local_steps_max:
             raise RulesFaultError("LOCAL_STEPS", self._state.sets_steps_at)
         return None if result is None else settled(result)
+
+    def _places(self) -> int:
+        """Return the size "peers". It includes the nodes that only send to this one if the class gets their places."""
+        places = int(self._rules.peers)
+        while self._meets_sources and source_at(self._state.peer_ids, places) is not None:
+            places += 1
+        return places
+
+    def _fit(self, places: int) -> None:
+        """Resize the arrays that are sized by peers. As in C, they are the beginning of memory for `peers_max`."""
+        if places == self._state.places:
+            return
+        self._state.places = np.uint32(places)
+        old = {name: getattr(self._rules, name).ravel() for name in self._by_places}
+        self._renew(old)
+        for name, values in old.items():
+            new = getattr(self._rules, name).reshape(-1)
+            new[: len(values)] = values[: len(new)]
 
     def _guarded(self, entry: str) -> list[NDArray[np.float32]]:
         """Return the arrays in which an entry must not leave NaN."""
@@ -158,6 +189,7 @@ class Node:
     def kept(self) -> dict[str, NDArray[Any]]:
         """Return copies of the fields that persist across rounds, by name."""
         names = [*singles(self._read, "kept"), *arrays(self._read, "kept")]
+        self._fit(self._known["peers_max"])
         return {name: _settled(np.array(getattr(self._rules, name))) for name in names}
 
     def metrics(self) -> dict[str, float]:
@@ -166,17 +198,19 @@ class Node:
 
     def restore(self, kept: Mapping[str, NDArray[Any]]) -> None:
         """Restore the state that `kept` returned."""
+        self._fit(self._known["peers_max"])
         for name, value in kept.items():
             item = self._read.fields[name]
             setattr(self._rules, name, item.type(value[()]) if item.size is None else value.astype(item.type))
 
     def _renew(self, names: Any) -> None:
+        known = self._known | {"peers_max": int(self._state.places)}
         for name in names:
             item: Declared = self._read.fields[name]
             if item.size is None:
                 setattr(self._rules, name, item.type(item.value))
             else:
-                shape = [count(side, self._known) for side in self._read.shapes.get(name, [self._read.sizes[name]])]
+                shape = [count(side, known) for side in self._read.shapes.get(name, [self._read.sizes[name]])]
                 setattr(self._rules, name, np.full(shape, item.value, item.type))
 
     def _line_of(self, error: BaseException) -> str:

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec import _slices, fmath, indexing, quant
-from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
+from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, PolicyKind
 from gossamer.spec.nn import F32, I64, Bool, ordered_sum
 from gossamer.spec.settings import Settings
 from gossamer.spec.units import Units
@@ -110,7 +110,8 @@ def is_rejected(settings: Settings, units: Units, values: F32, covers: Bool, wei
     counted = np.where(covers & settings.in_norm[:, None], values, np.float32(0))[units.order]
     norm = fmath.sqrt(ordered_sum(counted * counted))
     is_finite = (np.isfinite(values) | ~covers).all(axis=0) & np.isfinite(weight)
-    rejected: Bool = ~(norm <= settings.max_norm) | ~is_finite | (weight < 0)
+    is_refused = (weight < 0) & (settings.policy is not PolicyKind.RULES)
+    rejected: Bool = ~(norm <= settings.max_norm) | ~is_finite | is_refused
     return rejected
 
 

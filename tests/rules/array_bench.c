@@ -67,6 +67,7 @@ int main(void)
         gs_rules_node_t node = {.parameters = call.parameters,
                                 .peers = call.peers,
                                 .peers_max = call.peers,
+                                .places = call.peers,
                                 .messages = call.messages,
                                 .messages_max = call.messages,
                                 .round = call.round,

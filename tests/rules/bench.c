@@ -31,6 +31,7 @@ int bench_open(uint32_t program, const uint32_t *options, const uint32_t facts[7
     node = (gs_rules_node_t){.nodes = facts[0],
                              .peers_max = facts[1],
                              .peers = facts[2],
+                             .places = facts[2],
                              .rounds = facts[3],
                              .round = facts[4],
                              .parameters = facts[5],

@@ -112,8 +112,8 @@ static gs_err_t check_message(const gs_node_t *node, const uint8_t *payload, siz
     }
     const size_t values_bytes = len - GS_SEGMENT_HEADER_BYTES - segment.index_bytes;
     if (node->lending) { /* well formed */
-        *acceptable =
-            gs_reader_is_weight(segment.weight) && (node->is_small || is_lent_small(config, &segment, values_bytes));
+        *acceptable = gs_reader_is_field(config, segment.weight) &&
+                      (node->is_small || is_lent_small(config, &segment, values_bytes));
         if (*acceptable) {
             return GS_OK;
         }
@@ -236,7 +236,7 @@ gs_err_t gs_fifo_take_slice(gs_node_t *node, uint32_t peer, const gs_frame_t *fr
         return err;
     }
     if (name_at(node, place)) {
-        const bool is_accepted = node->lending && node->is_small && gs_reader_is_weight(field);
+        const bool is_accepted = node->lending && node->is_small && gs_reader_is_field(&node->config, field);
         *name_at(node, place) =
             (gs_fifo_name_t){frame->seq - frame->fragment, frame->src, is_accepted ? 0 : frame->fragments};
     }

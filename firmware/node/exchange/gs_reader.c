@@ -165,7 +165,7 @@ bool gs_reader_accepts(const gs_node_t *node, const uint8_t *message, size_t len
     const gs_config_t *config = &node->config;
     gs_reader_t reader;
     gs_reader_open(node, &reader, message, len);
-    if (!gs_reader_is_weight(reader.segment.weight)) {
+    if (!gs_reader_is_field(config, reader.segment.weight)) {
         return false;
     }
     if (gs_config_has_slices(config) ? gs_reader_are_slices_small(node, message, len)

@@ -53,4 +53,10 @@ static inline bool gs_reader_is_weight(float field)
     return field >= 0.0f && gs_is_finite(field);
 }
 
+/* The same for a node that may have an author's rules, which give the field their own meaning. */
+static inline bool gs_reader_is_field(const gs_config_t *config, float field)
+{
+    return (field >= 0.0f || config->policy == GS_POLICY_RULES) && gs_is_finite(field);
+}
+
 #endif

@@ -1,5 +1,4 @@
 #include "../exchange/gs_pull.h"
-#include "../exchange/gs_reader.h"
 #include "gs_rules_internal.h"
 
 void gs_rules_names(const gs_rules_t *rules, char *text, size_t len)
@@ -276,7 +275,7 @@ void gs_rules_hear(gs_node_t *node, uint32_t place, float field)
         return;
     }
     note_sender(node, place);
-    if (node->port.rules->policy.heard && gs_reader_is_weight(field)) {
+    if (node->port.rules->policy.heard && gs_is_finite(field)) {
         gs_rules_node_t view = seen(node, 0);
         node->port.rules->policy.heard(&view, place, field);
         keep(node, 0, &view);

@@ -19,7 +19,7 @@ struct gs_outputs; /* the core's */
 /* A node as one class of its rules sees it, during one call. */
 typedef struct {
     uint32_t peers;
-    uint32_t peers_max; /* elements of arrays by peer */
+    uint32_t peers_max; /* arrays by peer have memory for so many */
     uint32_t nodes;
     uint32_t round;
     uint32_t rounds;
@@ -63,6 +63,8 @@ typedef struct {
     uint32_t local_steps;  /* of this round; `begin_round` may change it */
     float charge;          /* of the battery when the round began, from 0 to 1 */
     uint32_t messages_max; /* that can wait */
+    uint32_t places;       /* the size "peers" of arrays (SPEC.md 14.4) */
+    bool has_zero_gaps;    /* in `merge`: as in the class */
 } gs_rules_node_t;
 
 /* Note a fault; the first one stays. No loop goes on, and no verb does anything, from then on. `where` stays in place. */
@@ -151,6 +153,8 @@ typedef struct {
     bool needs_start;          /* `merge` reads `start`, so that must last the whole round */
     bool tells_lies;           /* a liar's own arrays are packed as they are */
     bool sends_to_all;         /* every message goes to all peers, so a fleet can broadcast it */
+    bool fills_gaps;           /* it calls `message`, so its parts must all be of the weights, or none */
+    bool has_zero_gaps;        /* none are */
     const char *sets_steps_at; /* where `begin_round` sets `local_steps`; NULL: it does not */
 
     /* Parts of the core that are linked only if a class names them here. */

@@ -96,7 +96,9 @@ static inline gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
     uint8_t *scratch = (uint8_t *)round_of(node) + rules_aligned(sizeof(round_t));
     const uint32_t *split_words = gs_plan_split(config->model.plan) ? gs_burst_plan_split_words(config) : NULL;
     const uint32_t *options = split_words ? split_words + GS_SPLIT_RATE_WORDS : config->rules.options;
+    const bool meets_sources = class_of(node, number)->needs_senders || class_of(node, number)->heard;
     gs_rules_node_t view = {.peers = node->state->peers,
+                            .places = meets_sources ? gs_node_places(node) : node->state->peers,
                             .peers_max = config->peers_max,
                             .nodes = config->nodes,
                             .round = gs_node_schedule_round(node),

@@ -2,18 +2,6 @@
 #include "../methods/gs_rank.h"
 #include "gs_rules_internal.h"
 
-/* Whether a part may be packed. */
-static bool may_pack(gs_rules_node_t *view, uint32_t number, uint32_t values, const char *where)
-{
-    const gs_rules_config_t *rules = &((const gs_node_t *)view->node)->config.rules;
-    if (!view->failed_at && number >= rules->parts) {
-        gs_rules_fail(view, GS_RULES_FAULT_PARTS, where);
-    } else if (!view->failed_at && values > rules->values) {
-        gs_rules_fail(view, GS_RULES_FAULT_LARGE, where);
-    }
-    return !view->failed_at;
-}
-
 static uint32_t packed(const gs_node_t *node, size_t bytes)
 {
     round_t *round = round_of(node);
@@ -53,10 +41,26 @@ static packed_part_t ranked_part(gs_rules_node_t *view, uint32_t number, uint32_
     return (packed_part_t){number, first, gs_rules_max(first, end), true, told(weight)};
 }
 
+/* Whether a part of `values` may be packed. A message does not say what it is of, so the receiver goes by the class. */
+static bool may_pack(gs_rules_node_t *view, packed_part_t part, const float *values, const char *where)
+{
+    const gs_node_t *node = view->node;
+    const gs_rules_config_t *rules = &node->config.rules;
+    const gs_rules_class_t *own = class_of(node, 0);
+    if (part.number >= rules->parts) {
+        gs_rules_fail(view, GS_RULES_FAULT_PARTS, where);
+    } else if (part.end - part.first > rules->values) {
+        gs_rules_fail(view, GS_RULES_FAULT_LARGE, where);
+    } else if (own->fills_gaps && (part.ranked || rules->parts > 1) && own->has_zero_gaps != (values != view->w)) {
+        gs_rules_fail(view, GS_RULES_FAULT_GAPS, where);
+    }
+    return !view->failed_at;
+}
+
 static uint32_t pack_weights(gs_rules_node_t *view, packed_part_t part, const char *where)
 {
     gs_node_t *node = view->node;
-    if (!may_pack(view, part.number, part.end - part.first, where)) {
+    if (!may_pack(view, part, node->w, where)) {
         return 0;
     }
     if (!part.ranked) {
@@ -70,7 +74,7 @@ static uint32_t pack_weights(gs_rules_node_t *view, packed_part_t part, const ch
 static uint32_t pack_values(gs_rules_node_t *view, packed_part_t part, float *values, uint32_t len, const char *where)
 {
     gs_node_t *node = view->node;
-    if (!may_pack(view, part.number, part.end - part.first, where) || !holds_model(view, len, where)) {
+    if (!may_pack(view, part, values, where) || !holds_model(view, len, where)) {
         return 0;
     }
     for (uint32_t i = part.first; i < part.end; ++i) {

@@ -45,6 +45,7 @@ bool gs_rules_merge(gs_node_t *node)
     }
     gs_rules_node_t view = seen(node, 0);
     view.messages = node->state->fifo_count;
+    view.has_zero_gaps = rules->has_zero_gaps;
     rules->merge(&view);
     check_weights(&view, rules->merge_writes_at);
     keep(node, 0, &view);

@@ -21,7 +21,7 @@ class Liveness:
     def __init__(self, method: tree.Method) -> None:
         self.before: dict[int, _Live] = {}
         self.after: dict[int, _Live] = {}
-        self._heads: dict[int, _Live] = {}
+        self.past_head: dict[int, _Live] = {}  # after the condition of an `if`, or the head of a loop
         self._loops: list[tuple[_Live, _Live]] = []  # what `continue` and `break` lead to
         self._has_grown = True
         while self._has_grown:
@@ -38,24 +38,25 @@ class Liveness:
     def _statement(self, piece: Piece, live: _Live) -> _Live:
         match piece:
             case Bind(name=name, value=value) | tree.Assign(target=tree.Local(name=name), value=value):
-                return _without(live, name) | _read_by(value)
+                return _without(live, name) | read_by(value)
             case tree.If(test=test, then=then, other=other):
-                return self._block(other, live) | self._block(then, live) | _read_by(test)
+                self.past_head[id(piece)] = self._block(other, live) | self._block(then, live)
+                return self.past_head[id(piece)] | read_by(test)
             case tree.While(test=test, body=body):
                 is_endless = isinstance(test, tree.Literal) and test.value is True
-                return self._loop(piece, body, live, ({} if is_endless else live) | _read_by(test), "")
+                return self._loop(piece, body, live, ({} if is_endless else live) | read_by(test), "")
             case tree.For(name=name, first=first, end=end, body=body):
-                return self._loop(piece, body, live, live, name) | _read_by(end) | _read_by(first)
+                return self._loop(piece, body, live, live, name) | read_by(end) | read_by(first)
             case tree.Return():
-                return _read_by(piece)
+                return read_by(piece)
             case tree.Continue() | tree.Break():
                 return self._loops[-1][isinstance(piece, tree.Break)]
-        return live | _read_by(piece)
+        return live | read_by(piece)
 
     def _loop(self, loop: Piece, body: Sequence[Piece], after: _Live, leaving: _Live, counter: str) -> _Live:
-        head = self._heads.get(id(loop), {}) | leaving
+        head = self.past_head.get(id(loop), {}) | leaving
         self._loops.append((head, after))
-        found = self._heads[id(loop)] = head | _without(self._block(body, head), counter)
+        found = self.past_head[id(loop)] = head | _without(self._block(body, head), counter)
         self._loops.pop()
         self._has_grown |= len(found) > len(head)
         return found
@@ -65,12 +66,15 @@ def _without(live: _Live, name: str) -> _Live:
     return {other: at for other, at in live.items() if other != name}
 
 
-def _read_by(piece: Piece) -> _Live:
+def read_by(piece: Piece) -> _Live:
+    """Return the variables and arguments that a piece uses."""
     found: _Live = {}
     private = set()  # to comprehensions
     for part in tree.inside(piece):
         match part:
-            case tree.Local(name=name) | Operation(name="variable", detail=name):
+            case (
+                tree.Local(name=name) | Operation(name="variable", detail=name) | tree.Array(home="argument", name=name)
+            ):
                 found.setdefault(name, part.at)
             case Iteration(counter=name) | Bind(name=name) | tree.Assign(target=tree.Local(name=name)):
                 private.add(name)

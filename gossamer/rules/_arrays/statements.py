@@ -11,20 +11,22 @@ from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import calls, expressions, stores
+from gossamer.rules._arrays.assigning import NONE, Assigning, assigned_array
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.flow import Effects, Liveness
-from gossamer.rules._arrays.frame import Frame, as_number, changed_while_borrowed
+from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_borrowed
 from gossamer.rules._arrays.growing import GrowingLists
 from gossamer.rules._arrays.knowledge import Knowledge
 from gossamer.rules._arrays.memory import Memory
 from gossamer.rules._arrays.numbers import NOWHERE, ONE, negate
+from gossamer.rules._arrays.old_values import OldValues
 from gossamer.rules._arrays.sizes import Bound, Size
 from gossamer.rules._arrays.values import Root, View
 from gossamer.rules._arrays.variables import Targets, joined
 from gossamer.rules._operations import BUILT, Bind, Operation, Store, is_array, is_operation, needs_lowering
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._tree import Expr, Piece
-from gossamer.rules.errors import RulesError, RulesProblem, Source
+from gossamer.rules.errors import RulesError, RulesProblem
 
 _PASSES_MAX: Final = 40
 _TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
@@ -32,23 +34,25 @@ _TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
 
 def lower(read: ReadClass) -> ReadClass:
     """Return a class whose methods have only loops over elements. Raises RulesError."""
-    if not any(map(needs_lowering, read.written)):
+    knowledge = Knowledge()
+    assigning = Assigning(read.written, knowledge)
+    if not (assigning.passes_arrays or any(map(needs_lowering, read.written))):
         return read
     liveness = {method.name: Liveness(method) for method in read.written}
     _refuse_unassigned(read, liveness)
-    knowledge, effects = Knowledge(), Effects(read.written)
+    effects = Effects(read.written)
     for _ in range(_PASSES_MAX):
-        memory, methods, cautions, problems = Memory(), [], [], []
+        assigning.update()
+        memory, methods, problems = Memory(), [], []
         growing: RulesProblem | None = None
         for method in reversed(read.written):  # A helper needs to know what its callers pass.
             source, knowledge.news = read.sources[method.name], None
             frame = Frame(method, source.file, knowledge, memory, effects)
-            lowering = _Method(frame, source, liveness[method.name])
+            lowering = _Method(frame, liveness[method.name], OldValues(frame, method, assigning))
             try:
                 methods.append(lowering.method(method))
             except RefusedError as error:
                 problems.append(source.problem(*error.args))
-            cautions += lowering.cautions
             if knowledge.news:
                 growing = source.problem(
                     knowledge.news, "an array grows here without a bound", "give it a fixed length"
@@ -58,7 +62,7 @@ def lower(read: ReadClass) -> ReadClass:
         if growing is None:
             temporaries, pools = memory.place([method.name for method in read.written])
             lowered = replace(read, methods=tuple(reversed(methods)), temporaries=temporaries, pools=pools)
-            return replace(lowered, widths=_widths(read, knowledge), cautions=tuple(cautions))
+            return replace(lowered, widths=_widths(read, knowledge))
     assert growing
     raise RulesError([growing])
 
@@ -80,10 +84,9 @@ def _widths(read: ReadClass, knowledge: Knowledge) -> dict[int, Expr]:
 
 
 class _Method:
-    def __init__(self, frame: Frame, source: Source, liveness: Liveness) -> None:
-        self._frame, self._code, self._source, self._liveness = frame, frame.code, source, liveness
-        frame.lower, frame.lower_statement = partial(expressions.lower, frame), self._within_expression
-        self.cautions: list[RulesProblem] = []
+    def __init__(self, frame: Frame, liveness: Liveness, old_values: OldValues) -> None:
+        self._frame, self._code, self._liveness, self._old_values = frame, frame.code, liveness, old_values
+        frame.lower, frame.lower_statement = self._operand, self._within_expression
         self._assignments: Counter[str] = Counter()
         self._jumps: list[Targets] = []  # for each open loop: where its `break` and `continue` came from
 
@@ -105,6 +108,9 @@ class _Method:
             arguments.append((calls.RESULT, method.result.replace("[][]", "[]")))
         result = "u32" if has_array else method.result
         return replace(method, result=result, arguments=tuple(arguments), body=self._block(method.body))
+
+    def _operand(self, value: Expr) -> Value:
+        return self._old_values.operand(value, expressions.lower(self._frame, value))
 
     def _block(self, pieces: Sequence[Piece]) -> tuple[Piece, ...]:
         frame, code = self._frame, self._code
@@ -144,10 +150,13 @@ class _Method:
     def _head(self, piece: Piece, *values: Expr) -> list[Expr]:
         """Lower the expressions that a branch or a loop begins with."""
         self._check_writes(piece, values, self._frame.live, frozenset())
-        if any(map(needs_lowering, values)):
-            return [as_number(value) for value in self._frame.operands(values)]
-        self._note_calls(*values)
-        return [*values]
+        later, found = self._liveness.past_head[id(piece)], [*values]
+        if self._old_values.begin(piece, values, later) or any(map(needs_lowering, values)):
+            found = [as_number(value) for value in self._frame.operands(values)]
+        else:
+            self._note_calls(*values)
+        self._old_values.end(piece, values, later, NONE)
+        return found
 
     def _enter(self, loop: Piece, passes: Size | None) -> None:
         frame = self._frame
@@ -179,19 +188,21 @@ class _Method:
         written: frozenset[Root] = frozenset()
         if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Element):
             written = frozenset({(piece.target.array.home, piece.target.array.name)})
-        if not needs_lowering(piece):
+        kept = set(later) - {piece.name} if isinstance(piece, Bind) else later
+        if not (self._old_values.begin(piece, [piece], kept) or needs_lowering(piece)):
             self._note_calls(piece)
             self._code.emit(piece)
             self._note_bound(piece)
         elif isinstance(piece, Store):
             self._check_update(piece, piece.target, piece.value)
-            written = stores.store(frame, piece).roots
-            self._warn_of_views(piece, later, written)
+            target = stores.store(frame, piece, partial(self._old_values.store, piece, later))
+            written = NONE if assigned_array(piece) else target.roots
         elif isinstance(piece, Bind):
             frame.variables.bind(piece.name, self._bound(piece, later))
         else:
             self._of_numbers(piece)
-        self._check_writes(piece, [piece], set(later) - {piece.name} if isinstance(piece, Bind) else later, written)
+        self._check_writes(piece, [piece], kept, written)
+        self._old_values.end(piece, [piece], kept, written)
 
     def _bound(self, piece: Bind, later: Collection[str]) -> View:
         if isinstance(piece.value, Operation) and piece.value.name == "append":
@@ -257,14 +268,3 @@ class _Method:
             is_needed = bool(target.borrows) and name in live
             if is_needed and (frame.origins(target.borrows) & frame.origins(written) or frame.effects.changes(*parts)):
                 raise changed_while_borrowed(piece.at)
-
-    def _warn_of_views(self, piece: Store, later: Collection[str], written: frozenset[Root]) -> None:
-        """Warn where an author may expect `self.a = x` to leave earlier views of the array as they were."""
-        if isinstance(piece.at, ast.AugAssign) or not isinstance(piece.target.at, ast.Attribute):
-            return
-        for name, target in self._frame.variables.targets.items():
-            if name in later and target.roots & written:
-                who = "a later value of this line" if "#" in name else f"`{tree.stem(name)}`"
-                what = f"this copies into the array, so it also changes {who}, which is a view of it"
-                fix = f"take a .copy() to keep the old values, or write {ast.unparse(piece.target.at)}[:] = ..."
-                self.cautions.append(self._source.problem(piece.at, what, fix))

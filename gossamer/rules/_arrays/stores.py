@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import calls, subscripts
@@ -14,13 +14,17 @@ from gossamer.rules._operations import Bind, Operation, Store, form_of, is_opera
 from gossamer.rules._tree import Expr
 
 
-def store(frame: Frame, piece: Store) -> View:
-    """Lower `target[...] = value`, and return the array that it changes."""
+def store(frame: Frame, piece: Store, prepare: Callable[[Value | None], None]) -> View:
+    """Lower `target[...] = value`, and return the array that it changes.
+
+    `prepare` is called between the two sides, with the value, or with None for a message.
+    """
     target, value = piece.target, piece.value
     is_scattered = is_operation(target, "gather")
     if isinstance(value, Operation) and value.name == "message" and not (is_scattered or frame.effects.changes(target)):
-        return _store_message(frame, piece, value)
+        return _store_message(frame, piece, value, prepare)
     (source,) = frame.operands([value], later=[target])
+    prepare(source)
     if isinstance(target, Operation) and is_scattered:
         return _scatter(frame, piece, target, source)
     return _copy(frame, piece, _place(frame, target), source)
@@ -52,11 +56,12 @@ def _copy(frame: Frame, piece: Store, view: View, source: Value) -> View:
     return view
 
 
-def _store_message(frame: Frame, piece: Store, message: Operation) -> View:
+def _store_message(frame: Frame, piece: Store, message: Operation, prepare: Callable[[None], None]) -> View:
     """Lower `target = self.message(m)`, without a temporary if the target is certain to fit."""
     code = frame.code
     number = code.pin(frame.number(message.operands[0]))
     code.emit(tree.Require(compare("<", number, fact("messages")), "MESSAGE", at=message.at))
+    prepare(None)
     view = _place(frame, piece.target)
     is_apart = view.partition == WHOLE or ("node", "w") not in frame.origins(view.roots)
     if (view.shape, view.strides) != ((fact("parameters"),), (ONE,)) or not is_apart:

@@ -104,10 +104,23 @@ class ArrayVariables:
         layout = self._knowledge.get(("layout", self._method, name))
         return self._view(name, layout, self.targets.get(name, Target()), at)
 
-    def renew(self, root: Root) -> None:
-        """Note that a temporary holds a new array. Variables that borrowed the old one stay read-only."""
+    def movable(self, name: str, at: ast.AST) -> tree.Array:
+        """Make the base of a variable a pointer, and return that."""
+        key = "layout", self._method, name
+        self._knowledge.learn(key, self._knowledge.get(key)._replace(base=None), _Layout.joined, at)
+        return self.read(name, at).base
+
+    def move(self, name: str, root: Root, copy: View) -> None:
+        """Make a `movable` variable refer to the same elements in a copy of its whole array."""
+        self._code.emit(tree.Point(name, copy.base, at=self._code.statement))
+        target = self.targets[name]
+        self.targets = self.targets | {name: target._replace(roots=target.roots - {root} | copy.roots)}
+
+    def renew(self, root: Root, old: frozenset[Root] = frozenset()) -> None:
+        """Note that a root holds a new array. Variables that borrowed the old one, now in `old`, stay read-only."""
+        lent = old | {UNNAMED}
         self.targets = {
-            name: target._replace(borrows=target.borrows - {root} | {UNNAMED}) if root in target.borrows else target
+            name: target._replace(borrows=target.borrows - {root} | lent) if root in target.borrows else target
             for name, target in self.targets.items()
         }
 

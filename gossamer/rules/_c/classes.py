@@ -134,8 +134,8 @@ class ClassWriter:
         match size:
             case tree.Literal():
                 return f"{wide}{literal(size)}"
-            case tree.Fact(name=name):
-                return f"{wide}node->{name}"
+            case tree.Fact(name=name):  # The memory has room for the most places that a node can have.
+                return f"{wide}node->{'peers_max' if name == 'places' else name}"
             case tree.Option(name=name):
                 return f"{wide}node->options[{self._constants.place(name)}]"
             case tree.Call(name="max", arguments=(first, *others)) if others:

@@ -21,6 +21,7 @@ from gossamer.rules.declare import TYPE_NAMES
 # Where a node has what rules name; facts and options that are not here are members of its config.
 _VALUES: Final = {
     "peers": "node->state->peers",
+    "places": "node->state->peers",
     "parameters": "node->config.model.parameters",
     "samples": "node->n_train",
     "success": "node->success",
@@ -84,6 +85,8 @@ def _length(size: tree.Expr) -> str:
     match size:
         case tree.Literal():
             return literal(size)
+        case tree.Fact(name="places"):
+            return "(size_t)config->peers_max"
         case tree.Fact(name=name) | tree.Option(name=name):
             return f"(size_t)config->{name}"
         case tree.Binary(op=op, left=left, right=right):

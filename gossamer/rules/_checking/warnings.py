@@ -19,12 +19,11 @@ def warnings_of(read: ReadClass) -> list[RulesProblem]:
         _uncalled,
         _weights_beside_merge,
         _parts_for_numbers,
-        _pack_of_a_part,
         _wrapped,
         _success_after_validate,
         _mixed_keys,
     )
-    return sorted({*read.cautions, *(problem for find in finders for problem in find(read))})
+    return sorted({problem for find in finders for problem in find(read)})
 
 
 def _uncalled(read: ReadClass) -> Iterator[RulesProblem]:
@@ -68,16 +67,6 @@ def _parts_for_numbers(read: ReadClass) -> Iterator[RulesProblem]:
             if number.value == 0 if isinstance(number, tree.Literal) else repr(number) in indices - returned:
                 what = "`send` takes the number that a pack method returned, not a part's index, and 0 sends nothing"
                 yield read.sources[method.name].problem(number.at, what, "write send(place) after packing")
-
-
-def _pack_of_a_part(read: ReadClass) -> Iterator[RulesProblem]:
-    """Yield each `pack` in a class with several parts, of which it packs only the first."""
-    for method in read.methods if read.cls.parts != 1 else ():
-        for verb in tree.inside(method):
-            if isinstance(verb, tree.Verb) and verb.name == "pack":
-                what = "packs only the first of the class's `parts`"
-                fix = "use pack_part; to send several whole vectors, remove `parts` and define most_messages"
-                yield read.sources[method.name].problem(verb.at, f"`pack` {what}", fix)
 
 
 def _wrapped(read: ReadClass) -> Iterator[RulesProblem]:

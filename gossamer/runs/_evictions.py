@@ -1,0 +1,27 @@
+"""Stop a run in lockstep whose rules lose messages to a queue that the user did not choose."""
+
+from __future__ import annotations
+
+from gossamer.errors import RunError
+from gossamer.experiment import Experiment, RulesPolicy
+from gossamer.experiment._words import fifo_places
+from gossamer.place import Row
+
+
+def without_evictions(experiment: Experiment, number: int, rows: list[Row]) -> list[Row]:
+    """Return the rows of a round. Nodes that stand for a fleet's boards evict as those do. Raises RunError."""
+    policy = experiment.policy
+    is_chosen = policy.fifo is not None and "fifo" in policy.model_fields_set
+    is_lockstep = experiment.experiment.pace == "lockstep" and experiment.data.kind != "fleet"
+    if not isinstance(policy, RulesPolicy) or is_chosen or not is_lockstep:
+        return rows
+    worst = max(rows, key=lambda row: row["messages_evicted"])
+    if evicted := worst["messages_evicted"]:
+        places = fifo_places(experiment, experiment.plan().peers_max)
+        raise RunError(
+            f"{places + evicted} messages arrived in one round, but the queue holds {places}",
+            f"node {worst['node']}, round {number}",
+            "return the most that a round can bring from the class's `most_messages`, "
+            "or set policy.fifo, beyond which the oldest are dropped",
+        )
+    return rows
