@@ -10,6 +10,9 @@ class RankedGist(Rules):
     parts = "segments"  # a message names its segment
     drawn = scratch(u16, "sends")  # sized by an option
 
+    def most_messages(self):
+        return max(self.peers * self.segments, 2 * self.sends + 6)  # room for a node that is drawn often
+
     def share(self):
         self.importance = np.abs(self.w - self.start)
         self.rank()

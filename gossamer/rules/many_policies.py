@@ -109,6 +109,9 @@ class _Verbs(Rules):
         self.importance = state.units.importance(self.importance[:, None], state.settings.reduce)[:, 0]
         self.order = rank(self.importance).astype(np.uint32)
 
+    def pack(self, weight: Any, values: Any = None) -> Any:
+        return self.pack_part(0, weight)
+
     def pack_part(self, part: Any, weight: Any, values: Any = None) -> Any:
         return np.uint32(part + 1)
 

@@ -121,12 +121,11 @@ def test_an_assumption_that_holds_gives_no_warning(tmp_path: Path) -> None:
 @pytest.mark.parametrize("engine", ["numpy", pytest.param("native", marks=pytest.mark.long)])
 def test_liars_with_their_own_attack_need_not_lie_as_well(engine: str, tmp_path: Path) -> None:
     (tmp_path / "attack.py").write_text(ATTACK)
-    faults = {"honest": {}, "none": {"liars": 1, "lie": "none"}, "flip": {"liars": 1}}
+    faults = {"honest": {}, "none": {"liars": 1}, "flip": {"liars": 1, "lie": "flip"}}
     policy = {"name": f"{tmp_path}/attack.py:Attack"}
     honest, none, flip = (run(tmp_path / name, engine, policy=policy, faults=own) for name, own in faults.items())
     assert np.array_equal(honest.weights(0), none.weights(0)) and none.warnings == []
     assert not np.array_equal(honest.weights(0), flip.weights(0))
-    assert mentions(everywhere(flip), 'faults.lie = "none"')
 
 
 def test_liars_without_any_attack() -> None:

@@ -15,7 +15,7 @@ class Sdfa(Rules):
     parts = "segments"
 
     def most_messages(self):
-        return 3 * self.sends  # three times the mean
+        return max(3 * self.sends, min(self.peers * self.sends, self.sends + 20))  # The mean is `sends`.
 
     def share(self):
         for _ in range(self.sends):
