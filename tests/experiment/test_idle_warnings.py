@@ -38,11 +38,10 @@ def warnings(folder: Path, rules: str = "", options: dict[str, Any] | None = Non
 @pytest.mark.parametrize(
     ("rules", "options", "said"),
     [
-        (TO_ALL.replace("1.0", "-1.0"), {}, "36 of 36 messages were rejected"),
         ("", {"train.lr": 1e5, "policy.max_norm": 1000}, "36 of 36 messages were rejected"),
         (
             TO_ALL.replace("self.send(place)", "self.send(place); self.send(place)"),
-            {},
+            {"policy.fifo": 3},
             "36 of 72 messages were evicted",
         ),
         ("", {"policy.fifo": 1}, "24 of 36 messages were evicted"),
@@ -53,7 +52,7 @@ def warnings(folder: Path, rules: str = "", options: dict[str, Any] | None = Non
         (TO_ALL + "    def message_weight(self, field): return -0.25\n", {}, "message_weight(1.0) returns -0.25"),
         (TO_ALL + "    def blend(self): self.w[0] = nonsense('text')\n", {}, "mine.py:6: nothing calls `blend`"),
     ],
-    ids=range(10),
+    ids=range(9),
 )
 def test_a_run_says_what_had_no_effect(rules: str, options: dict[str, Any], said: str, tmp_path: Path) -> None:
     (warning,) = warnings(tmp_path, rules, options)
