@@ -53,6 +53,10 @@ def spoil(self, before):
 def add_and_change(self, before):
     self.w += 1
     return self.change(before)
+def triple_and_spoil(self):
+    before = self.w
+    self.w = 3 * self.w
+    before[0] = 0.0
 def index(self) -> u32:
     self.triple()
     return 0
@@ -92,6 +96,7 @@ RESULTS = {
     "old = self.w\nfor i in range(self.index(), 1): self.a = old": W,
     "old = self.w\nwhile self.w[0] < 5: self.triple()\nself.a = self.w - old": 8 * W,
     "old = self.w; self.a = self.triple() + old": W + 1,
+    "old = self.w; old = self.triple() + old; self.a = old": W + 1,
     "self.a = self.w + self.triple()": W + 1,
     "self.w += self.triple(); self.a = self.w": W + 1,
     "self.a = [x + self.triple() for x in self.w]": W + 1,
@@ -110,6 +115,7 @@ REFUSALS = {
     "old = self.w; self.x = self.triple() if self.round > 5 else 0.0; self.w += 1; self.a = old": SHARED,
     "old = self.w; self.add_and_triple(); self.a = old": SHARED,
     "old = self.w if self.round > 0 else self.a; self.w = old; self.w += 1; self.a = old": SHARED,
+    "old = self.w; self.triple_and_spoil(); self.a = old": SHARED,
     "self.spoil(self.w)": SHARED,
     "self.a = self.add_and_change(self.w)": SHARED,
     "old = self.w; rows = [self.w]; self.w = 0.0; old += 1; self.a = rows[0]": "an array changes here",

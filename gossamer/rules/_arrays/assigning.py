@@ -87,9 +87,9 @@ class Assigning:
         """Note that an assignment may have no effect, since its value may be the array itself."""
         self._knowledge.learn(("doubt", id(piece)), True, operator.or_, piece.at)
 
-    def note_changes(self, method: str, piece: Piece, own: Roots, passed: Roots) -> None:
-        """Note what a statement changes in place: by its `own` names for arrays, and through arguments."""
-        if self._has_helpers and (changed := (own - self._before[id(piece)]) | passed):
+    def note_changes(self, method: str, piece: Piece, own: Roots, earlier: Roots) -> None:
+        """Note what a statement changes in place: present arrays, and `earlier` ones, such as arguments."""
+        if self._has_helpers and (changed := (own - self._before[id(piece)]) | earlier):
             self._knowledge.learn(("changes", method), changed, operator.or_, piece.at)
 
     def update(self) -> None:

@@ -49,7 +49,7 @@ class OldValues:
             certain = assigning.certainly(piece) if is_simple else NONE
             self._refuse_lost_update(piece, assigned)
             self._find_operands(parts)
-            needed = {*later, *_read_beside(parts, calls)}
+            needed = {*later, *_read_beside(parts, calls).intersection(self._frame.live)}
             self._note_arguments(needed, assigned)
             for array in sorted(assigned):
                 if saved := self._save(array, needed, calls[0].at, is_certain=array in certain):
@@ -97,7 +97,8 @@ class OldValues:
         if self._originals(origins) or self._originals(frame.variables.roots(later)) & (origins | self._changed):
             raise _may_be_shared(parts[0].at)
         passed = frozenset(root for root in written if root[0] == "argument")
-        self._assigning.note_changes(frame.method, piece, written - passed, frame.origins(passed))
+        saved = NONE.union(*(frame.knowledge.get(("saved from", root), NONE) for root in origins))
+        self._assigning.note_changes(frame.method, piece, written - passed, frame.origins(passed) | saved)
 
     def _save(self, array: Root, needed: Collection[str], at: ast.AST, *, is_certain: bool) -> Roots:
         """Move the variables that are `needed` from an array to a copy of it, and return where that lies."""
@@ -117,6 +118,8 @@ class OldValues:
         for name in names:
             with nullcontext() if variables.roots([name]) == {array} else code.when(tests[name]):
                 variables.move(name, array, copy)
+        for root in copy.roots:  # In Python, the copy is the array that the callers' names have.
+            frame.knowledge.learn(("saved from", root), frozenset({array}), operator.or_, at)
         if not is_certain:
             self._doubt(copy.roots, frozenset({array}))
         return copy.roots
@@ -184,7 +187,7 @@ def _read_beside(parts: Sequence[Piece], calls: Sequence[Piece]) -> set[str]:
     is_once = len(calls) == 1 and not any(isinstance(piece, Comprehension) for piece in pieces)
     passed = {id(piece) for piece in tree.inside(calls[0])} if is_once else set()
     named = (piece for piece in pieces if id(piece) not in passed and _is_named(piece))
-    return {name for piece in named for name in read_by(piece)} & {name for part in parts for name in read_by(part)}
+    return {name for piece in named for name in read_by(piece)}
 
 
 def _is_named(piece: Piece) -> bool:
