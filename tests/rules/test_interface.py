@@ -83,6 +83,17 @@ def test_a_name_keeps_the_gradient_that_compute_replaces(tmp_path):
     assert [row["weights_crc"] for row in rows[-1]] == [row["weights_crc"] for row in plain[-1]]
 
 
+def test_so_does_an_argument_in_a_class_without_array_operations(tmp_path):
+    rules = """
+    moved = kept(f32, metric=True)
+    def compare(self, before: Array[f32]):
+        self.w[self.parameters - 1] += 1.0
+        self.compute()
+        self.moved = abs(self.gradient[self.parameters - 1] - before[self.parameters - 1])
+    def see_gradient(self): self.compare(self.gradient)"""
+    assert min(seen(tmp_path, rules + GOSSIP)[0][-1]["moved"]) > 0
+
+
 def test_an_array_by_peer_follows_a_changing_graph(tmp_path):
     graph = {"kind": "erdos_renyi", "probability": 0.5, "redraw": True}
     rounds, _ = seen(tmp_path, topology=graph, experiment={"rounds": 4, "nodes": 5})
@@ -98,6 +109,8 @@ def test_on_a_directed_graph_senders_have_elements_only_in_a_class_that_meets_th
     by_peer, places = kept(f32, 1.0, "peers"), kept(f32, metric=True)
     def begin_round(self): self.places = len(self.by_peer)"""
     assert seen(tmp_path, blind + GOSSIP, **ring)[0][0]["places"] == [1] * 4
+    hears = "\n    def heard(self, place, field): self.by_peer[place] = field"
+    assert seen(tmp_path, blind + hears + GOSSIP, **ring)[0][0]["places"] == [2] * 4
 
 
 def node_of(folder, rules, peers=1):
@@ -176,6 +189,7 @@ EVERYBODY, TO_ALL = "everybody = True", "self.pack(1.0); self.send_all()"
         ("", "for p in range(self.peers): self.pack(1.0); self.send(p); self.send(p)", 4),
         ("", "if self.round: self.to_all()\n        else: self.to_all()", 2),
         ("def answer(self): self.to_all()", TO_ALL, 4),
+        ("def answer(self): self.pack(1.0); self.send(0)", TO_ALL, 4),
         ("def most_messages(self): return 3", f"{TO_ALL}; {TO_ALL}", 3),
         (EVERYBODY, TO_ALL, 29),
         (EVERYBODY, "for k in range(self.copies): self.pack(1.0); self.send(below(self.next(), self.peers))", 20),
