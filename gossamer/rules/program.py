@@ -137,6 +137,7 @@ class Program:
             if item.home == "kept"
         ]
         meant = repr((LANGUAGE_VERSION, fields, firsts, self.read.sizes, self.read.written))
+        meant = meant.replace("Fact(type='u32', name='places')", "Fact(type='u32', name='peers_max')")  # as released
         for name, values in self.read.tables.items():
             canonical = np.where(np.isnan(values), np.float32("nan"), values) if values.dtype.kind == "f" else values
             meant += f" {name} {canonical.astype(values.dtype.newbyteorder('<')).tobytes().hex()}"
@@ -308,7 +309,7 @@ class Program:
         return node
 
     def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
-        return Node(python_form(self.read), self.read, values, facts, state, self._blamed)
+        return Node(python_form(self.read), self.read, values, facts, state, self._blamed, self.needs)
 
     def anew(self) -> Self:
         """Return the class for another simulation, which shares no state with the former ones."""

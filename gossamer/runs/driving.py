@@ -13,6 +13,7 @@ from typing import Any, Final, Protocol, Self
 from gossamer.errors import RunError
 from gossamer.place import Place, Row
 from gossamer.record import Recorder
+from gossamer.runs._evictions import without_evictions
 
 SAVE_EVERY_S: Final = 5.0
 
@@ -106,7 +107,7 @@ def drive(
     saved_s = time.monotonic()
     with follow(rounds, first) as progress:
         for number in range(first, rounds):
-            rows = place.round(number)
+            rows = without_evictions(recorder.experiment, number, place.round(number))
             recorder.keep_round_weights(place)
             recorder.append(rows)
             progress.advance(recorder.committed, rows)

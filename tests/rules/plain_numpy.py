@@ -15,7 +15,10 @@ class _Rules:
     def __setattr__(self, name, value):
         old = vars(self).get(name)
         if isinstance(old, np.ndarray):
-            old[...] = np.array(value)
+            new = np.empty_like(old)
+            new[...] = value
+            is_same = isinstance(value, np.ndarray) and value.__array_interface__ == old.__array_interface__
+            vars(self)[name] = old if is_same else new
         else:
             vars(self)[name] = np.float32(value) if isinstance(old, np.float32) else value
 

@@ -113,8 +113,8 @@ def test_what_could_differ_from_numpy_is_refused_at_its_line(tmp_path, body, lin
 @pytest.mark.parametrize(
     ("body", "said"),
     [
-        ("x = self.w\nself.w = self.old\nself.old = x", "so it also changes `x`, which is a view of it"),
-        ("self.w, self.old = self.old, self.w", "so it also changes a later value of this line"),
+        ("x = self.w\nself.w = self.old\nself.old = x", None),
+        ("self.w, self.old = self.old, self.w", None),
         ("self.counts[0] = max(0, self.round - 5)", "write max(a, b + c) - b"),
         ("x = self.w\nself.w[:] = self.old\nself.old = x", None),
         ("x = self.w.copy()\nself.w = self.old\nself.old = x", None),
@@ -239,15 +239,6 @@ def test_a_helper_without_annotations_cannot_call_itself(tmp_path):
     (tmp_path / "mine.py").write_text(HEAD + "        self.down(self.w)\n    def down(self, a): self.down(a[1:])\n")
     with pytest.raises(RulesError, match=f"mine.py:{FIRST + 1}: `down` calls itself"):
         load("mine.py:Mine", tmp_path)
-
-
-def test_a_whole_pack_in_a_class_with_parts_gets_a_warning(tmp_path):
-    text = "from gossamer.rules import *\nclass Mine(Rules):\n    parts = {}\n    def share(self): self.pack(1)\n"
-    found = []
-    for parts in (1, 2):
-        (tmp_path / "mine.py").write_text(text.format(parts))
-        found.append([(one.line, one.what) for one in load("mine.py:Mine", tmp_path).warnings])
-    assert found == [[], [(4, "`pack` packs only the first of the class's `parts`")]]
 
 
 def test_print_shows_lists_as_python_does(tmp_path, capsys):

@@ -174,11 +174,13 @@ static inline float gs_rules_quantile(float *values, uint32_t count, float share
 
 /* --- messages --------------------------------------------------------------------------------------------------- */
 
-/* Write a waiting message to out[len], with the node's weights where it has no values. `len` is `parameters`. */
+/* Write a waiting message to out[len], with zeros or the node's weights in its gaps. `len` is `parameters`. */
 static inline void gs_rules_message(gs_rules_node_t *node, uint32_t message, float *out, uint32_t len,
                                     const char *where)
 {
-    if (out != node->w) {
+    if (node->has_zero_gaps) {
+        memset(out, 0, len * sizeof *out);
+    } else if (out != node->w) {
         memcpy(out, node->w, len * sizeof *out);
     }
     (void)gs_rules_read(node, message, out, len, where);

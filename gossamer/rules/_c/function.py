@@ -397,9 +397,7 @@ class Function:
             return self._value(index)
         if isinstance(index, tree.Local) and index.name in self._below:
             end = self._below[index.name]
-            by_peers = end == tree.Fact("u32", "peers", at=end.at) and length == tree.Fact(
-                "u32", "peers_max", at=end.at
-            )
+            by_peers = end == tree.Fact("u32", "peers", at=end.at) and length == tree.Fact("u32", "places", at=end.at)
             if end == length or by_peers or _at_most(end, length):
                 return self._value(index)
         if isinstance(index, tree.Literal) and isinstance(length, tree.Literal) and index.value < length.value:

@@ -9,6 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.rules._bindings import assign
 from gossamer.rules._python.elements import ELEMENTWISE, signed, where
 from gossamer.rules.author import Rules, take_steps
 from gossamer.rules.errors import RulesFaultError
@@ -182,6 +183,12 @@ def store(rules: Rules, axes: Axes, value: Any, target: Array) -> None:
     _check_store(rules, value, axes, target.shape)
     # Before it assigns, numpy looks for overlap only in the first axis.
     target[...] = value.copy() if axes and np.may_share_memory(value, target) else value
+
+
+def rebind(rules: Rules, axes: Axes, value: Any, name: str) -> None:
+    """Do `self.name = value`."""
+    _check_store(rules, value, axes, getattr(rules, name).shape)
+    assign(rules, name, value)
 
 
 def scatter(rules: Rules, axes: Axes, value: Any, array: Array, key: Array) -> None:

@@ -13,6 +13,7 @@ from typing import Any, Final, TypeVar
 from numpy.typing import NDArray
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.assigning import assigned_array
 from gossamer.rules._operations import (
     BUILT,
     ELEMENTWISE,
@@ -76,6 +77,9 @@ class Translator:
                 return ast.Assign([_stored(_name(name))], _arrays("same", self.value(value)))
             case Store(target=Operation(name="gather", operands=operands), value=value):
                 return ast.Expr(self._store("scatter", value, *operands))
+            case Store(value=value) if array := assigned_array(piece):
+                axes = self._constant(form_of(value).axes)
+                return ast.Expr(_arrays("rebind", self._node(), axes, self.value(value), ast.Constant(array[1])))
             case Store(target=target, value=value) if is_array(target):
                 return ast.Expr(self._store("store", value, target))
             case tree.Assign(target=target, value=tree.Binary(op=op, left=left, right=right)) if (
@@ -120,8 +124,8 @@ class Translator:
                 return _call(_name("#len"), _name(name))
             case tree.Option(name=name) if name.startswith("len "):
                 return _call(_name("#len"), self._member(name.removeprefix("len ")))
-            case tree.Fact(name="batch_outputs"):
-                return ast.Attribute(self._member("_state"), "batch_outputs", ast.Load())
+            case tree.Fact(name="batch_outputs" | "places" as name):
+                return ast.Attribute(self._member("_state"), name, ast.Load())
             case tree.Fact(name=name) | tree.Option(name=name) | tree.Field(name=name) | tree.Array(name=name):
                 return self._member(name)
             case tree.Element(array=array, index=index):

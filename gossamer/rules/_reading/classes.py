@@ -72,7 +72,6 @@ class ReadClass:
     temporaries: dict[str, tree.Temporary] = field(default_factory=dict)
     pools: dict[str, tree.Expr] = field(default_factory=dict)  # the elements that temporaries take, by their type
     widths: dict[int, tree.Expr] = field(default_factory=dict)  # of a list of arrays that may be empty, by its `id`
-    cautions: tuple[RulesProblem, ...] = ()
 
     @property
     def entries(self) -> tuple[str, ...]:
@@ -424,7 +423,7 @@ def _size(size: int | str, options: set[str], facts: Sequence[str], at: ast.AST)
             case ast.Constant(value=int() as number) if 0 <= number < 2**32:
                 return tree.Literal("u32", int(number), at=at)
             case ast.Name(id="peers"):
-                return tree.Fact("u32", "peers_max", at=at)
+                return tree.Fact("u32", "places", at=at)
             case ast.Name(id=name) if name in options:
                 return tree.Option("u32", name, at=at)
             case ast.Name(id=name) if name in facts:
