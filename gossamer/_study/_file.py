@@ -36,6 +36,7 @@ from gossamer.experiment import (
 from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
+from gossamer.experiment._locate import quoting_advice
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._trained_scaling import TrainedScaling, scaling_files
 from gossamer.experiment._unstated import full_names
@@ -375,7 +376,8 @@ def _read(path: Path) -> tuple[dict[str, Any], dict[tuple[str | int, ...], int]]
     except OSError as error:
         raise ExperimentError([Problem(str(path), "", f"cannot be read: {error.strerror}")]) from error
     except (UnicodeDecodeError, tomllib.TOMLDecodeError, RecursionError) as error:
-        raise ExperimentError([Problem(str(path), "", f"not TOML: {error}")]) from error
+        mend = quoting_advice(text, str(error)) if isinstance(error, tomllib.TOMLDecodeError) else None
+        raise ExperimentError([Problem(str(path), "", f"not TOML: {error}", mend)]) from error
 
 
 def _validate(path: Path, tables: dict[str, Any], lines: dict[tuple[str | int, ...], int]) -> StudyFile:

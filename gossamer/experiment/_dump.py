@@ -15,7 +15,7 @@ def dump(sections: Mapping[str, Mapping[str, Any]]) -> str:
         is_list = name == "boards" and list(options) == ["groups"]
         tables += [("[boards]", group) for group in options["groups"]] if is_list else [(name, options)]
     return "\n".join(
-        "".join([f"[{name}]\n", *(f"{key} = {as_toml(v)}\n" for key, v in options.items() if v is not None)])
+        "".join([f"[{name}]\n", *(f"{_key(key)} = {as_toml(v)}\n" for key, v in options.items() if v is not None)])
         for name, options in tables
     )
 
