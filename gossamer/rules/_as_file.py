@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import base64
+import copy
 import math
 import sys
 import textwrap
@@ -17,6 +18,7 @@ from numpy.typing import NDArray
 
 from gossamer.rules import declare, functions
 from gossamer.rules._library import PACKAGES, is_in_library
+from gossamer.rules._reading.outside import FunctionText
 from gossamer.rules._reading.texts import find_text
 from gossamer.rules._reading.values import is_constant, is_same
 from gossamer.rules.author import Rules
@@ -50,7 +52,7 @@ def as_file(cls: type[Rules], role: Role = "policy") -> str:
 
     Raises: RulesError if the class has mistakes.
     """
-    load(cls, role=role)
+    called = load(cls, role=role).read.functions
     rules = [one for one in reversed(cls.__mro__) if issubclass(one, Rules) and one is not Rules]
     family = [one for one in rules if one is cls or not _is_built_in(one)]
     methods = [found for one in family if (found := find_text(one, {}))]
@@ -75,10 +77,26 @@ def as_file(cls: type[Rules], role: Role = "policy") -> str:
         names = _names_in(ast.parse(parts[-1])) & scope.keys()
         lines_of = {name: _line(name, scope[name]) for name in sorted(names) if scope[name] is not cls}
         needed |= {name: line for name, line in lines_of.items() if line}
-    head = list(needed.values())
+    called = tuple(one for one in called if any(one.scope is found.scope for found in methods))
+    for function in called:
+        lines_of = {
+            name: _line(name, function.scope[name]) for name in sorted(_names_in(function.node) & function.scope.keys())
+        }
+        needed |= {name: line for name, line in lines_of.items() if line}
+    head = [*needed.values(), *(f"\n\n{_definition(function)}" for function in called)]
     written = _written(head, parts)
     parts = [part + _changes(one, part, written) for one, part in zip(family, parts, strict=True)]
     return _joined(head, parts)
+
+
+def _definition(function: FunctionText) -> str:
+    """Return the text of a function, under the name by which it is called."""
+    node = function.node
+    if node.col_offset or node.name != function.name:
+        renamed = copy.copy(node)
+        renamed.name = function.name
+        return ast.unparse(renamed)
+    return "\n".join(function.source.lines[node.lineno - 1 : node.end_lineno])
 
 
 def _is_built_in(value: Any) -> bool:

@@ -25,6 +25,8 @@ An operation's name says what its operands and `detail` are:
 | `transpose`, `nonzero` | an array | |
 | `store`, `result` | an array that needs memory of its own; one that a helper returns | |
 | `message`, `call` | a message's number; a call of a helper that returns an array | |
+| `results` | the values that a helper returns to an `Unpack` | |
+| `returned` | | the position among those values |
 | `checked float`, `checked whole`, `int` | a number whose conversion can be a fault | |
 """
 
@@ -66,6 +68,7 @@ _IN_MEMORY: Final = (
     "store",
     "message",
     "call",
+    "returned",
     "sort",
     "argsort",
     "nonzero",
@@ -91,6 +94,9 @@ class Form(NamedTuple):
     def type(self) -> str:
         """The name of the type in the tree, such as "f32[]"."""
         return self.element + "[]" * self.rank
+
+
+SEVERAL: Final = Form("u32")  # the type of a helper with several results; its own value in C is always 0
 
 
 class Part(NamedTuple):
@@ -145,6 +151,20 @@ class Store(Piece):
 
     target: Expr
     value: Expr
+
+
+@dataclass(eq=False, repr=False)
+class Unpack(Piece):
+    """Call a helper with several results. `bindings` give each to a new variable."""
+
+    call: tree.Helper
+    bindings: tuple[Bind | tree.Assign, ...]
+
+    @property
+    def names(self) -> set[str]:
+        """The new variables."""
+        places = (one if isinstance(one, Bind) else one.target for one in self.bindings)
+        return {place.name for place in places if isinstance(place, Bind | tree.Local)}
 
 
 def form_of(value: Expr) -> Form:

@@ -7,7 +7,7 @@ from dataclasses import fields, replace
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import calls, elementwise, lists, numbers, reductions, subscripts
+from gossamer.rules._arrays import calls, elementwise, lists, numbers, reductions, results, subscripts
 from gossamer.rules._arrays.flow import needs_statements
 from gossamer.rules._arrays.frame import Frame, Value, as_number
 from gossamer.rules._arrays.numbers import count_of
@@ -143,5 +143,6 @@ _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     "store": _store,
     "call": calls.array_call,
     "result": calls.result,
+    "results": results.returned,
     "message": calls.message,
 }

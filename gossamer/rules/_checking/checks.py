@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.calls import RESULT
 from gossamer.rules._checking.writes import Writes
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._table import ENTRIES, PACKS, QUIET, WRITABLE
@@ -120,7 +121,7 @@ class _Checks:
                 use("a field")
                 summary.changes = True
             case tree.Assign(target=tree.Element(array=array)):
-                summary.changes |= any(root.home != "temporary" for root in tree.roots(array))
+                summary.changes |= not all(map(_is_temporary, tree.roots(array)))
 
     def entries(self, one_coding: bool) -> None:
         for name in self._read.entries:
@@ -237,6 +238,11 @@ def _is_quiet(verb: tree.Verb) -> bool:
     if verb.name == "common_draw":
         return not any(isinstance(one, tree.Array) for one in verb.arguments)
     return verb.name in QUIET
+
+
+def _is_temporary(array: tree.Array) -> bool:
+    """Tell whether an array is a temporary, also one that a caller passes for a result."""
+    return array.home == "temporary" or (array.home == "argument" and array.name.startswith(RESULT))
 
 
 def _is_validated(piece: Piece) -> bool:

@@ -10,6 +10,7 @@ import ast
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, TypeVar
 
+import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.rules import _tree as tree
@@ -25,6 +26,7 @@ from gossamer.rules._operations import (
     Operation,
     Part,
     Store,
+    Unpack,
     form_of,
     is_array,
     needs_lowering,
@@ -34,6 +36,7 @@ from gossamer.rules._reading.operators import SIGNS
 from gossamer.rules._reading.typer import python_name
 from gossamer.rules._table import FUNCTIONS
 from gossamer.rules._tree import Expr, Piece
+from gossamer.rules.author import Rules
 
 _Node = TypeVar("_Node", bound=ast.AST)
 
@@ -93,6 +96,11 @@ class Translator:
                 return ast.Assign([self._place(target)], self.value(value))
             case tree.If(test=test, then=then, other=other):
                 return ast.If(self.value(test), self.statements(then), self.statements(other))
+            case Unpack(call=call, bindings=bindings):
+                places = [
+                    _stored(_name(one.name)) if isinstance(one, Bind) else self._place(one.target) for one in bindings
+                ]
+                return ast.Assign([ast.Tuple(places, ast.Store())], _arrays("same", self.value(call)))
             case tree.Do(call=call):
                 return ast.Expr(self.value(call))
             case tree.Return(value=Expr() as value):
@@ -183,6 +191,9 @@ class Translator:
                 return _call(self._member("message"), *operands)
             case "same" if detail == NOT_EMPTY:
                 return _arrays("not_empty", *operands)
+            case "results":
+                # An array is copied only after all values are computed, since a later one may change it.
+                return _call(self._constant(_results), self._node(), *operands)
             case "call":
                 return operands[0]
         return _arrays(_PLAIN[name], *operands)
@@ -229,6 +240,10 @@ class Translator:
     def _constant(self, value: Any) -> ast.expr:
         self._scope[name := f"#{len(self._scope)}"] = value
         return _name(name)
+
+
+def _results(rules: Rules, *values: Any) -> list[Any]:
+    return [operations.stored(rules, value) if np.ndim(value) else value for value in values]
 
 
 def _key(part: Part, operands: list[ast.expr]) -> ast.expr:

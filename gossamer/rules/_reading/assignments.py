@@ -9,9 +9,11 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import (
+    Bind,
     Form,
     Operation,
     Store,
+    Unpack,
     form_of,
     is_array,
     is_call,
@@ -20,6 +22,7 @@ from gossamer.rules._operations import (
     origin,
 )
 from gossamer.rules._reading import library, operators, shapes
+from gossamer.rules._reading.calls import Owner, unpacked_call
 from gossamer.rules._reading.expressions import ExpressionReader
 from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import text_of
@@ -32,7 +35,8 @@ from gossamer.rules._tree import Expr, Piece
 class Assignments:
     """Read the assignments of one method. `statement` is always the one that the author wrote."""
 
-    def __init__(self, reader: ExpressionReader, variables: Variables) -> None:
+    def __init__(self, reader: ExpressionReader, variables: Variables, owner: Owner, this: str) -> None:
+        self._owner, self._self = owner, this
         self._reader, self._typer, self._variables = reader, reader.typer, variables
 
     def plain(self, statement: ast.stmt, target: ast.expr, value: ast.expr) -> Sequence[Piece]:
@@ -78,6 +82,14 @@ class Assignments:
         """Read a call that changes an array or a list, such as `a.sort()`. It is None for any other call."""
         reader, outs = self._reader, [keyword.value for keyword in n.keywords if keyword.arg == "out"]
         match n:
+            case ast.Call(func=ast.Attribute(value=ast.Name(id=base))) if base == self._self:
+                return None
+            case ast.Call(func=ast.Attribute(value=base, attr=name)) if self._owner.is_static(
+                reader.meaning(base), name
+            ):
+                return None
+            case ast.Call(func=ast.Attribute(value=ast.Call(func=base))) if reader.meaning(base) is super:
+                return None
             case ast.Call(func=function) if outs and library.is_known(reader.meaning(function)):
                 others = [keyword for keyword in n.keywords if keyword.arg != "out"]
                 value = reader.read(ast.copy_location(ast.Call(function, n.args, others), n))
@@ -146,9 +158,11 @@ class Assignments:
 
     def _several(self, statement: ast.stmt, targets: Sequence[ast.expr], n: ast.expr) -> Sequence[Piece]:
         """Read `a, b = x, y`, which computes all values before it assigns any."""
+        is_flat = not any(isinstance(target, ast.Tuple | ast.List | ast.Starred) for target in targets)
+        if is_flat and targets and (found := self.results(statement, n, len(targets))):
+            return [*found[0], *(self.assign(statement, *pair) for pair in zip(targets, found[1], strict=True))]
         written = n.elts if isinstance(n, ast.Tuple | ast.List) else None
         values = [self._reader.read(item) for item in written] if written else shapes.lengths(self._reader, n)
-        is_flat = not any(isinstance(target, ast.Tuple | ast.List | ast.Starred) for target in targets)
         if values is None or len(values) != len(targets) or not is_flat:
             self.refuse(statement, "needs one value for each name", "write a, b = x, y")
             return ()
@@ -162,6 +176,19 @@ class Assignments:
                 piece, values[position] = self._variables.keep("value", value, statement)
                 pieces.append(piece)
         return [*pieces, *(self.assign(statement, *pair) for pair in zip(targets, values, strict=True))]
+
+    def results(self, statement: ast.stmt, n: ast.expr, count: int) -> tuple[Sequence[Piece], list[Expr]] | None:
+        """Return the statement that calls a helper with several results, and their values; None for any other text."""
+        found = unpacked_call(self._reader, self._owner, n, self._self, count) if isinstance(n, ast.Call) else None
+        if found is None:
+            return None
+        call, forms = found
+        if not isinstance(call, tree.Helper) or not forms or Form("?") in forms:
+            return (), [tree.Literal("?", 0, at=n)] * count
+        results = [self._typer.operation(n, "returned", form, detail=position) for position, form in enumerate(forms)]
+        kept = [self._variables.keep("result", result, statement) for result in results]
+        bindings = tuple(piece for piece, _ in kept if isinstance(piece, Bind | tree.Assign))
+        return (Unpack(call, bindings, at=statement),), [value for _, value in kept]
 
     def refuse(self, statement: ast.stmt, what: str, fix: str) -> None:
         """Note a mistake in an assignment, and declare its names so that their uses are not reported too."""

@@ -1,4 +1,4 @@
-"""Read the calls of a node's verbs and of its class's helpers."""
+"""Read the calls of a node's verbs, of its class's helpers, and of the functions in their file."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, form_of, is_array, is_shared
+from gossamer.rules._operations import SEVERAL, Form, form_of, is_array, is_shared
 from gossamer.rules._reading.helpers import INFERRED, Signature
-from gossamer.rules._reading.lookup import suggest, text_of, way_of
+from gossamer.rules._reading.lookup import NOTHING, suggest, text_of, way_of
 from gossamer.rules._reading.subscripts import Reader
 from gossamer.rules._reading.tables import Tables
 from gossamer.rules._reading.typer import Typer
@@ -39,8 +39,58 @@ class Owner(Protocol):
     def inherited(self, name: str) -> str | None:
         """Return the name of the helper that `super().name` is in the method being read; None if there is none."""
 
-    def specialized(self, name: str, arguments: tuple[Form, ...]) -> tuple[str, Form]:
-        """Read a helper for these arguments, and return the name of that version and its result."""
+    def function(self, name: str, *, takes_self: bool) -> str | None:
+        """Return the helper that stands for a function of the file being read; None if there is no such function."""
+
+    def is_static(self, cls: object, name: str) -> bool:
+        """Tell whether `cls.name` is a static method, and the same as `self.name`."""
+
+    def specialized(self, name: str, arguments: tuple[Form, ...], count: int = 0) -> tuple[str, tuple[Form, ...]]:
+        """Read a helper for these arguments, and return the name of that version and its results.
+
+        `count` is the number of names that the caller unpacks them into, or 0 if it takes one value.
+        """
+
+
+def function_call(reader: Reader, owner: Owner, n: ast.Call, this: str) -> Expr | None:
+    """Read a call of a function of the file, or of a static method by its class. It is None for any other call."""
+    if (found := _function(reader, owner, n, this)) is None:
+        return None
+    return _helper(reader, owner, *found)
+
+
+def unpacked_call(
+    reader: Reader, owner: Owner, n: ast.Call, this: str, count: int
+) -> tuple[Expr, tuple[Form, ...]] | None:
+    """Read a call that gives `count` names their values, and return their types. It is None if it calls no helper."""
+    match n.func:
+        case ast.Attribute(value=ast.Name(id=base), attr=name) if base == this:
+            found = None if name in (*owner.entries, *PLANS) else _named(owner, n, name)
+        case ast.Attribute(value=ast.Call(func=base, args=[]), attr=name) if reader.meaning(base) is super:
+            found = _named(owner, n, owner.inherited(name))
+        case _:
+            found = _function(reader, owner, n, this)
+    if found is None or found[2].result not in (INFERRED, "?"):
+        return None
+    return _call(reader, owner, *found, count)
+
+
+def _function(reader: Reader, owner: Owner, n: ast.Call, this: str) -> tuple[ast.Call, str, Signature] | None:
+    """Return the call of a function as that of a helper. If its first argument is `self`, it is read like a method."""
+    name = None
+    match n.func:
+        case ast.Name(id=called) if reader.meaning(n.func) is not NOTHING:
+            takes_self = bool(n.args) and isinstance(n.args[0], ast.Name) and n.args[0].id == this
+            name = owner.function(called, takes_self=takes_self)
+            n = ast.copy_location(ast.Call(n.func, n.args[1:], n.keywords), n) if takes_self else n
+        case ast.Attribute(value=cls, attr=method) if owner.is_static(reader.meaning(cls), method):
+            name = method
+    reader.typer.translations += name is not None
+    return _named(owner, n, name)
+
+
+def _named(owner: Owner, n: ast.Call, name: str | None) -> tuple[ast.Call, str, Signature] | None:
+    return (n, name, signature) if name and (signature := owner.signature(name)) else None
 
 
 def method_call(reader: Reader, owner: Owner, n: ast.Call, name: str) -> Expr:
@@ -68,24 +118,34 @@ def _verb(reader: Reader, n: ast.Call, name: str) -> Expr:
 
 
 def _helper(reader: Reader, owner: Owner, n: ast.Call, name: str, signature: Signature) -> Expr:
+    call, results = _call(reader, owner, n, name, signature, 0)
+    return reader.typer.operation(n, "call", results[0], call) if results and results[0].rank else call
+
+
+def _call(
+    reader: Reader, owner: Owner, n: ast.Call, name: str, signature: Signature, count: int
+) -> tuple[Expr, tuple[Form, ...]]:
+    """Return the call of a helper and the types of its results; there are none after a mistake."""
     typer, written = reader.typer, _in_order(n, signature)
     if written is None:
-        return typer.wrong(n, "names its arguments in another order than the method has them", "pass them by position")
+        what = "names its arguments in another order than the method has them"
+        return typer.wrong(n, what, "pass them by position"), ()
     typer.translations += written != n.args
     values = [reader.read(argument) for argument in written]
     if len(values) != len(signature.arguments):
         kinds = tuple(kind or given for kind, given in zip(signature.arguments, signature.names, strict=True))
-        return tree.Helper("?", name, matched(typer, n, name, (kinds,), values), at=n)
+        shown = n.func.id if isinstance(n.func, ast.Name) else name
+        return tree.Helper("?", name, matched(typer, n, shown, (kinds,), values), at=n), ()
     given = tuple(_passed(typer, *pair) for pair in zip(values, signature.arguments, strict=True))
-    forms, result = tuple(map(form_of, given)), Form(signature.result)
+    forms = tuple(map(form_of, given))
+    results: tuple[Form, ...] = (Form(signature.result),)
     if "?" in (signature.result, *signature.arguments, *(value.type for value in given)):
-        return tree.Literal("?", 0, at=n)
+        return tree.Literal("?", 0, at=n), ()
     if not signature.is_complete(forms):
         typer.translations += 1
-        name, result = owner.specialized(name, forms)
+        name, results = owner.specialized(name, forms, count)
     typer.calls.append((name, n))
-    call = tree.Helper(result.type, name, given, at=n)
-    return typer.operation(n, "call", result, call) if result.rank else call
+    return tree.Helper(SEVERAL.type if count else results[0].type, name, given, at=n), results
 
 
 def _in_order(n: ast.Call, signature: Signature) -> list[ast.expr] | None:

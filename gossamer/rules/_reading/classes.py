@@ -18,8 +18,9 @@ from gossamer.rules._limits import CHAIN_MAX, INFERRED_CHAIN_MAX, make_room, too
 from gossamer.rules._operations import Form, Operation
 from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
+from gossamer.rules._reading.outside import SELF, FunctionText, as_method, find_function, is_static
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
-from gossamer.rules._reading.texts import ClassText, called_names, find_text, problem_at
+from gossamer.rules._reading.texts import ClassText, Text, called_names, find_text, problem_at
 from gossamer.rules._reading.typer import Rewrites
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
 from gossamer.rules.author import Rules
@@ -67,6 +68,7 @@ class ReadClass:
     helpers: frozenset[str] = frozenset()  # with the name of an entry, which the node does not call
     shapes: dict[str, tuple[tree.Expr, ...]] = field(default_factory=dict)  # of arrays with two dimensions
     tables: Tables = field(default_factory=dict)
+    functions: tuple[FunctionText, ...] = ()  # those outside the class that it calls
     # Lowering replaces `methods` by their loops, and fills in the rest.
     written: tuple[tree.Method, ...] = ()  # as they were read
     temporaries: dict[str, tree.Temporary] = field(default_factory=dict)
@@ -103,8 +105,11 @@ class _ClassReader:
         self._methods: dict[str, tree.Method] = {}
         self._authors: dict[str, Author] = {}
         self._sources: dict[str, Source] = {}
-        self._versions: dict[tuple[str, tuple[Form, ...]], str] = {}  # of helpers, by the arguments that they get
-        self._specialized: dict[str, tuple[ClassText, ast.FunctionDef, ReadMethod | None]] = {}
+        self._versions: dict[tuple[str, tuple[Form, ...], int], str] = {}  # of helpers, by arguments and results
+        self._functions: dict[tuple[int, str], FunctionText | None] = {}  # by the `id` of their scope, and their name
+        self._adopted: dict[str, tuple[Text, ast.FunctionDef]] = {}  # those functions as helpers
+        self._static: dict[ast.FunctionDef, ast.FunctionDef] = {}  # static methods as helpers
+        self._specialized: dict[str, tuple[Text, ast.FunctionDef, ReadMethod | None]] = {}
         self._under_way: list[str] = []
         self._overridden: dict[
             str, tuple[str, int]
@@ -124,6 +129,7 @@ class _ClassReader:
         texts = tuple(filter(None, self._texts.values()))
         read = ReadClass(self._cls, self._main.source, self._fields, self._sizes, methods, self._authors, self._sources)
         read = replace(read, shapes=self._shapes, tables=self.tables, written=methods)
+        read = replace(read, functions=tuple(filter(None, self._functions.values())))
         return replace(read, texts=texts, role=self._role, helpers=frozenset(ENTRIES) - set(self.entries))
 
     def _is_helper(self, name: str) -> bool:
@@ -192,7 +198,7 @@ class _ClassReader:
                 self._wrong_line(name, f"a schedule has no `{name}`", "name the class in [policy]")
         if "see_gradient" in written and self.has("gradient"):
             self._wrong_line("gradient", "hides the node's `gradient` from see_gradient", "choose another name")
-        reached = {author.function.name for author in self._authors.values()} | {name for name, _ in self._versions}
+        reached = {author.function.name for author in self._authors.values()} | {name for name, *_ in self._versions}
         for one in self._family:
             for name, value in vars(one).items():
                 if name not in (*PLANS, *SETTINGS, *_PYTHONS) and is_the_nodes(name):
@@ -208,20 +214,47 @@ class _ClassReader:
 
     # --- methods ------------------------------------------------------------------------------------------------------
 
-    def _find(self, name: str) -> tuple[ClassText, ast.FunctionDef] | None:
+    def _find(self, name: str) -> tuple[Text, ast.FunctionDef] | None:
         if name in self._specialized:
             return self._specialized[name][:2]
+        if name in self._adopted:
+            return self._adopted[name]
         name, first = self._overridden.get(name, (name, 0))
         for one in self._family[first:]:
             text = self._texts[one]
             if text and isinstance(vars(one).get(name), FunctionType | staticmethod | classmethod):
                 found = [n for n in text.node.body if isinstance(n, ast.FunctionDef) and n.name == name]
+                if found and name not in ENTRIES and is_static(text, found[-1]):
+                    if found[-1] not in self._static:
+                        self._static[found[-1]] = as_method(text, found[-1])
+                    return text, self._static[found[-1]]
                 return (text, found[-1]) if found else None
         return None
 
+    def function(self, name: str, *, takes_self: bool) -> str | None:
+        caller = self._find(self._under_way[-1])
+        assert caller
+        if (key := (id(caller[0].scope), name)) not in self._functions:
+            self._functions[key] = find_function(name, caller[0])
+        if (text := self._functions[key]) is None:
+            return None
+        helper = f"{name}_of_node" if takes_self else f"{name}_of_file"
+        while hasattr(self._cls, helper) or self._adopted.get(helper, (text,))[0] is not text:
+            helper += "_"
+        if helper not in self._adopted:
+            self._adopted[helper] = text, as_method(text, text.node, takes_self=takes_self)
+        return helper
+
+    def is_static(self, cls: object, name: str) -> bool:
+        found = self._find(name) if any(cls is one for one in self._family) else None
+        is_same = getattr(cls, name, None) is getattr(self._cls, name, None)
+        return bool(found and is_same and found[1] in self._static.values())
+
     def inherited(self, name: str) -> str | None:
         found = self._find(self._under_way[-1])
-        level = next(level for level, one in enumerate(self._family) if found and self._texts[one] is found[0])
+        if not found or not isinstance(found[0], ClassText) or found[1].args.args[0].arg == SELF:
+            return None
+        level = next(level for level, one in enumerate(self._family) if self._texts[one] is found[0])
         defining = [level for level, one in enumerate(self._family) if name in vars(one)]
         later = [other for other in defining if other > level]
         if not later:
@@ -234,7 +267,7 @@ class _ClassReader:
         self._overridden[helper] = name, later[0]
         return helper if self._find(helper) else None
 
-    def specialized(self, name: str, arguments: tuple[Form, ...]) -> tuple[str, Form]:
+    def specialized(self, name: str, arguments: tuple[Form, ...], count: int = 0) -> tuple[str, tuple[Form, ...]]:
         found = self._find(name)
         assert found
         text, function = found
@@ -243,17 +276,17 @@ class _ClassReader:
             for caller in self._under_way
         ):
             raise RulesError([text.source.problem(function.lineno, f"`{function.name}` calls itself", "write a loop")])
-        if (name, arguments) not in self._versions:
-            version = f"{name}_{1 + sum(other == name for other, _ in self._versions)}"
+        if (key := (name, arguments, count)) not in self._versions:
+            version = f"{name}_{1 + sum(other == name for other, *_ in self._versions)}"
             while hasattr(self._cls, version) or version in self._specialized:
                 version += "_"
-            self._versions[name, arguments] = version
+            self._versions[key] = version
             too_deep(text.source, function)  # This raises the recursion limit for the copy.
             self._specialized[version] = text, (function := copy.deepcopy(function)), None
             with self._reading(version):
-                self._specialized[version] = text, function, self._read(text, function, arguments)
-        read = self._specialized[version := self._versions[name, arguments]][2]
-        return version, read.result if read and not read.problems else Form("?")
+                self._specialized[version] = text, function, self._read(text, function, arguments, count)
+        read = self._specialized[version := self._versions[key]][2]
+        return version, read.results if read and not read.problems else (Form("?"),) * max(count, 1)
 
     @contextmanager
     def _reading(self, name: str) -> Iterator[None]:
@@ -263,7 +296,7 @@ class _ClassReader:
         self._under_way.pop()
 
     def _read(
-        self, text: ClassText, function: ast.FunctionDef, arguments: tuple[Form, ...] | None
+        self, text: Text, function: ast.FunctionDef, arguments: tuple[Form, ...] | None, count: int = 0
     ) -> ReadMethod | None:
         signature = self._signature(text, function)
         if problem := too_deep(text.source, function):
@@ -272,7 +305,7 @@ class _ClassReader:
             what = f"is more than {INFERRED_CHAIN_MAX} calls deep in helpers whose types are inferred"
             self._add(text.source.problem(function.lineno, what, "annotate them"))
         elif signature and self._plain(text, function):
-            return read_method(self, text.scope, function, signature.result, arguments or signature.forms)
+            return read_method(self, text.scope, function, signature.result, arguments or signature.forms, count)
         return None
 
     def _method(self, name: str) -> None:
@@ -289,7 +322,8 @@ class _ClassReader:
             self._problems += [text.source.problem(*problem) for problem in read.problems]
             for called, at in read.calls:
                 if called in self._under_way:
-                    way = " -> ".join([*self._under_way[self._under_way.index(called) :], called])
+                    chain = [*self._under_way[self._under_way.index(called) :], called]
+                    way = " -> ".join(self._adopted[one][1].name if one in self._adopted else one for one in chain)
                     self._problems.append(text.source.problem(at, f"calls itself: {way}", "write a loop"))
                 elif len(self._under_way) >= CHAIN_MAX:
                     what = f"is more than {CHAIN_MAX:,} calls deep"
@@ -300,10 +334,10 @@ class _ClassReader:
             self._authors[name] = Author(function, read.rewrites, text.file)
             self._sources[name] = text.source
 
-    def _plain(self, text: ClassText, function: ast.FunctionDef) -> bool:
+    def _plain(self, text: Text, function: ast.FunctionDef) -> bool:
         arguments = function.args
         others: list[object] = [*arguments.posonlyargs, *arguments.kwonlyargs, arguments.vararg, arguments.kwarg]
-        others += [default for default in arguments.defaults if function.name in self.entries or not is_number(default)]
+        others += [one for one in arguments.defaults if self._is_entry(text, function) or not is_number(one)]
         if not (arguments.args or function.decorator_list or any(others)):
             self._add(text.source.problem(function.lineno, "has no `self`", f"write def {function.name}(self)"))
             return False
@@ -313,16 +347,18 @@ class _ClassReader:
                 if function.decorator_list
                 else "has variadic, positional-only or keyword-only arguments, or a default that is not a number"
             )
-            self._problems.append(
-                text.source.problem(function.lineno, what, "write plain methods: def name(self, x: u32)")
-            )
+            plain = "methods: def name(self, x: u32)" if isinstance(text, ClassText) else "functions: def name(x, y=1)"
+            self._problems.append(text.source.problem(function.lineno, what, f"write plain {plain}"))
             return False
         return True
 
-    def _signature(self, text: ClassText, function: ast.FunctionDef) -> Signature | None:
+    def _is_entry(self, text: Text, function: ast.FunctionDef) -> bool:
+        return isinstance(text, ClassText) and function.name in self.entries
+
+    def _signature(self, text: Text, function: ast.FunctionDef) -> Signature | None:
         """Return the types of a method, or report why there are none."""
         given = function.args.args[1:]
-        if function.name in self.entries:
+        if self._is_entry(text, function):
             entry = ENTRIES[function.name]
             if len(given) == len(entry.arguments) and function.args.args:
                 return Signature(entry.result, entry.arguments)

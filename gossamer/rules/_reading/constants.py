@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterable, Iterator, Mapping, Set
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any, Final
 
 from gossamer.rules._reading.classes import SETTINGS
@@ -90,7 +90,10 @@ def _outside(name: str, names: Mapping[str, Any]) -> Any:
 
 def _read_by_methods(tree: ast.Module, names: Mapping[str, Any]) -> set[str]:
     """Return the dotted names that methods take from their file, directly or through its functions."""
+    defined = {(n.name, n.lineno): n for n in ast.walk(tree) if isinstance(n, ast.FunctionDef)}
+    places = {name: (f.__name__, f.__code__.co_firstlineno) for name, f in names.items() if isinstance(f, FunctionType)}
     functions = {n.name: n for n in tree.body if isinstance(n, ast.FunctionDef)}
+    functions |= {name: defined[place] for name, place in places.items() if place in defined}  # under `if`, or renamed
     rules = {cls.__name__ for cls in _classes(names).values()}
     classes = [n for n in ast.walk(tree) if isinstance(n, ast.ClassDef) and n.name in rules]
     waiting = [n for cls in classes for n in cls.body if isinstance(n, ast.FunctionDef)]

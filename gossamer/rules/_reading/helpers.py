@@ -36,7 +36,7 @@ def signature_of(
     """Return the annotated types of a helper. One that is reported to `wrong` is "?"."""
 
     def annotated(annotation: ast.expr | None, refused: tuple[str, ...]) -> str:
-        if annotation is None:
+        if annotation is None or _is_sequence(annotation):
             return INFERRED
         if (kind := type_named(annotation, scope)) is not None and kind not in refused:
             return kind
@@ -54,6 +54,12 @@ def signature_of(
         result = "none"
     kinds = tuple(annotated(argument.annotation, ("none",)) for argument in given)
     return Signature(result, kinds, tuple(argument.arg for argument in given), tuple(function.args.defaults))
+
+
+def _is_sequence(annotation: ast.expr) -> bool:
+    """Tell whether an annotation is a list or a tuple, whose items get their types as if there were none."""
+    kind = annotation.value if isinstance(annotation, ast.Subscript) else annotation
+    return isinstance(kind, ast.Name) and kind.id in ("list", "tuple")
 
 
 def _returns_value(n: ast.AST) -> bool:

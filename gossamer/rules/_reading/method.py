@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, form_of, is_array, is_call, is_operation
+from gossamer.rules._operations import SEVERAL, Form, form_of, is_array, is_call, is_operation
 from gossamer.rules._reading.assignments import Assignments
 from gossamer.rules._reading.calls import Owner, as_annotated
 from gossamer.rules._reading.expressions import ExpressionReader
@@ -27,20 +27,23 @@ class ReadMethod:
     """A method as a tree, which is worth something only if there are no problems."""
 
     method: tree.Method
-    result: Form
+    results: tuple[Form, ...]
     rewrites: Rewrites
     calls: list[tuple[str, ast.AST]]  # of helpers
     problems: list[tuple[ast.AST, str, str]]  # where, what, and the fix
 
 
 def read_method(
-    owner: Owner, scope: dict[str, Any], function: ast.FunctionDef, result: str, arguments: Sequence[Form]
+    owner: Owner, scope: dict[str, Any], function: ast.FunctionDef, result: str, arguments: Sequence[Form], count: int
 ) -> ReadMethod:
-    """Read a method whose result has this annotation, again and again while later lines change earlier types."""
-    wanted: dict[int, Form] = {}
+    """Read a method whose result has this annotation, again and again while later lines change earlier types.
+
+    `count` is the number of results that its caller unpacks, or 0 if it takes one value.
+    """
+    wanted: dict[Hashable, Form] = {}
     while True:
         known = dict(wanted)
-        found = MethodReader(owner, scope, function, result, arguments, wanted).read()
+        found = MethodReader(owner, scope, function, result, arguments, count, wanted).read()
         if wanted == known:
             return found
 
@@ -55,10 +58,12 @@ class MethodReader:
         function: ast.FunctionDef,
         result: str,
         arguments: Sequence[Form],
-        wanted: dict[int, Form],
+        count: int,
+        wanted: dict[Hashable, Form],
     ) -> None:
         self._scope, self._function, self._result, self._wanted = scope, function, result, wanted
-        self._returned = wanted.get(id(function)) if result == INFERRED or result.endswith("[]") else Form(result)
+        is_open, self._count = result == INFERRED or result.endswith("[]"), count
+        self._returned = [wanted.get(("result", k)) if is_open else Form(result) for k in range(max(count, 1))]
         this, *names = [argument.arg for argument in function.args.args] or ["self"]
         self._arguments = tuple(zip(names, arguments, strict=False))
         self._stored = [n for n in ast.walk(function) if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Store)]
@@ -66,18 +71,19 @@ class MethodReader:
         self._variables = Variables(self._typer, wanted)
         assigned = {name.id for name in self._stored}
         self._reader = ExpressionReader(owner, scope, self._typer, self._variables, assigned, this)
-        self._assignments = Assignments(self._reader, self._variables)
+        self._assignments = Assignments(self._reader, self._variables, owner, this)
 
     def read(self) -> ReadMethod:
         """Return the method as a tree, with its mistakes."""
         function = self._function
         body = (*self._declare_arguments(), *self._block(function.body))
-        result, typer = self._returned or Form("?"), self._typer
-        if self._returned is None and not typer.problems:
+        results, typer = tuple(form or Form("?") for form in self._returned), self._typer
+        result = SEVERAL if self._count else results[0]
+        if None in self._returned and not typer.problems:
             typer.wrong(function, f"`{function.name}` returns no value", "return one, or remove the annotation")
         arguments = tuple((name, form.type) for name, form in self._arguments)
         method = tree.Method(function.name, result.type, arguments, body, at=function)
-        return ReadMethod(method, result, typer.rewrites, typer.calls, list(typer.problems.values()))
+        return ReadMethod(method, results, typer.rewrites, typer.calls, list(typer.problems.values()))
 
     def _declare_arguments(self) -> list[Piece]:
         """Return the statements that turn array arguments into variables, if they are assigned again."""
@@ -155,6 +161,8 @@ class MethodReader:
                 wrong(annotation, "is not a type that rules support", "write u32, f32 or bool, or leave it out")
             case ast.AugAssign():
                 return (self._assignments.augmented(n),)
+            case ast.Return(value=value) if self._count:
+                return self._return_several(n, value)
             case ast.Return(value=value):
                 return (self._return(n, value),)
             case ast.Break():
@@ -232,18 +240,32 @@ class MethodReader:
         found = self._as_result(as_annotated(typer, found, self._result) if self._result != INFERRED else found)
         return tree.Return(typer.operation(value, "result", form_of(found), found) if is_array(found) else found, at=n)
 
-    def _as_result(self, value: Expr) -> Expr:
+    def _return_several(self, n: ast.Return, value: ast.expr | None) -> Sequence[Piece]:
+        """Read `return a, b`, or the call of another helper with as many results."""
+        found: tuple[Sequence[Piece], list[Expr]] | None = None
+        if isinstance(value, ast.Tuple | ast.List) and len(value.elts) == self._count:
+            found = (), [self._reader.read(item) for item in value.elts]
+        elif value is not None:
+            found = self._assignments.results(n, value, self._count)
+        if value is None or found is None:
+            self._typer.wrong(n, f"does not return the {self._count} values that a caller unpacks", "write return a, b")
+            return ()
+        values = [self._typer.to_number(one) if form_of(one).element == "u16" else one for one in found[1]]
+        results = [self._as_result(one, position) for position, one in enumerate(values)]
+        return (*found[0], tree.Return(self._typer.operation(value, "results", SEVERAL, *results), at=n))
+
+    def _as_result(self, value: Expr, position: int = 0) -> Expr:
         """Give a value the type of the method's result. Without an annotation, the first `return` sets that."""
         typer = self._typer
         if value.type == "?":
             return value
-        if self._returned is None:
-            self._returned = form_of(value := typer.typed(value))
-        elif self._result == INFERRED and self._returned.type == "u32" and (value.type == "f32" or is_negative(value)):
-            self._wanted[id(self._function)] = Form("f32")
-        if not self._returned.rank:
-            value = typer.settle(value, self._returned.type)
+        if (returned := self._returned[position]) is None:
+            returned = self._returned[position] = form_of(value := typer.typed(value))
+        elif self._result == INFERRED and returned.type == "u32" and (value.type == "f32" or is_negative(value)):
+            self._wanted["result", position] = Form("f32")
+        if not returned.rank:
+            value = typer.settle(value, returned.type)
             return typer.to_element(value) if self._result == INFERRED else value
-        if form_of(value) != self._returned:
+        if form_of(value) != returned:
             return typer.wrong(value.at, "has another type than the first `return`", "return arrays of one type")
         return value

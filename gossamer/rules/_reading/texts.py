@@ -18,13 +18,19 @@ TEXT: Final = "__rules_text__"  # the `ClassText` of a class that was built with
 
 
 @dataclass(frozen=True)
-class ClassText:
-    """Where one class of the family stands."""
+class Text:
+    """A file or a notebook's cell, with the names that it sees."""
 
     source: Source
-    node: ast.ClassDef
     scope: dict[str, Any]
     file: str
+
+
+@dataclass(frozen=True)
+class ClassText(Text):
+    """Where one class of the family stands."""
+
+    node: ast.ClassDef
 
 
 def problem_at(texts: Sequence[ClassText], name: str | None, what: str, mend: str) -> RulesProblem:
@@ -53,13 +59,13 @@ def find_text(cls: type, texts: Mapping[str, str]) -> ClassText | None:
     """Find the text of a class by its methods: inspect knows no classes of notebook cells."""
     if isinstance(known := vars(cls).get(TEXT), ClassText):
         return known
-    functions = [inspect.unwrap(value) for value in vars(cls).values() if isinstance(value, FunctionType)]
+    functions = [inspect.unwrap(value) for value in vars(cls).values() if _is_method(value)]
     if not functions:
         if is_in_library(cls.__module__):  # The author's file may have a class of the same name.
             texts = {(file := inspect.getfile(cls)): "".join(linecache.getlines(file))}
         for file, text in texts.items():
             if found := _class_in(text, cls.__name__, None):
-                return ClassText(Source.of(Path(file).name, text), found, {}, file)
+                return ClassText(Source.of(Path(file).name, text), {}, file, found)
         return None
     code = functions[0].__code__
     file = code.co_filename
@@ -68,11 +74,17 @@ def find_text(cls: type, texts: Mapping[str, str]) -> ClassText | None:
     text = texts.get(file) or "".join(linecache.getlines(file, functions[0].__globals__))
     shown = Path(file).name if file in texts or Path(file).is_file() else cls.__name__  # of a notebook's cell
     if found := _class_in(text, cls.__name__, code.co_firstlineno):
-        return ClassText(Source.of(shown, text), found, functions[0].__globals__, file)
+        return ClassText(Source.of(shown, text), functions[0].__globals__, file, found)
     what = "its source has changed since it was run" if text else "its source cannot be found"
     raise RulesError(
         [RulesProblem(cls.__name__, 0, 0, 0, "", what, "put the class into a file, or run its cell again")]
     )
+
+
+def _is_method(value: Any) -> bool:
+    if isinstance(value, staticmethod):  # It may also wrap a function that stands elsewhere.
+        return isinstance(value.__func__, FunctionType) and "." in value.__func__.__qualname__
+    return isinstance(value, FunctionType)
 
 
 def _class_in(text: str, name: str, line: int | None) -> ast.ClassDef | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -39,7 +39,7 @@ class Variables:
     later get a float, and an empty list its items. If that changes, the method must be read again.
     """
 
-    def __init__(self, typer: Typer, wanted: dict[int, Form]) -> None:
+    def __init__(self, typer: Typer, wanted: dict[Hashable, Form]) -> None:
         self._typer, self._wanted = typer, wanted
         self._versions: dict[str, _Version] = {}
         self._counts: Counter[str] = Counter()

@@ -77,7 +77,7 @@ class UnrunFiles:
         for one in cls.__mro__:
             if text := vars(one).get(TEXT):
                 found += vars(one).values()
-                found += [text.scope.get(n.id) for n in ast.walk(text.node) if isinstance(n, ast.Name)]
+                found += _mentioned(text.node, text.scope)
         return sorted({self.needs_python(value.at) for value in found if isinstance(value, Unknown)})
 
 
@@ -156,7 +156,7 @@ class UnrunFile:
                 del members[name]
             elif isinstance(value, Function):
                 members[name] = self._method(Function(value.node, of_methods) if value.node in n.body else value)
-        text = ClassText(self.source, n, self.names, self._file)
+        text = ClassText(self.source, self.names, self._file, n)
         try:
             cls = of_methods[CLASS] = type(n.name, bases, {**members, TEXT: text, "__module__": self.names["__name__"]})
         except TypeError as error:
@@ -172,6 +172,17 @@ class UnrunFile:
 
         vars(method)["evaluated"] = function
         return method
+
+
+def _mentioned(node: ast.AST, scope: Mapping[str, Any]) -> list[Any]:
+    """Return the values of the names in a text, and of those in the functions that it names."""
+    found: dict[str, Any] = {}
+    waiting = [node]
+    while waiting:
+        new = {n.id: scope.get(n.id) for n in ast.walk(waiting.pop()) if isinstance(n, ast.Name) and n.id not in found}
+        waiting += [value.node for value in new.values() if isinstance(value, Function)]
+        found |= new
+    return list(found.values())
 
 
 def _names_set_by(statement: ast.stmt) -> Iterator[str]:
