@@ -7,7 +7,17 @@ from dataclasses import fields, replace
 from typing import Any, Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import calls, elementwise, lists, numbers, reductions, results, subscripts
+from gossamer.rules._arrays import (
+    calls,
+    elementwise,
+    lists,
+    numbers,
+    ragged,
+    reductions,
+    results,
+    stretching,
+    subscripts,
+)
 from gossamer.rules._arrays.flow import needs_statements
 from gossamer.rules._arrays.frame import Frame, Value, as_number
 from gossamer.rules._arrays.numbers import count_of
@@ -22,6 +32,9 @@ def lower(frame: Frame, value: Expr) -> Value:
     outer, code.at = code.at, value.at
     if is_array(value):
         found = _lower(frame, value)
+        if not isinstance(found, Expr):  # The array that a helper returns is lowered to its length.
+            found = ragged.as_column(found) if frame.knowledge.irregular.is_ragged(value) else found
+            frame.counts[id(value)] = found.shape[0]
     else:
         with frame.scope():
             held, found = len(frame.held), _lower(frame, value)
@@ -32,6 +45,8 @@ def lower(frame: Frame, value: Expr) -> Value:
 
 
 def _lower(frame: Frame, value: Expr) -> Value:
+    if found := ragged.use(frame, value):
+        return found
     match value:
         case Operation(name=name):
             return _OPERATIONS[name](frame, value)
@@ -122,7 +137,7 @@ def _named(frame: Frame, operation: Operation) -> Value:
 
 _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     **dict.fromkeys(ELEMENTWISE, elementwise.elementwise),
-    **dict.fromkeys(REDUCTIONS, reductions.reduction),
+    **dict.fromkeys(REDUCTIONS, stretching.reduction),
     **dict.fromkeys(BUILT, lists.built),
     **dict.fromkeys(("sort", "argsort"), reductions.sort),
     **dict.fromkeys(("checked float", "checked whole", "int"), elementwise.conversion),

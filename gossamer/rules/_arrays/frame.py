@@ -35,6 +35,8 @@ class Frame:
         self.live: Collection[str] = ()  # the variables that this statement or a later one reads
         self.held: list[str] = []  # the temporaries that the statement still needs
         self.called: set[int] = set()  # the calls that the statement has made, by `id`
+        self.counts: dict[int, Expr] = {}  # the number of items in each list that has been lowered, by its `id`
+        self._written = method
         self._arguments = [name for name, _ in method.arguments]
         self._file, self._memory = file, memory
         self._requests: Counter[tuple[int, str, str]] = Counter()
@@ -124,8 +126,8 @@ class Frame:
     def resize(self, temporary: tree.Array, size: Size | None) -> None:
         """Give a temporary room for so many elements."""
         if size is None:
-            fix = "limit it with min(..., self.parameters), or take a slice of a longer array"
-            raise RefusedError(temporary.at, "has a length without a bound that is known before the run", fix)
+            what = "has a length without a bound that is known before the run"
+            raise RefusedError(temporary.at, what, _how_to_bound(self._written, temporary.at))
         for array in tree.roots(temporary):
             self._memory.requests[array.name].size = size
 
@@ -200,6 +202,22 @@ def as_array(value: Value) -> Elements:
     """Return a value that the types show to be an array."""
     assert isinstance(value, Elements)
     return value
+
+
+def _how_to_bound(method: tree.Method, at: ast.AST) -> str:
+    """Say how to bound a length. Only a variable that is assigned once takes the bound of its value."""
+    counts = Counter(name for name, kind in method.arguments if kind not in ("f32", "bool") and "[" not in kind)
+    arguments = set(counts)
+    for piece in tree.inside(method):
+        match piece:
+            case tree.Assign(target=tree.Local(name=name, type=kind)) if kind not in ("f32", "bool"):
+                counts[name] += 1
+    mentioned = {n.id for n in ast.walk(at) if isinstance(n, ast.Name)}
+    for version, count in counts.items():
+        if (name := tree.stem(version)) in mentioned and (count > 1 or version in arguments):
+            why = "is assigned more than once" if count > 1 else "is an argument"
+            return f"`{name}` {why}, so write min({name}, self.parameters) in this line, or under a new name"
+    return "limit it with min(..., self.parameters), or take a slice of a longer array"
 
 
 def changed_while_borrowed(at: ast.AST) -> RefusedError:

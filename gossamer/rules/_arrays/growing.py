@@ -6,12 +6,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._arrays import ragged
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.frame import Frame, changed_while_borrowed
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, choose, compare, count_of, multiply
 from gossamer.rules._arrays.sizes import Size, either, product
 from gossamer.rules._arrays.values import UNNAMED, WHOLE, Elements, View, single, strides_of
 from gossamer.rules._operations import Bind, Operation, is_operation, is_shared
+from gossamer.rules._tree import Expr
 
 
 class _Room(NamedTuple):
@@ -59,25 +61,45 @@ class GrowingLists:
             raise RefusedError(operation.at, what, "give that one a copy, with np.array(...)")
         if view.borrows and frame.effects.changes(written):
             raise changed_while_borrowed(operation.at)
-        self._make_room(piece.name, operation, item)
-        count, shape = view.shape[0], item.shape
+        if frame.knowledge.irregular.is_ragged(operation):
+            self._make_room(piece.name, operation, ragged.width_bound(item))
+            longer = self._with_header(view, item)
+        else:
+            self._make_room(piece.name, operation, product(item.bounds))
+            for length in item.shape:
+                ragged.note_item(frame, operation, length)
+            longer = self._with_row(view, item)
+        shared = item.roots if isinstance(item, View) and is_shared(written) else frozenset()
+        return replace(longer, borrows=view.borrows | item.borrows | shared)
+
+    def _with_header(self, view: View, item: Elements) -> View:
+        code, columns = self._frame.code, ragged.columns(self._frame, item)
+        code.take(more := add(columns[0].shape[0], columns[1].shape[0]))
+        first, count = view.shape[0], code.let(add(view.shape[0], more), "count")
+        self._check_room(view, count)
+        for column in columns:
+            self._frame.write(replace(view, shape=column.shape, offset=first, strides=(ONE, ONE)), column)
+            first = add(first, column.shape[0])
+        return replace(view, shape=(count, ONE), strides=(ONE, ONE))
+
+    def _with_row(self, view: View, item: Elements) -> View:
+        code, count, shape = self._frame.code, view.shape[0], item.shape
         if shape and shape != view.shape[1:]:  # The first item sets the length of all.
             shape = (code.let(choose(compare("==", count, ZERO), shape[0], view.shape[1]), "width"),)
             code.require_equal(*shape, *item.shape)
         code.take(width := count_of(shape))
         longer = replace(view, shape=(code.let(add(count, ONE), "count"), *shape), strides=strides_of((count, *shape)))
-        for home, name in sorted(view.roots):  # These fail only if a whole number has wrapped.
-            code.require(
-                compare("<=", multiply(longer.shape[0], width), frame.knowledge.arrays[home, name].length), "INDEX"
-            )
+        self._check_room(view, multiply(longer.shape[0], width))
         with code.each(shape) as index:
             code.assign(longer.get((count, *index)), item.get(index))
-        shared = item.roots if isinstance(item, View) and is_shared(written) else frozenset()
-        return replace(longer, borrows=view.borrows | item.borrows | shared)
+        return longer
 
-    def _make_room(self, name: str, operation: Operation, item: Elements) -> None:
+    def _check_room(self, view: View, size: Expr) -> None:
+        for root in sorted(view.roots):  # These fail only if a whole number has wrapped.
+            self._frame.code.require(compare("<=", size, self._frame.knowledge.arrays[root].length), "INDEX")
+
+    def _make_room(self, name: str, operation: Operation, width: Size | None) -> None:
         times = product(bound for loop, bound in self.loops if loop not in self._around.get(name, ()))
-        width = product(item.bounds)
         if times is None or width is None:
             fix = "append in a `for` whose range has a bound, such as range(self.messages)"
             raise RefusedError(operation.at, "makes a list grow without a bound that is known before the run", fix)

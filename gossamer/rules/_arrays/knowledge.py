@@ -11,6 +11,7 @@ from collections.abc import Callable, Hashable
 from typing import Any, NamedTuple, TypeVar
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.irregular import Irregular
 from gossamer.rules._arrays.numbers import NOWHERE
 from gossamer.rules._arrays.sizes import Size, either
 from gossamer.rules._arrays.values import Root
@@ -41,7 +42,8 @@ NOTHING_PASSED = Passed((None, None), (Size(), Size()), Size())  # if the call w
 class Knowledge:
     """Hold facts by key. `news` is the place of the latest one that changed in this pass."""
 
-    def __init__(self) -> None:
+    def __init__(self, irregular: Irregular) -> None:
+        self.irregular = irregular
         self.news: ast.AST | None = None
         self.arrays: dict[Root, tree.Array] = {}
         self.names: dict[Hashable, str] = {}  # of temporaries, by what they are for

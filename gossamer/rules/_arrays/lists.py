@@ -6,7 +6,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import numbers
+from gossamer.rules._arrays import numbers, ragged
 from gossamer.rules._arrays.calls import read_message
 from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_borrowed
 from gossamer.rules._arrays.knowledge import common
@@ -28,6 +28,7 @@ def total(frame: Frame, operation: Operation) -> tuple[Value, Expr]:
     """Return the sum of a list's items and their number, without storing the list."""
     items = _Items(frame, operation, is_sum=True)
     items.add_all(operation)
+    frame.counts[id(operation)] = items.count
     return items.sum or items.view(Size.of(1)), items.count
 
 
@@ -43,7 +44,10 @@ class _Items:
         self._array = None if self.sum else frame.allocate(operation.at, element)
         self._width_bound: Size | None = Size() if self._has_rows else Size.of(1)
         self._width: Expr = ONE
-        if self._has_rows and not operation.operands:  # The rows that are appended to `[]` are mostly models.
+        self._is_ragged = frame.knowledge.irregular.is_ragged(operation)
+        if self._is_ragged:
+            frame.knowledge.learn(("width", id(operation)), ONE, common, operation.at)
+        elif self._has_rows and not operation.operands:  # The rows that are appended to `[]` are mostly models.
             frame.knowledge.learn(("width", id(operation)), numbers.fact("parameters"), lambda a, _: a, operation.at)
         if self._has_rows:
             known = frame.knowledge.get(("width", id(operation)), ZERO)
@@ -91,7 +95,7 @@ class _Items:
             bound = code.bounds.size(end)
             code.bounds.note(counter, Bound(bound) if bound else None)
             code.emit(tree.Take(numbers.distance(first, end), at=head.at))
-            kept = code.variable("count", before) if comprehension.tests else None
+            kept = code.variable("count", before) if comprehension.tests or self._is_ragged else None
             with code.block() as body, ExitStack() as tests:
                 for piece in head.bindings:
                     frame.lower_statement(piece)
@@ -100,7 +104,7 @@ class _Items:
                 self.count = kept or add(before, subtract(counter, first))
                 self._add(comprehension.operands[0])
                 if kept:
-                    code.assign(kept, add(kept, ONE))
+                    code.assign(kept, self.count)
             code.emit(tree.Each(head.counter, first, end, tuple(body), at=code.statement))
         self.count = (
             code.variable("count", kept) if kept else code.let(add(before, numbers.distance(first, end)), "count")
@@ -109,30 +113,46 @@ class _Items:
 
     def _add(self, item: Expr) -> None:
         frame = self._frame
+        if self._is_ragged:
+            self._add_with_header(item)
+            return
         with frame.scope():
             if is_operation(item, "message") and not self._is_sum:
                 assert isinstance(item, Operation)
                 number, length = frame.number(item.operands[0]), numbers.fact("parameters")
+                ragged.note_item(frame, self._operation, length)
                 self._note_width(length, frame.code.bounds.size(length), ONE)
                 read_message(frame, item, number, self._place(self.count, 1))
             elif isinstance(value := frame.lower(item), Expr):
                 self._put(single(value), self.count)
             else:
                 self._note_shared(item, value)
+                ragged.note_item(frame, self._operation, value.shape[0])
                 self._note_width(value.shape[0], value.bounds[0], ONE)
                 self._put(value, self.count)
         self.count = add(self.count, ONE)
 
+    def _add_with_header(self, item: Expr) -> None:
+        with self._frame.scope():
+            self._note_shared(item, vector := self._frame.array(item))
+            self._width_bound = either(self._width_bound, ragged.width_bound(vector))
+            for column in ragged.columns(self._frame, vector):
+                self._put_rows(column)
+
     def _add_rows(self, written: Expr) -> Size | None:
-        code, array = self._code, self._frame.array(written)
+        array = self._frame.array(written)
         self._note_shared(written, array)
         if self._has_rows:
             self._note_width(array.shape[1], array.bounds[1], array.shape[0])
+        self._put_rows(array)
+        return array.bounds[0]
+
+    def _put_rows(self, array: Elements) -> None:
+        code = self._code
         with code.each(array.shape[:1]) as (row,):
             one = Lazy(element=array.element, shape=array.shape[1:], bounds=(), compute=lambda i: array.get((row, *i)))
             self._put(one, add(self.count, row))
         self.count = code.let(add(self.count, array.shape[0]), "count")
-        return array.bounds[0]
 
     def _note_shared(self, written: Expr, array: Elements) -> None:
         roots = array.borrows | (array.roots if isinstance(array, View) and is_shared(written) else frozenset())

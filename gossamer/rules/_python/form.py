@@ -16,7 +16,7 @@ import numpy as np
 from gossamer.rules import functions
 from gossamer.rules._python.array_loops import ArrayLoop
 from gossamer.rules._python.translation import Translator
-from gossamer.rules._reading.classes import Author, ReadClass
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.typer import Rewrites, python_name
 from gossamer.rules._table import FUNCTIONS
 from gossamer.rules.author import Rules, steps_of_range, take_steps
@@ -70,7 +70,7 @@ def python_form(read: ReadClass, counted: bool = True) -> type[Rules]:
 def _method(read: ReadClass, name: str, counted: bool) -> Callable[..., Any]:
     author = read.authors[name]
     scope = _SCOPE | ({} if counted else _UNCOUNTED)
-    function = _Typed(read, author, scope).visit(author.function)
+    function = _Typed(read, name, scope).visit(author.function)
     function.name, function.decorator_list, function.returns = name, [], None
     for argument in function.args.args:
         argument.annotation = None
@@ -81,11 +81,12 @@ def _method(read: ReadClass, name: str, counted: bool) -> Callable[..., Any]:
 
 
 class _Typed(ast.NodeTransformer):
-    def __init__(self, read: ReadClass, author: Author, scope: dict[str, Any]) -> None:
+    def __init__(self, read: ReadClass, method: str, scope: dict[str, Any]) -> None:
+        author = read.authors[method]
         self._rewrites: Rewrites = author.rewrites
         self._self = author.function.args.args[0].arg
         self._scope = scope
-        self._translator = Translator(self._self, scope, read.tables, read.widths)
+        self._translator = Translator(self._self, scope, read, method)
 
     def visit(self, node: ast.AST) -> Any:
         """Put a typed number in the place of a literal, or of a constant's name."""

@@ -7,14 +7,14 @@ are written. Only the operations are replaced, by those of `operations.py`.
 from __future__ import annotations
 
 import ast
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, Final, TypeVar
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.assigning import assigned_array
+from gossamer.rules._arrays.irregular import broadcasts, concatenated
 from gossamer.rules._operations import (
     BUILT,
     ELEMENTWISE,
@@ -31,7 +31,8 @@ from gossamer.rules._operations import (
     is_array,
     needs_lowering,
 )
-from gossamer.rules._python import elements, operations
+from gossamer.rules._python import elements, irregular, operations
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.operators import SIGNS
 from gossamer.rules._reading.typer import python_name
 from gossamer.rules._table import FUNCTIONS
@@ -64,11 +65,11 @@ _PLAIN: Final = {
 class Translator:
     """Translate the pieces of one method, which calls its node `this`. Constants are added to `scope`."""
 
-    def __init__(
-        self, this: str, scope: dict[str, Any], tables: Mapping[str, NDArray[Any]], widths: Mapping[int, Expr]
-    ) -> None:
-        self._this, self._scope, self._tables, self._widths = this, scope, tables, widths
-        scope["#arrays"] = operations
+    def __init__(self, this: str, scope: dict[str, Any], read: ReadClass, method: str) -> None:
+        self._this, self._scope, self._tables, self._widths = this, scope, read.tables, read.widths
+        self._irregular = read.irregular
+        self._ragged_names = read.irregular.ragged_names(next(one for one in read.written if one.name == method))
+        scope["#arrays"], scope["#irregular"] = operations, irregular
 
     def statements(self, pieces: Sequence[Piece]) -> list[ast.stmt]:
         """Translate simple statements."""
@@ -80,6 +81,11 @@ class Translator:
                 return ast.Assign([_stored(_name(name))], _arrays("same", self.value(value)))
             case Store(target=Operation(name="gather", operands=operands), value=value):
                 return ast.Expr(self._store("scatter", value, *operands))
+            case Store(target=target, value=value) if axes := self._irregular.stretches(value):
+                given = self._node(), self._constant(form_of(value).axes), self.value(value)
+                if array := assigned_array(piece):
+                    return ast.Expr(_irregular("rebind", self._constant(axes), *given, ast.Constant(array[1])))
+                return ast.Expr(_irregular("store", self._constant(axes), *given, self.value(target)))
             case Store(value=value) if array := assigned_array(piece):
                 axes = self._constant(form_of(value).axes)
                 return ast.Expr(_arrays("rebind", self._node(), axes, self.value(value), ast.Constant(array[1])))
@@ -121,7 +127,7 @@ class Translator:
     def _unwidened(self, value: Expr) -> ast.expr:
         match value:
             case Operation():
-                return self._operation(value)
+                return self._of_ragged(value) or self._operation(value)
             case tree.Literal(type=kind, value=number):
                 return self._constant(operations.DTYPES[kind](number))
             case tree.Local(name=name) | tree.Array(home="argument", name=name):
@@ -156,6 +162,32 @@ class Translator:
                 return _call(self._member(name), *map(self.value, arguments))
         raise AssertionError(value)
 
+    def _of_ragged(self, operation: Operation) -> ast.expr | None:
+        """Translate what creates or reads a ragged list. It is None for any other operation."""
+        is_ragged, element = self._irregular.is_ragged, ast.Constant(operation.form.element)
+        if (found := concatenated(operation)) and is_ragged(found[1]):
+            return _irregular("concatenated", self.value(found[1]))
+        match operation:
+            case Operation(name="length", operands=(rows,)) if is_ragged(rows):
+                return _call(_name("#len"), _irregular("vectors", self.value(rows)))
+            case Operation(name="index", operands=(rows, *_)) if is_ragged(rows):
+                operands = [self.value(operand) for operand in operation.operands]
+                part = ast.Subscript(
+                    _irregular("vectors", operands[0]), _key(operation.detail[0], operands), ast.Load()
+                )
+                return _irregular("column", element, part) if is_ragged(operation) else part
+            case Operation(
+                name="append",
+            ) if is_ragged(operation):
+                return _irregular("appended", self._node(), element, *map(self.value, operation.operands))
+            case (
+                Operation(name="variable", detail=name)
+                | Operation(operands=(tree.Array(home="argument", name=name),), name="array")
+            ):
+                if name in self._ragged_names and not is_ragged(operation):  # What `print` shows is not in the tree.
+                    return _irregular("shown", _name(name))
+        return None
+
     def _operation(self, operation: Operation) -> ast.expr:
         name, detail = operation.name, operation.detail
         if name in BUILT:
@@ -165,6 +197,8 @@ class Translator:
         operands = [self.value(operand) for operand in operation.operands]
         if name in ELEMENTWISE:
             return self._elementwise(operation, operands)
+        if self._irregular.is_open_sum(operation):
+            return _irregular("open_sum", self._node(), ast.Constant(name), ast.Constant(detail), *operands)
         if name in (*REDUCTIONS, "sort", "argsort"):
             function = "reduce" if name in REDUCTIONS else "sort"
             return _arrays(function, self._node(), ast.Constant(name), ast.Constant(detail), *operands)
@@ -202,6 +236,9 @@ class Translator:
         name = operation.name
         if is_array(operation):
             axes = self._constant([form_of(operand).axes for operand in operation.operands])
+            stretches = [self._irregular.stretches(operand) for operand in operation.operands]
+            if any(stretches) and broadcasts(operation):
+                return _irregular("each", self._constant(stretches), ast.Constant(name), axes, *operands)
             return _arrays("each", ast.Constant(name), axes, *operands)
         # `array_loops.py` knows these names, and computes them for all passes of a loop at once.
         known = {"float": "#f32", **{function: f"#{function}" for function in FUNCTIONS}}
@@ -215,6 +252,8 @@ class Translator:
         items: ast.expr = ast.List(operands, ast.Load())
         if isinstance(operation, Comprehension):
             items = ast.ListComp(operands[0], self._generators(operation.iteration, operation.tests))
+        if operation.name != "join" and self._irregular.is_ragged(operation):
+            return _irregular("listed", self._node(), ast.Constant(operation.form.element), items)
         function = "joined" if operation.name == "join" else "listed"
         return _arrays(function, self._node(), ast.Constant(operation.form.element), width, items)
 
@@ -281,6 +320,10 @@ def _call(function: ast.expr, *arguments: ast.expr) -> ast.expr:
 
 def _arrays(function: str, *arguments: ast.expr) -> ast.expr:
     return _call(ast.Attribute(_name("#arrays"), function, ast.Load()), *arguments)
+
+
+def _irregular(function: str, *arguments: ast.expr) -> ast.expr:
+    return _call(ast.Attribute(_name("#irregular"), function, ast.Load()), *arguments)
 
 
 def _placed(node: _Node, at: ast.AST) -> _Node:

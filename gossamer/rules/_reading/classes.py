@@ -14,10 +14,12 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import _tree as tree
+from gossamer.rules._arrays.irregular import Irregular
 from gossamer.rules._limits import CHAIN_MAX, INFERRED_CHAIN_MAX, make_room, too_deep, too_large
 from gossamer.rules._operations import Form, Operation
 from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
+from gossamer.rules._reading.mixed_types import mixed_types
 from gossamer.rules._reading.outside import SELF, FunctionText, as_method, find_function, is_static
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
 from gossamer.rules._reading.texts import ClassText, Text, called_names, find_text, problem_at
@@ -74,6 +76,7 @@ class ReadClass:
     temporaries: dict[str, tree.Temporary] = field(default_factory=dict)
     pools: dict[str, tree.Expr] = field(default_factory=dict)  # the elements that temporaries take, by their type
     widths: dict[int, tree.Expr] = field(default_factory=dict)  # of a list of arrays that may be empty, by its `id`
+    irregular: Irregular = field(default_factory=Irregular)
 
     @property
     def entries(self) -> tuple[str, ...]:
@@ -320,6 +323,8 @@ class _ClassReader:
             if read is None:
                 return
             self._problems += [text.source.problem(*problem) for problem in read.problems]
+            if not read.problems:
+                self._problems += [text.source.problem(*problem) for problem in mixed_types(read.method)]
             for called, at in read.calls:
                 if called in self._under_way:
                     chain = [*self._under_way[self._under_way.index(called) :], called]

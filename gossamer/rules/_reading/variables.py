@@ -149,7 +149,7 @@ class Variables:
         listed = Form(form_of(item).element, (False,) * (form_of(item).rank + 1))
         if listed.type != version.form.type or widens or (is_array(item) and form.is_signed != version.form.is_signed):
             item = typer.wrong(
-                item.at, f"is {_type_name(form_of(item))}, but `{name}` is {_described(version)}", "convert it"
+                item.at, f"is {type_name(form_of(item))}, but `{name}` is {_described(version)}", "convert it"
             )
         elif form.has_list_rows != version.form.has_list_rows:
             item = typer.wrong(item.at, f"mixes lists and arrays in `{name}`", "write np.array(...) for each item")
@@ -205,17 +205,18 @@ def differences(function: ast.FunctionDef) -> set[str]:
 
 
 def _misfit(name: str, old: _Version, value: Expr) -> tuple[str, str]:
-    what = f"is {_type_name(form_of(value))}, but `{name}` is {_described(old)}"
+    what = f"is {type_name(form_of(value))}, but `{name}` is {_described(old)}"
     if is_array(value) and not old.form.rank:
         return what, f"begin `{name}` as an array, such as np.zeros_like(self.w)"
     return what, "choose another name"
 
 
 def _described(version: _Version) -> str:
-    return f"{_type_name(version.form)} since line {getattr(version.at, 'lineno', 0)}"
+    return f"{type_name(version.form)} since line {getattr(version.at, 'lineno', 0)}"
 
 
-def _type_name(form: Form) -> str:
+def type_name(form: Form) -> str:
+    """Describe a type for a message."""
     if not form.rank:
         return form.element
     kind = "a list" if form.is_list else "an array" if form.rank == 1 else "a matrix"
