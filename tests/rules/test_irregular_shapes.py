@@ -48,8 +48,13 @@ one = np.zeros(1) + np.array([self.x]); self.b[1:] = one; times(one, self.b) + t
 self.w -= self.w[:1]; self.m -= self.m[:, :1]; self.m *= self.m[1:2]; (self.m[:1].T * self.m.T)[1]
 x = self.w[:1] if self.n == 1 else self.w; np.append(x * self.a[:1], np.where(x > 1, self.a, x))
 self.w[: self.n + 2] + sum(self.a[: self.n + 2] * k for k in range(self.n - 1)) / 2
-a = []; for k in range(self.n - 1):;     a.append(self.a[: self.n + 1]); self.b[: self.n + 1] = np.mean(a, axis=0); self.b
+a = []; for k in range(self.n - 1):;     a.append(self.a[: self.n + 1]); self.b[: self.n + 1] = np.mean(a, 0); self.b
 total = np.sum([times(self.w, k) for k in range(self.n - 1)], axis=0); self.w + total
+x = np.array([self.w[: self.n + 1] for k in range(self.n - 1)]); self.w[: self.n + 1] + x.sum(axis=0)
+self.w[: self.n + 1] + np.median([self.a[: self.n + 1] for k in range(self.n - 1)], axis=0)
+x = self.m[: self.n - 1, : self.n + 1].copy(); x.sum(axis=0)
+self.w[self.w > 2] = self.a[:1]; self.w * self.m[:, :1].mean(axis=0) + self.m[:1].sum(axis=1) + self.a[[2]]
+self.w + np.sort(self.a[:1]) + np.ones_like(self.a[:1]) + self.a[:1].ravel() + np.arange(1) + self.a[:1].reshape(1)
 np.where(self.w > 2, bump(self.w), 0.5)
 """.strip().split("\n")
 FAULTS = [

@@ -16,7 +16,17 @@ from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.moves import moves
-from gossamer.rules._operations import ELEMENTWISE, NOT_EMPTY, Bind, Operation, Part, form_of, is_array, is_operation
+from gossamer.rules._operations import (
+    ELEMENTWISE,
+    NOT_EMPTY,
+    REDUCTIONS,
+    Bind,
+    Operation,
+    Part,
+    form_of,
+    is_array,
+    is_operation,
+)
 from gossamer.rules._tree import Expr, Piece
 
 HEADER_BITS: Final = 24  # An f32 holds any length of so many bits.
@@ -33,8 +43,16 @@ class Irregular:
         self._families = _families(pieces, found)
         self._ragged: set[Hashable] = set()
         self._targets: dict[Hashable, list[Hashable]] = defaultdict(list)
+        self._lists = {id(piece) for piece in pieces if _is_rows(piece)}
+        self._sources: dict[Hashable, set[Hashable]] = {}
         for source, target in found:
             self._targets[source].append(target)
+            self._sources.setdefault(target, set()).add(source)
+        for piece in pieces:
+            if isinstance(piece, Operation) and piece.name == "copy":
+                self._sources[id(piece)] = {id(piece.operands[0])}
+            elif isinstance(piece, Operation) and piece.name == "same" and piece.detail == NOT_EMPTY:
+                self._sources.pop(id(piece), None)
         self._operations = [piece for piece in pieces if isinstance(piece, Operation) and is_array(piece)]
         self._stretching: set[tuple[Hashable, int]] = set()  # with the axis, counted from the end
         self._sums: set[int] = set()
@@ -71,6 +89,23 @@ class Irregular:
         axes = form_of(value).axes
         return tuple(axis for axis in range(-len(axes), 0) if (id(value), axis) in self._stretching and not axes[axis])
 
+    def summed(self, value: Operation) -> Expr | None:
+        """Return the vectors that a reduction combines, if they are a list, for which numpy knows no length."""
+        if value.name not in ("sum", "mean", "var", "median") or value.detail != 0:
+            return None
+        rows = value.operands[0]
+        while isinstance(rows, Operation) and rows.name == "same" and not rows.detail:
+            rows = rows.operands[0]
+        waiting: list[Hashable] = [id(rows)]
+        seen = set(waiting)
+        while waiting:
+            if (place := waiting.pop()) not in self._lists:
+                if place not in self._sources:
+                    return None
+                waiting += self._sources[place] - seen
+                seen |= self._sources[place]
+        return rows
+
     def is_open_sum(self, value: Expr) -> bool:
         """Tell whether an expression adds up vectors of a length that is not known when there are none."""
         return id(value) in self._sums
@@ -94,11 +129,24 @@ class Irregular:
 
     def _derived(self, operation: Operation) -> Iterator[int]:
         """Yield the axes of a result that stretch because those of the operands do."""
-        if operation.name == "transpose":
-            yield from (-3 - axis for axis in self.stretches(operation.operands[0]))
-        for axis in range(-operation.form.rank, 0) if operation.name in ELEMENTWISE else ():
-            if all(axis in self.stretches(one) for one in operation.operands if has_axis(one, axis)):
-                yield axis
+        name, operands, rank = operation.name, operation.operands, operation.form.rank
+        first = self.stretches(operands[0]) if operands else ()
+        if name in ELEMENTWISE:
+            for axis in range(-rank, 0):
+                if all(axis in self.stretches(one) for one in operands if has_axis(one, axis)):
+                    yield axis
+        elif name in ("sort", "argsort", "cumsum") or (name == "reshape" and rank == form_of(operands[0]).rank == 1):
+            yield from first
+        elif name == "transpose":
+            yield from (-3 - axis for axis in first)
+        elif name in REDUCTIONS and -1 - operation.detail in first:
+            yield -1
+        elif name == "gather" and self.stretches(operands[1]):
+            yield -rank
+        for position, length in enumerate(operands[:-1]) if name == "full" else ():
+            if isinstance(length, Operation) and length.name == "length" and length.detail is not None:
+                if length.detail - form_of(length.operands[0]).rank in self.stretches(length.operands[0]):
+                    yield position - rank
 
 
 def has_axis(value: Expr, axis: int) -> bool:
@@ -126,16 +174,6 @@ def concatenated(value: Piece) -> tuple[Operation, Expr] | None:
             if stack.detail == NOT_EMPTY and value.at is stack.at is copy.at and _is_rows(copy.operands[0]):
                 return copy, copy.operands[0]
     return None
-
-
-def summed(value: Piece) -> Expr | None:
-    """Return the list of vectors that an expression adds up or averages, if it does."""
-    if not isinstance(value, Operation) or value.name not in ("sum", "mean") or value.detail != 0:
-        return None
-    rows = value.operands[0]
-    while not _is_rows(rows) and isinstance(rows, Operation) and rows.name in ("same", "copy") and not rows.detail:
-        rows = rows.operands[0]
-    return rows if _is_rows(rows) else None
 
 
 def header_cells(element: str) -> int:
@@ -198,6 +236,8 @@ def _single_axes(value: Expr) -> Iterator[int]:
         case Operation(name="list", operands=(_,)):
             yield -value.form.rank
         case Operation(name="full", operands=(tree.Literal(value=1), _)):
+            yield -1
+        case Operation(name="arange", operands=(tree.Literal(value=0), tree.Literal(value=1))):
             yield -1
         case Operation(name="reshape", operands=(_, tree.Literal(value=1))) if value.form.rank == 1:
             yield -1

@@ -46,7 +46,7 @@ class _Items:
         self._width: Expr = ONE
         self._is_ragged = frame.knowledge.irregular.is_ragged(operation)
         if self._is_ragged:
-            frame.knowledge.learn(("width", id(operation)), ONE, common, operation.at)
+            frame.knowledge.learn(("width", id(operation)), ONE, lambda a, _: a, operation.at)
         elif self._has_rows and not operation.operands:  # The rows that are appended to `[]` are mostly models.
             frame.knowledge.learn(("width", id(operation)), numbers.fact("parameters"), lambda a, _: a, operation.at)
         if self._has_rows:

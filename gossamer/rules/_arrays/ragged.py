@@ -1,8 +1,8 @@
 """Lower lists of vectors that may differ in length.
 
 Such a list is a matrix of one column, which has each vector after a header with its length. So variables, arguments,
-results, copies and joins need nothing of their own. Its `bounds` are those of the number of vectors, and of the length of
-a vector with its header.
+results, copies and joins need nothing of their own. Its `bounds` are those of the number of vectors, and of the length
+of a vector with its header.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from typing import TypeVar
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import reductions
 from gossamer.rules._arrays.frame import Frame, Value, as_array
-from gossamer.rules._arrays.irregular import broadcasts, has_axis, summed
+from gossamer.rules._arrays.irregular import broadcasts, has_axis
 from gossamer.rules._arrays.numbers import NOWHERE, ONE, ZERO, choose, compare, is_constant, logic, zero
 from gossamer.rules._arrays.sizes import Size, either, smallest
 from gossamer.rules._arrays.values import Elements, Index, Lazy, rearranged
@@ -70,7 +70,7 @@ def _with(items: Sequence[_Item], axis: int, item: _Item) -> tuple[_Item, ...]:
 def reduction(frame: Frame, operation: Operation) -> Value:
     """Lower one of REDUCTIONS. If the length of a sum of no vectors is not known, it is a single element."""
     code, irregular, total = frame.code, frame.knowledge.irregular, reductions.reduction(frame, operation)
-    if (rows := summed(operation)) is None or isinstance(total, Expr):
+    if (rows := irregular.summed(operation)) is None or isinstance(total, Expr):
         return total
     if not is_constant(total.shape[0]):
         irregular.note_open_sum(operation)

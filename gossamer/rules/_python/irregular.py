@@ -18,7 +18,7 @@ from gossamer.rules.errors import RulesFaultError
 
 def column(element: str, vectors: Sequence[Array]) -> Array:
     """Return vectors as a ragged list."""
-    parts = [np.zeros(0, DTYPES[element])]
+    parts: list[Array] = [np.zeros(0, DTYPES[element])]
     for vector in vectors:
         if len(vector) >= 2**HEADER_BITS:
             raise RulesFaultError("RANGE")
@@ -78,10 +78,15 @@ def rebind(stretches: Sequence[int], rules: Rules, axes: Axes, value: Array, nam
     operations.rebind(rules, _units(stretches, axes, value), value, name)
 
 
+def scatter(stretches: Sequence[int], rules: Rules, axes: Axes, value: Array, array: Array, key: Array) -> None:
+    """Do `array[key] = value`."""
+    operations.scatter(rules, _units(stretches, axes, value), value, array, key)
+
+
 def _units(stretches: Sequence[int], axes: Axes, value: Any) -> Axes:
     return tuple(axes[axis] or (axis in stretches and value.shape[axis] == 1) for axis in range(-len(axes), 0))
 
 
-def open_sum(rules: Rules, name: str, axis: int, rows: Array) -> Any:
-    """Return the sum or the mean of a list of vectors; of none, that is a single element."""
-    return operations.reduce(rules, name, axis, rows if len(rows) else np.zeros((0, 1), rows.dtype))
+def open_sum(rules: Rules, name: str, axis: int, rows: Array, *ddof: Any) -> Any:
+    """Reduce a list of vectors along its first axis. Of none, the result is a single element."""
+    return operations.reduce(rules, name, axis, rows if len(rows) else np.zeros((0, 1), rows.dtype), *ddof)

@@ -81,14 +81,8 @@ class Translator:
                 return ast.Assign([_stored(_name(name))], _arrays("same", self.value(value)))
             case Store(target=Operation(name="gather", operands=operands), value=value):
                 return ast.Expr(self._store("scatter", value, *operands))
-            case Store(target=target, value=value) if axes := self._irregular.stretches(value):
-                given = self._node(), self._constant(form_of(value).axes), self.value(value)
-                if array := assigned_array(piece):
-                    return ast.Expr(_irregular("rebind", self._constant(axes), *given, ast.Constant(array[1])))
-                return ast.Expr(_irregular("store", self._constant(axes), *given, self.value(target)))
             case Store(value=value) if array := assigned_array(piece):
-                axes = self._constant(form_of(value).axes)
-                return ast.Expr(_arrays("rebind", self._node(), axes, self.value(value), ast.Constant(array[1])))
+                return ast.Expr(self._store("rebind", value, name=array[1]))
             case Store(target=target, value=value) if is_array(target):
                 return ast.Expr(self._store("store", value, target))
             case tree.Assign(target=target, value=tree.Binary(op=op, left=left, right=right)) if (
@@ -113,8 +107,12 @@ class Translator:
                 return ast.Return(self.value(value))
         raise AssertionError(piece)
 
-    def _store(self, function: str, value: Expr, *target: Expr) -> ast.expr:
-        return _arrays(function, self._node(), self._constant(form_of(value).axes), *map(self.value, (value, *target)))
+    def _store(self, function: str, value: Expr, *target: Expr, name: str | None = None) -> ast.expr:
+        given = [self._node(), self._constant(form_of(value).axes), *map(self.value, (value, *target))]
+        given += [ast.Constant(name)] if name else []
+        if stretches := self._irregular.stretches(value):
+            return _irregular(function, self._constant(stretches), *given)
+        return _arrays(function, *given)
 
     def _place(self, target: Expr) -> Any:
         return _stored(_placed(self._unwidened(target), target.at))

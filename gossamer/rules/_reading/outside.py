@@ -44,7 +44,7 @@ def find_function(name: str, caller: Text) -> FunctionText | None:
         source = Source.of(shown, "".join(linecache.getlines(file, scope)))
     for n in ast.walk(ast.parse("\n".join(source.lines))):
         if isinstance(n, ast.FunctionDef | ast.AsyncFunctionDef) and n.name == code.co_name:
-            if (n.decorator_list or [n])[0].lineno == code.co_firstlineno:
+            if min(one.lineno for one in (n, *n.decorator_list)) == code.co_firstlineno:
                 return FunctionText(source, scope, file, n, name) if isinstance(n, ast.FunctionDef) else None
     what = f"the source of `{name}` cannot be found, or has changed since it was run"
     raise RulesError([source.problem(0, what, "put the function into the file of the class, or run its cell again")])
