@@ -37,7 +37,7 @@ _CLASS_DEFAULTS: Final[Mapping[str, tuple[int | str, ...]]] = {
 
 def names_rules(value: Any) -> bool:
     """Tell whether a policy's or schedule's name is that of a class in a file."""
-    return isinstance(value, str) and re.fullmatch(r"(?s:.+)\.py:[A-Za-z_]\w*", value) is not None
+    return isinstance(value, str) and re.fullmatch(r"(?s:.+)\.py:[^\W\d]\w*", value) is not None
 
 
 def selects_rules(section: str, value: Any) -> bool:

@@ -142,7 +142,7 @@ np.append(np.arccos(np.arange(23) / 10 - 1.125), [math.acos(1), math.acos(-1), m
 """.strip().split("\n")
 FAULTS = {
     "x + x[1:]": "SHAPE",
-    "x[:1] * x": "SHAPE",
+    "x[:2] * x": "SHAPE",
     "m[0] = x; x": "SHAPE",
     "x.reshape(4, -1)[0]": "SHAPE",
     "x[m[0] > 0]": "SHAPE",
@@ -154,7 +154,7 @@ FAULTS = {
     "[int(x[1])]": "RANGE",
     "d = two - n; [d / 2]": "RANGE",
     "np.zeros(two - n)": "RANGE",
-    "rows = [x]; rows.append(x[1:]); rows[0]": "SHAPE",
+    "rows = [x]; rows.append(x[1:]); np.array(rows)[0]": "SHAPE",
     "m[PICK, PICK]": "INDEX",
     "(m @ m)[0]": "SHAPE",
     "[np.quantile(x, n)]": "RANGE",

@@ -195,6 +195,14 @@ def test_the_last_definition_that_ran_counts(tmp_path):
     assert merged(loaded(tmp_path, text)) == merged(loaded(tmp_path, text, run=False)) == [3, 4]
 
 
+def test_a_name_of_an_enclosing_function_is_not_taken_for_that_of_the_file(tmp_path):
+    head, cls = SMALL.format("def f(x):\n    return x + 1\n#").split("#")
+    text = f"{head}def make(f):{textwrap.indent(cls, '    ')}    return Random\n"
+    assert merged(loaded(tmp_path, text + "Random = make(f)")) == [2, 3]
+    with pytest.raises(RulesError, match="reads `f` from the function around the class"):
+        loaded(tmp_path, text + "Random = make(abs)")
+
+
 def test_a_copy_stores_the_constants_that_only_functions_read(tmp_path):
     text = SMALL.format("T = np.linspace(3, 5, 2)\ndef g(x):\n    return x * T\nh = g\ndef f(x):\n    return h(x)")
     with pytest.raises(RulesError) as refusal:

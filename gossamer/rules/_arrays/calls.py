@@ -20,9 +20,11 @@ from gossamer.rules._tree import Expr
 RESULT: Final = "result#"  # the last argument of a helper that returns an array; the helper returns its length
 
 
-def call(frame: Frame, written: tree.Verb | tree.Helper, *, keeps_result: bool = True) -> Expr:
-    """Lower a call. Unless it changes nothing, it gets a statement of its own."""
-    found = replace(written, arguments=_arguments(frame, written))
+def call(
+    frame: Frame, written: tree.Verb | tree.Helper, *, keeps_result: bool = True, results: Sequence[Expr] = ()
+) -> Expr:
+    """Lower a call. Unless it changes nothing, it gets a statement of its own. `results` follow its arguments."""
+    found = replace(written, arguments=(*_arguments(frame, written), *results))
     return _made(frame, found, keeps_result=keeps_result) if is_call(written) or not keeps_result else found
 
 

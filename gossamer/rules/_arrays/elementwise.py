@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import numbers
+from gossamer.rules._arrays import numbers, stretching
 from gossamer.rules._arrays.code import Code, RefusedError
 from gossamer.rules._arrays.frame import Frame, Value, as_number
 from gossamer.rules._arrays.numbers import NEGATIVE, NOWHERE, ONE, ZERO, compare, is_constant, is_static
@@ -20,7 +20,7 @@ def elementwise(frame: Frame, operation: Operation) -> Value:
     """Lower one of ELEMENTWISE."""
     code, form = frame.code, operation.form
     _check_order(frame, operation)
-    values = frame.operands(operation.operands)
+    values = stretching.operands(frame, operation)
     if not form.rank:
         given_numbers = [as_number(value) for value in values]
         may_skip = operation.name in ("where", "and", "or")  # C would miss the fault of an operand that it skips.

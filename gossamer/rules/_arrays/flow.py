@@ -6,7 +6,7 @@ import ast
 from collections.abc import Sequence
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Bind, Iteration, Operation, Store, is_array, is_call, is_shared, origin
+from gossamer.rules._operations import Bind, Iteration, Operation, Store, Unpack, is_array, is_call, is_shared, origin
 from gossamer.rules._table import QUIET
 from gossamer.rules._tree import Expr, Piece
 
@@ -39,6 +39,8 @@ class Liveness:
         match piece:
             case Bind(name=name, value=value) | tree.Assign(target=tree.Local(name=name), value=value):
                 return _without(live, name) | read_by(value)
+            case Unpack(call=call, names=names):
+                return {name: at for name, at in live.items() if name not in names} | read_by(call)
             case tree.If(test=test, then=then, other=other):
                 self.past_head[id(piece)] = self._block(other, live) | self._block(then, live)
                 return self.past_head[id(piece)] | read_by(test)

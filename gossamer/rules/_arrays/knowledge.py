@@ -11,10 +11,10 @@ from collections.abc import Callable, Hashable
 from typing import Any, NamedTuple, TypeVar
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays.irregular import Irregular
 from gossamer.rules._arrays.numbers import NOWHERE
 from gossamer.rules._arrays.sizes import Size, either
 from gossamer.rules._arrays.values import Root
+from gossamer.rules._irregular import Irregular
 from gossamer.rules._tree import Expr
 
 _Fact = TypeVar("_Fact")

@@ -17,11 +17,11 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import numbers
 from gossamer.rules._arrays.code import Code
 from gossamer.rules._arrays.frame import Frame, Value, as_array
-from gossamer.rules._arrays.irregular import HEADER_BITS, concatenated, header_cells
 from gossamer.rules._arrays.knowledge import common
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, binary, compare, convert, is_constant, subtract, whole
 from gossamer.rules._arrays.sizes import Bound, Size
 from gossamer.rules._arrays.values import Elements, Index, Lazy, View, rearranged, whole_view
+from gossamer.rules._irregular import HEADER_BITS, concatenated, header_cells
 from gossamer.rules._operations import Form, Operation
 from gossamer.rules._tree import Expr
 

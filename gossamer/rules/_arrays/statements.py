@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import calls, expressions, stores
+from gossamer.rules._arrays import calls, expressions, results, stores
 from gossamer.rules._arrays.assigning import NONE, Assigning, assigned_array
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.flow import Effects, Liveness
@@ -18,12 +18,14 @@ from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_
 from gossamer.rules._arrays.growing import GrowingLists
 from gossamer.rules._arrays.knowledge import Knowledge
 from gossamer.rules._arrays.memory import Memory
+from gossamer.rules._arrays.mixed_types import refuse_mixed_types
 from gossamer.rules._arrays.numbers import NOWHERE, ONE, negate
 from gossamer.rules._arrays.old_values import OldValues
 from gossamer.rules._arrays.sizes import Bound, Size
 from gossamer.rules._arrays.values import Root, View
 from gossamer.rules._arrays.variables import Targets, joined
-from gossamer.rules._operations import BUILT, Bind, Operation, Store, is_array, is_operation, needs_lowering
+from gossamer.rules._irregular import Irregular
+from gossamer.rules._operations import BUILT, Bind, Operation, Store, Unpack, is_array, is_operation, needs_lowering
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.errors import RulesError, RulesProblem
@@ -32,9 +34,14 @@ _PASSES_MAX: Final = 40
 _TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
 
 
-def lower(read: ReadClass) -> ReadClass:
-    """Return a class whose methods have only loops over elements. Raises RulesError."""
-    knowledge = Knowledge()
+def lower(read: ReadClass, irregular: Irregular | None = None) -> ReadClass:
+    """Return a class whose methods have only loops over elements. `irregular` is of an earlier try.
+
+    Raises RulesError.
+    """
+    refuse_mixed_types(read)
+    irregular = irregular or Irregular(read.written)
+    knowledge = Knowledge(irregular)
     assigning = Assigning(read.written, knowledge)
     if not (assigning.passes_arrays or any(map(needs_lowering, read.written))):
         return read
@@ -57,12 +64,15 @@ def lower(read: ReadClass) -> ReadClass:
                 growing = source.problem(
                     knowledge.news, "an array grows here without a bound", "give it a fixed length"
                 )
+        if irregular.has_grown:  # What has been learned is about another layout.
+            irregular.has_grown = False
+            return lower(read, irregular)
         if problems:
             raise RulesError(sorted(problems))
         if growing is None:
             temporaries, pools = memory.place([method.name for method in read.written])
             lowered = replace(read, methods=tuple(reversed(methods)), temporaries=temporaries, pools=pools)
-            return replace(lowered, widths=_widths(read, knowledge))
+            return replace(lowered, widths=_widths(read, knowledge), irregular=irregular)
     assert growing
     raise RulesError([growing])
 
@@ -106,6 +116,7 @@ class _Method:
         arguments += [(length.name, "u32") for name in matrices for length in calls.lengths_of(name)]
         if has_array := method.result.endswith("[]"):
             arguments.append((calls.RESULT, method.result.replace("[][]", "[]")))
+        arguments += results.arguments_of(method)
         result = "u32" if has_array else method.result
         return replace(method, result=result, arguments=tuple(arguments), body=self._block(method.body))
 
@@ -144,6 +155,12 @@ class _Method:
             case tree.Break() | tree.Continue():
                 self._jumps[-1] = joined(self._jumps[-1], variables.targets)
                 code.emit(piece)
+            case Unpack():
+                kept = self._liveness.after[id(piece)].keys() - piece.names
+                self._old_values.begin(piece, [piece], kept)
+                results.unpack(self._frame, piece)
+                self._check_writes(piece, [piece], kept, NONE)
+                self._old_values.end(piece, [piece], kept, NONE)
             case _:
                 self._simple(piece)
 

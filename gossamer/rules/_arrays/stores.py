@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import calls, subscripts
+from gossamer.rules._arrays import calls, stretching, subscripts
 from gossamer.rules._arrays.elementwise import broadcast
 from gossamer.rules._arrays.frame import Frame, Value, changed_while_borrowed
 from gossamer.rules._arrays.numbers import ONE, compare, count_of, fact
@@ -34,7 +34,7 @@ def _place(frame: Frame, target: Expr) -> View:
     outer, frame.code.at = frame.code.at, target.at
     found = (
         subscripts.part(frame, target)
-        if isinstance(target, Operation) and target.name == "index"
+        if isinstance(target, Operation) and target.name == "index" and not target.form.rank
         else frame.array(target)
     )
     frame.code.at = outer
@@ -49,6 +49,7 @@ def _writable(array: Elements, written: Expr) -> View:
 
 
 def _copy(frame: Frame, piece: Store, view: View, source: Value) -> View:
+    source = stretching.for_target(frame, source, piece.value, view)
     array = broadcast(frame, source, piece.value, view, form_of(piece.target).axes)
     if view.shape:
         frame.code.take(count_of(view.shape))
@@ -78,6 +79,7 @@ def _scatter(frame: Frame, piece: Store, target: Operation, source: Value) -> Vi
     array, rows = subscripts.rows_of(frame, target)
     view, code.at = _writable(array, target), outer
     like = Elements(element=view.element, shape=(*rows.shape, *view.shape[1:]), bounds=(*rows.bounds, *view.bounds[1:]))
+    source = stretching.for_target(frame, source, piece.value, like)
     values = broadcast(frame, source, piece.value, like, target.form.axes)
     code.take(count_of(like.shape))
     values, rows = (

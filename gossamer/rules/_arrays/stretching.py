@@ -1,4 +1,4 @@
-"""Broadcast the axes that `irregular.py` finds, whose length is 1 in some or all runs."""
+"""Broadcast the axes that `_irregular.py` finds, whose length is 1 in some or all runs."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import TypeVar
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import reductions
 from gossamer.rules._arrays.frame import Frame, Value, as_array
-from gossamer.rules._arrays.irregular import broadcasts, has_axis
 from gossamer.rules._arrays.numbers import NOWHERE, ONE, ZERO, choose, compare, is_constant, logic, zero
 from gossamer.rules._arrays.sizes import Size, either, smallest
 from gossamer.rules._arrays.values import Elements, Index, Lazy, rearranged
+from gossamer.rules._irregular import broadcasts, has_axis
 from gossamer.rules._operations import Operation
 from gossamer.rules._tree import Expr
 

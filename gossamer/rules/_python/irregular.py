@@ -1,4 +1,4 @@
-"""Compute with ragged lists and stretching axes as their C does (`_arrays/irregular.py`)."""
+"""Compute with ragged lists and stretching axes as their C does (`_irregular.py`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.rules._arrays.irregular import HEADER_BITS, header_cells
+from gossamer.rules._irregular import HEADER_BITS, header_cells
 from gossamer.rules._python import operations
 from gossamer.rules._python.operations import DTYPES, Array, Axes
 from gossamer.rules.author import Rules, take_steps

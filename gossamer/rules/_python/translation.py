@@ -14,7 +14,7 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.assigning import assigned_array
-from gossamer.rules._arrays.irregular import broadcasts, concatenated
+from gossamer.rules._irregular import broadcasts, concatenated
 from gossamer.rules._operations import (
     BUILT,
     ELEMENTWISE,

@@ -14,15 +14,14 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays.irregular import Irregular
+from gossamer.rules._irregular import Irregular
 from gossamer.rules._limits import CHAIN_MAX, INFERRED_CHAIN_MAX, make_room, too_deep, too_large
 from gossamer.rules._operations import Form, Operation
 from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
-from gossamer.rules._reading.mixed_types import mixed_types
 from gossamer.rules._reading.outside import SELF, FunctionText, as_method, find_function, is_static
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
-from gossamer.rules._reading.texts import ClassText, Text, called_names, find_text, problem_at
+from gossamer.rules._reading.texts import ClassText, Text, called_names, find_text, hidden_names, problem_at
 from gossamer.rules._reading.typer import Rewrites
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
 from gossamer.rules.author import Rules
@@ -203,6 +202,10 @@ class _ClassReader:
             self._wrong_line("gradient", "hides the node's `gradient` from see_gradient", "choose another name")
         reached = {author.function.name for author in self._authors.values()} | {name for name, *_ in self._versions}
         for one in self._family:
+            for method, name in hidden_names(one):
+                if method in reached:
+                    what = f"reads `{name}` from the function around the class, not from its file"
+                    self._wrong_line(method, what, "define the class outside that function")
             for name, value in vars(one).items():
                 if name not in (*PLANS, *SETTINGS, *_PYTHONS) and is_the_nodes(name):
                     self._wrong_line(name, f"`{name}` is already a built-in name of the node", "choose another name")
@@ -323,8 +326,6 @@ class _ClassReader:
             if read is None:
                 return
             self._problems += [text.source.problem(*problem) for problem in read.problems]
-            if not read.problems:
-                self._problems += [text.source.problem(*problem) for problem in mixed_types(read.method)]
             for called, at in read.calls:
                 if called in self._under_way:
                     chain = [*self._under_way[self._under_way.index(called) :], called]

@@ -14,7 +14,7 @@ import numpy as np
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Comprehension, Form, form_of, is_array, is_call
 from gossamer.rules._reading import library, operators, shapes
-from gossamer.rules._reading.calls import Owner, matched, method_call
+from gossamer.rules._reading.calls import Owner, function_call, matched, method_call
 from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of
 from gossamer.rules._reading.loops import iteration
@@ -208,6 +208,8 @@ class ExpressionReader:
         typer, called = self.typer, self.meaning(n.func)
         if any(isinstance(argument, ast.Starred) for argument in n.args):
             return typer.wrong(n, "unpacks its arguments", "pass them one by one")
+        if found := function_call(self, self._owner, n, self._self):
+            return found
         match n.func:
             case ast.Attribute(value=ast.Name(id=base), attr=name) if base == self._self:
                 return method_call(self, self._owner, n, name)
@@ -289,7 +291,7 @@ class ExpressionReader:
             return wrong(n, "has arguments that rules do not support", "pass them by position")
         is_function = callable(called) and not isinstance(called, type)
         if is_function and getattr(called, "__module__", "") == self._scope.get("__name__"):
-            return wrong(n, f"rules cannot call the function `{text}`", f"make it a method: def {text}(self, ...)")
+            return wrong(n, f"rules cannot call the function `{text}`", "define it with a plain `def` beside the class")
         if "random" in text.split("."):
             return wrong(n, f"rules cannot call `{text}`", "draw with self.normal(), unit(self.next()) or self.choose")
         return wrong(n, f"rules cannot call `{text}`", library.INSTEAD.get(text.rpartition(".")[2], _WHAT_RULES_CALL))

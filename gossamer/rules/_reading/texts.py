@@ -5,13 +5,15 @@ from __future__ import annotations
 import ast
 import inspect
 import linecache
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import FunctionType
 from typing import Any, Final
 
 from gossamer.rules._library import is_in_library
+from gossamer.rules._reading.values import is_same
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 
 TEXT: Final = "__rules_text__"  # the `ClassText` of a class that was built without running its file
@@ -79,6 +81,17 @@ def find_text(cls: type, texts: Mapping[str, str]) -> ClassText | None:
     raise RulesError(
         [RulesProblem(cls.__name__, 0, 0, 0, "", what, "put the class into a file, or run its cell again")]
     )
+
+
+def hidden_names(cls: type) -> Iterator[tuple[str, str]]:
+    """Yield each method and name for which a function around the class hides another value of the file."""
+    for method, value in vars(cls).items():
+        if _is_method(value) and TEXT not in vars(cls):
+            function = inspect.unwrap(value)
+            for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+                with suppress(KeyError, ValueError):  # The file has no such name, or the cell is still empty.
+                    if not is_same(own := cell.cell_contents, other := function.__globals__[name]) and own is not other:
+                        yield method, name
 
 
 def _is_method(value: Any) -> bool:

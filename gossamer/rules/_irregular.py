@@ -1,8 +1,8 @@
 """Find the arrays whose shapes are not what their types suggest.
 
 A list of vectors is a matrix, unless it is *ragged*: its vectors may differ in length, as a model's layers do, and are
-only taken one by one, sliced or concatenated (`ragged.py`). An axis *stretches* if the text shows that it may have
-length 1, which numpy broadcasts (`stretching.py`). So does a sum of no vectors, which is a number in Python.
+only taken one by one, sliced or concatenated (`_arrays/ragged.py`). An axis *stretches* if the text shows that it may
+have length 1, which numpy broadcasts (`_arrays/stretching.py`). So does a sum of no vectors, a number in Python.
 
 None of this is in the hashed tree. Both the lowering and the Python form ask for it by an expression's `id`.
 """
@@ -15,7 +15,7 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays.moves import moves
+from gossamer.rules._moves import moves
 from gossamer.rules._operations import (
     ELEMENTWISE,
     NOT_EMPTY,

@@ -9,11 +9,19 @@ from collections.abc import Iterator
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.flow import Liveness
 from gossamer.rules._operations import Bind, Form, Operation, form_of
+from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.typer import python_name
 from gossamer.rules._reading.variables import type_name
+from gossamer.rules.errors import RulesError
 
 
-def mixed_types(method: tree.Method) -> Iterator[tuple[ast.AST, str, str]]:
+def refuse_mixed_types(read: ReadClass) -> None:
+    """Raise RulesError if a class has such names."""
+    if problems := [read.sources[one.name].problem(*found) for one in read.written for found in _mixed_types(one)]:
+        raise RulesError(sorted(set(problems)))
+
+
+def _mixed_types(method: tree.Method) -> Iterator[tuple[ast.AST, str, str]]:
     """Yield the place, the problem and the fix for each such name.
 
     Each type is a variable of its own, so one of them lacks a value there, although the name has one.
