@@ -180,6 +180,7 @@ def merged(program):
         "def same(g):\n    return g\n@same\ndef f(x):\n    return x + 1",
         "def make(k):\n    def f(x):\n        return x + k\n    return f\nk = 1\nf = make(2)",
         "def f(*x):\n    return x[0]",
+        "K = 2\ndef f(x, k=K):\n    return x * k\nK = 3",
         "from textwrap import dedent as f",
     ],
 )

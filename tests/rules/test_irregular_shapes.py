@@ -137,3 +137,8 @@ def test_a_refusal_names_its_cause(tmp_path, case, parts):
 
 def test_the_advice_about_a_bound_works(tmp_path):
     assert loaded(tmp_path, "n = 1; while n < 4:;     n *= 2; np.zeros(min(n, self.parameters))")
+
+
+def test_other_updates_stay_in_place(tmp_path):
+    program = loaded(tmp_path, "self.w[: self.n] += self.a[: self.peers]; self.w")
+    assert [one.text for one in program.read.temporaries.values()] == ["seen"]
