@@ -31,13 +31,8 @@ def rules_interface(core: Path) -> tuple[Any, Any]:
     import cffi
 
     ffi = cffi.FFI()
-    text = (
-        (FIRMWARE / "node/rules/gs_rules.h")
-        .read_text()
-        .partition("struct gs_outputs;")[2]
-        .partition("/* In the C that")[0]
-    )
-    ffi.cdef(declarations(FIRMWARE / "node/base/gs_rng.h") + text)
+    for header in "base/gs_rng.h", "rules/gs_rules.h":
+        ffi.cdef(declarations(FIRMWARE / "node" / header))
     return ffi, ffi.dlopen(str(core))
 
 
@@ -76,10 +71,6 @@ class _Core(Rules):
 
     def read(self, message: Any, out: F32) -> Any:
         return self._do("read", message, *self._floats(out))
-
-    def message(self, message: Any) -> F32:
-        self.read(message, values := self.w.copy())
-        return values
 
     def field(self, message: Any) -> Any:
         return self._do("field", message)
@@ -137,7 +128,7 @@ class DraftCalls:
         self._ffi, self._lib = rules_interface(core)
         self._draft, self._values = draft.anew(), job.experiment.own_values(role)
         self._schedule, self._layers = schedule, layers_of(job.experiment.network, 0)
-        self._seed = job.experiment.experiment.seed
+        self._seed, self._parts = job.experiment.experiment.seed, int(job.config["rules_parts"])
         self._nodes: dict[int, tuple[Runner, _Core]] = {}
         self._held: list[Any] = []  # what the table points to
 
@@ -175,7 +166,7 @@ class DraftCalls:
 
     def _call(self, entry: str, view: Any, given: tuple[Any, ...]) -> Any:
         if view.id not in self._nodes:
-            state = State(self._seed, view.rng.stream, view.id, 1, 0, steps=2**62, layers=self._layers)
+            state = State(self._seed, view.rng.stream, view.id, self._parts, 0, steps=2**62, layers=self._layers)
             self._nodes[view.id] = self._draft.runner(self._values), _Node(self._ffi, self._lib, state)
         runner, core = self._nodes[view.id]
         core.view = view

@@ -75,6 +75,7 @@ class OwnRules(Policy):
 
     def start(self) -> None:
         """Begin anew."""
+        self._programs = [program.anew() for program in self._programs]
         self._nodes = [
             [self._node(program, options, number) for number in range(self._settings.nodes)]
             for program, options in zip(self._programs, self._options, strict=True)

@@ -102,7 +102,7 @@ def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:
     from gossamer.rules import RulesFaultError
 
     entries = [entry for entry in ("message_weight", "own_weight") if entry in program.entries]
-    if not entries or "merge" in program.entries:
+    if not entries or "merge" in program.entries or program.obstacles:  # A draft never gets made-up calls.
         return
     head, peers = experiment.experiment, max(1, experiment.plan().peers_max)
     rounds = experiment.training_rounds

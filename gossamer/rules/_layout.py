@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final, TypeGuard
 
 import numpy as np
@@ -88,16 +88,22 @@ def uses(read: ReadClass) -> frozenset[str]:
 def needs(read: ReadClass) -> dict[str, bool]:
     """Return what the core has to do for a class, by the members of gs_rules_class_t that say so."""
     used = uses(read)
+    return needs_of(used, read.entries, sends_to_all(read.methods)) | {
+        "fills_gaps": "message" in used,
+        "has_zero_gaps": "message" in used and any(is_own for *_, is_own in sparse_packs(read.methods)),
+    }
+
+
+def needs_of(used: frozenset[str], entries: Collection[str], to_all: bool) -> dict[str, bool]:
+    """Return those that follow from the names that a class uses, and the methods that it defines."""
     return {
         "needs_senders": "sender" in used,
         "needs_targets": not used.isdisjoint((*BY_SAMPLE, "backward")),
         "needs_logits": "logits" in used,
         "needs_logit_gradient": not used.isdisjoint(("logit_gradient", "backward")),
-        "needs_start": "start" in used and "merge" in read.entries,
+        "needs_start": "start" in used and "merge" in entries,
         "tells_lies": "lies" in used,
-        "sends_to_all": sends_to_all(read.methods),
-        "fills_gaps": "message" in used,
-        "has_zero_gaps": "message" in used and any(is_own for *_, is_own in sparse_packs(read.methods)),
+        "sends_to_all": to_all,
     }
 
 

@@ -154,7 +154,10 @@ def test_an_edited_module_beside_the_class_is_another_class(project, capsys):
 @pytest.mark.long
 def test_a_study_sweeps_the_options_of_a_python_class(tmp_path):
     source = draft(tmp_path, "ruin = option(bool, False)\ndef merge(self): self.w *= {True: 0, False: 1}[self.ruin]")
-    study = {"study": {"experiment": tables(source, experiment={"rounds": 30}, train={"lr": 0.3}), "seeds": [1]}, "grid": {"policy.ruin": [False, True]}}
+    study = {
+        "study": {"experiment": tables(source, experiment={"rounds": 30}, train={"lr": 0.3}), "seeds": [1]},
+        "grid": {"policy.ruin": [False, True]},
+    }
     kept, ruined = gs.study(study, out=tmp_path / "study", jobs=2, show=False).table["accuracy"]
     assert kept > 0.8 and ruined < 0.5
 

@@ -14,6 +14,7 @@ enum { GS_RULES_FAULTS(GS_RULES_FAULT_MEMBER) };
 
 #define GS_RULES_LAST UINT32_MAX /* for gs_rules_send: what was packed last */
 
+/* cffi: begin */
 struct gs_outputs; /* the core's */
 
 /* A node as one class of its rules sees it, during one call. */
@@ -171,6 +172,7 @@ typedef struct {
     gs_rules_class_t policy;
     gs_rules_class_t schedule;
 } gs_rules_t;
+/* cffi: end */
 
 /* In the C that gossamer.rules writes. */
 extern const gs_rules_t gs_rules;

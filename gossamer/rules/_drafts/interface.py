@@ -39,7 +39,9 @@ class Access:
 
     core: Rules
 
-    def __init__(self, role: str, uses: Collection[str]) -> None:
+    def __init__(self, role: str, uses: Collection[str], gaps: set[bool]) -> None:
+        # For the parts that any node has packed so far: whether their gaps are zeros. A message does not say so.
+        self.gaps = gaps
         self.entry = "__init__"
         self.has_ranked = False  # in this round
         self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
@@ -131,9 +133,10 @@ def _as_floats(values: ArrayLike) -> Iterator[F32]:
         values[...] = floats
 
 
-def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None) -> int:
+def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, has_gaps: bool = False) -> int:
     pack = access.verb(verb)
     access.write_back("w")
+    access.gaps |= {values is not None and values is not access.arrays.get("w")} if has_gaps else set()
     *numbers, field = arguments
     if values is None:
         return int(pack(*numbers, np.float32(field)))
@@ -215,9 +218,12 @@ class Interface(Rules):
 
     def message(self, message: Any) -> F32:
         access = access_of(self)
-        read = access.verb("message")
+        access.require("message")
+        if len(access.gaps) > 1:
+            raise RulesFaultError("GAPS")
         access.write_back("w")
-        values: F32 = read(_whole(message, "MESSAGE"))
+        values = np.zeros_like(access.core.w) if True in access.gaps else access.core.w.copy()
+        access.core.read(_whole(message, "MESSAGE"), values)
         return values
 
     def field(self, message: Any) -> Any:
@@ -241,14 +247,16 @@ class Interface(Rules):
         return _pack(access_of(self), "pack", weight, values=values)
 
     def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> int:
-        return _pack(access_of(self), "pack_part", _whole(part, "PARTS"), weight, values=values)
+        access = access_of(self)
+        has_gaps = access.core._state.parts > 1
+        return _pack(access, "pack_part", _whole(part, "PARTS"), weight, values=values, has_gaps=has_gaps)
 
     def pack_units(self, part: Any, first: Any, end: Any, weight: Any, values: F32 | None = None) -> int:
         access = access_of(self)
         order = access.array("order")
         access.write_back("order")
         numbers = _whole(part, "PARTS"), _whole(first, "UNITS"), _whole(end, "UNITS")
-        packed = _pack(access, "pack_units", *numbers, weight, values=values)
+        packed = _pack(access, "pack_units", *numbers, weight, values=values, has_gaps=0 < end - first < len(order))
         order[first:end].sort()
         return packed
 

@@ -18,16 +18,18 @@ from gossamer.rules._drafts.interface import with_interface
 from gossamer.rules._drafts.runner import Runner, metric_type
 from gossamer.rules._drafts.siblings import sibling_texts
 from gossamer.rules._drafts.usage import usage_of
+from gossamer.rules._layout import needs_of
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.file import class_of_run, read_text
 from gossamer.rules._reading.texts import ClassText, problem_at
-from gossamer.rules._reading.without_running import is_trusted
-from gossamer.rules._table import BY_SAMPLE, ENTRIES, PLANS
+from gossamer.rules._reading.without_running import is_trusted, trusting
+from gossamer.rules._table import ENTRIES, PLANS
 from gossamer.rules.author import Rules, State
 from gossamer.rules.declare import TYPE_NAMES, Declared
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 from gossamer.rules.node import Node
 from gossamer.rules.program import Option, Program, Role, hash_of, load_with
+from gossamer.spec.constants import RULES_FAULTS
 
 _UNLIMITED: Final = 2**62  # steps
 _CALLED_BY_PYTHON: Final = ("__init__", "__post_init__", "__setattr__", "__getattribute__")
@@ -45,13 +47,14 @@ class Draft(Program):
         written = classes[-1] if classes else ast.parse(f"class {name}: ...").body[0]
         assert isinstance(written, ast.ClassDef)
         usage = usage_of(cls, {str(path): text})
-        self.declared = declared = Declarations(cls, role, usage, ClassText(source, written, {}, str(path)))
+        self.declared = declared = Declarations(cls, role, usage, ClassText(source, {}, str(path), written))
         if mistakes := declared.mistakes():
             raise RulesError(mistakes)
         reported = {key: Declared("kept", metric_type(one), metric=True) for key, one in declared.fields.items()
                     if one.metric}  # fmt: skip
         super().__init__(ReadClass(cls, source, reported, {}, texts=(declared.text,)), role, f"{path}:{name}", path)
         self._class_name, self.obstacles = name, tuple(obstacles)
+        self._gaps: set[bool] = set()
         self.entries = frozenset({*declared.entries, "begin_round"})  # The first round calls `__init__`.
         self.uses = frozenset(usage.places)
         self.needs = needs_of(self.uses, self.entries, "send_all" in self.uses and "send" not in self.uses)
@@ -91,6 +94,7 @@ class Draft(Program):
         """Return the class for another simulation, whose file runs again, so that its global variables start anew."""
         fresh = copy.copy(self)
         vars(fresh).pop("_class", None)
+        fresh._gaps = set()
         return fresh
 
     def __copy__(self) -> Self:
@@ -109,9 +113,12 @@ class Draft(Program):
 
     def runner(self, values: Mapping[str, Any]) -> Runner:
         """Return one node's instance of the class."""
-        return Runner(self._class, self.declared, values)
+        return Runner(self._class, self.declared, values, self._gaps)
 
     def _planner(self, known: Mapping[str, Any], values: Mapping[str, Any], state: State) -> Rules:
+        if state.parts > 1 and "pack" in self.uses:
+            source, at = self.declared.usage.places["pack"]
+            raise RulesError([source.problem(at, *RULES_FAULTS["WHOLE"][1].split("; ", 1))])
         core = _Planning()
         core._state = state
         vars(core).update(known, layers=len(state.layers), w=np.zeros(known["parameters"], np.float32))
@@ -119,7 +126,7 @@ class Draft(Program):
         cls = self.declared.cls
         if all(getattr(cls, name) is getattr(Rules, name) for name in PLANS):
             return core
-        return Runner(self._with_interface(cls), self.declared, values).planner(core)
+        return Runner(self._with_interface(cls), self.declared, values, set()).planner(core)
 
     def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
         runner = self.runner(values)
@@ -223,21 +230,3 @@ def _allow_imports(path: Path, text: str) -> None:
                 del sys.modules[name]
     _FOLDERS.add(folder)
     sys.path[:] = [folder, *(one for one in sys.path if one != folder)]
-
-
-def trusting(path: Path) -> str:
-    """Say how to allow a file to run."""
-    return f"read the file, and if you trust it, repeat the command with GOSSAMER_TRUST={path.parent}"
-
-
-def needs_of(used: frozenset[str], entries: frozenset[str], to_all: bool) -> dict[str, bool]:
-    """Return what the core has to do for a class."""
-    return {
-        "needs_senders": "sender" in used,
-        "needs_targets": not used.isdisjoint((*BY_SAMPLE, "backward")),
-        "needs_logits": "logits" in used,
-        "needs_logit_gradient": not used.isdisjoint(("logit_gradient", "backward")),
-        "needs_start": "start" in used and "merge" in entries,
-        "tells_lies": "lies" in used,
-        "sends_to_all": to_all,
-    }

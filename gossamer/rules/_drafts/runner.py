@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import traceback
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +16,7 @@ from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
 from gossamer.rules._table import ENTRIES
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import Declared
+from gossamer.rules.errors import RulesFaultError
 from gossamer.spec.constants import CORE_ERRORS
 
 _OURS: Final = str(Path(__file__).parent)
@@ -23,11 +25,11 @@ _OURS: Final = str(Path(__file__).parent)
 class Runner:
     """One node's instance of a draft. It is made in the node's first call, so that `__init__` can read the node."""
 
-    def __init__(self, cls: type[Rules], declared: Declarations, values: Mapping[str, Any]) -> None:
+    def __init__(self, cls: type[Rules], declared: Declarations, values: Mapping[str, Any], gaps: set[bool]) -> None:
         self._declared, self._values = declared, values
-        self._access = Access(declared.role, declared.usage.places)
+        self._access = Access(declared.role, declared.usage.places, gaps)
         self._draft = instance_of(cls, self._access)
-        self.has_begun = False
+        self._has_begun = False
         self._is_new_round = True
         self._peers: list[int] = []
         fields = declared.fields.items()
@@ -81,13 +83,13 @@ class Runner:
     def _prepare(self) -> None:
         access, core = self._access, self._access.core
         renewed = self._scratch if self._is_new_round else []
-        if self._by_peers and (peers := [int(core.peer(place)) for place in range(core.peers)]) != self._peers:
+        if self._by_peers and (peers := self._ids_by_place()) != self._peers:
             self._peers, renewed = peers, [*renewed, *self._by_peers]
         self._is_new_round = False
-        if self.has_begun:
+        if self._has_begun:
             self._renew(renewed)
             return
-        self.has_begun = True
+        self._has_begun = True
         for name, value in self._values.items():
             is_float = self._declared.fields[name].type is np.float32
             vars(self._draft)[name] = np.array(value, np.int64) if isinstance(value, tuple) else value
@@ -97,6 +99,15 @@ class Runner:
         access.write_back()
         access.arrays = {}
 
+    def _ids_by_place(self) -> list[int]:
+        """List the peers, and the nodes that only send to this one if the class gets their places."""
+        core, ids = self._access.core, []
+        meets_sources = "sender" in self._declared.usage.places or "heard" in self._declared.entries
+        with suppress(RulesFaultError):
+            for place in range(core.peers_max if meets_sources else core.peers):
+                ids.append(int(core.peer(place)))
+        return ids
+
     def _renew(self, names: list[str]) -> None:
         core = self._access.core
         for name in names:
@@ -105,8 +116,8 @@ class Runner:
             if one.size is None:
                 vars(self._draft)[name] = int(one.value) if is_whole else one.type(one.value)
                 continue
-            facts = {fact: int(getattr(core, fact)) for fact in ("peers", "nodes", "parameters")}
-            known = facts | {"layers": len(core._state.layers), **self._values}
+            known = {"peers": len(self._peers), "nodes": int(core.nodes), "parameters": int(core.parameters)}
+            known |= {"layers": len(core._state.layers), **self._values}
             shape = [length_of(side, known) for side in sides_of(one)]
             vars(self._draft)[name] = np.full(shape, one.value, np.int64 if is_whole else one.type)
 

@@ -40,6 +40,11 @@ def is_trusted(path: Path) -> bool:
     return any(path.is_relative_to(Path(folder).resolve()) for folder in folders)
 
 
+def trusting(path: Path) -> str:
+    """Say how to allow a file to run."""
+    return f"read the file, and if you trust it, repeat the command with {TRUST}={shlex.quote(str(path.parent))}"
+
+
 class UnrunFiles:
     """Read a rule file, and the files of the built-in classes that it imports."""
 
@@ -66,10 +71,9 @@ class UnrunFiles:
     def needs_python(self, at: ast.AST) -> RulesProblem:
         """Say that a piece of the file has to run, and how to allow that."""
         what = "this needs the file to run as Python, and rule files in a run's or fleet's folder are only read"
-        allow = f"{TRUST}={shlex.quote(str(self._path.parent))}"
         holding = (file for file in self.files.values() if any(n is at for n in ast.walk(file.tree)))
         source = next(holding, next(iter(self.files.values()))).source
-        return source.problem(at, what, f"read the file, and if you trust it, repeat the command with {allow}")
+        return source.problem(at, what, trusting(self._path))
 
     def missing(self, cls: type[Rules]) -> list[RulesProblem]:
         """Name the unknown values that a class mentions; they may be why it cannot be read."""
