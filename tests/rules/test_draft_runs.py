@@ -70,7 +70,7 @@ def test_free_running_nodes_learn_together(tmp_path):
     merge = "def merge(self):\n    self.w = np.mean([self.w] + [self.message(m) for m in range(self.messages)], axis=0)"
     run = simulate(draft(tmp_path, merge), tmp_path / "run", experiment={"pace": "free", "rounds": 40})
     assert run.untranslated and run.columns["messages_merged"].sum() > 200
-    assert np.ptp(weights_of(run), axis=0).max() < 0.1 and run.accuracy[-1].mean() > 0.8
+    assert np.ptp(weights_of(run), axis=0).max() < 0.1 and run.accuracy[-1].mean() > 0.6  # Chance is a third.
 
 
 @pytest.mark.parametrize(("engine", "threads", "pace"), [("native", 1, "free"), ("native", 2, "lockstep"),

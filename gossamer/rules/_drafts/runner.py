@@ -81,7 +81,7 @@ class Runner:
         return np.float32(float(result)) if ENTRIES[entry].result == "f32" else None
 
     def _prepare(self) -> None:
-        access, core = self._access, self._access.core
+        access = self._access
         renewed = self._scratch if self._is_new_round else []
         if self._by_peers and (peers := self._ids_by_place()) != self._peers:
             self._peers, renewed = peers, [*renewed, *self._by_peers]
